@@ -9,7 +9,7 @@ from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.leading import UPDATE_ORDER_PATH
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.step_status import planned_tasks, vital_tasks
+from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import pod_changed
@@ -223,7 +223,7 @@ class PlanJudge:
         So it does until its health check has passed. Half the time is enough: what is stored late
         was known before.
         """
-        vital = vital_tasks(spec)
+        vital = spec.vital_tasks
         since = [self._ready.get(task.id, -1e9) for task in pod.tasks if task.name in vital]
         for task in pod.tasks:
             restarted = task.name in vital and self._ready.get(task.id, -1e9) > -1e9

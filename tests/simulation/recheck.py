@@ -35,7 +35,6 @@ from holdfast.core.records.load import Stored
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import surplus
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.recovery.failure import failure_of
 from holdfast.core.tasks.kills import AGAIN_SECONDS
 from holdfast_executor.contract.report import READINESS
@@ -202,7 +201,7 @@ def compare_watchers(core: Core, now: float) -> None:
         for pod in ledger.pods.values()
         for task in pod.tasks
         if (check := ledger.evidence.failing.get(task.id, {}).get(READINESS)) and check.counts(now)
-        if task.running and task.name in vital_tasks(ledger.spec_of(pod))
+        if task.running and task.name in ledger.spec_of(pod).vital_tasks
     }
     _same("unready", parts.gate.unready(now), unready)
     heard = {name: parts.gate.overdue._last_heard(pod) for name, pod in ledger.pods.items()}

@@ -4,7 +4,7 @@ import heapq
 from itertools import islice
 from math import inf
 
-SLICE = 48
+SLICE = 40
 """How many pod instances a step looks at, unless it has about as many events."""
 
 

@@ -26,7 +26,6 @@ from holdfast.mesos.access import Access
 from holdfast.mesos.agents import Agents
 from holdfast.mesos.channel import CallResult, rejected
 from holdfast.mesos.inventory import Inventory, ask_master
-from holdfast.service import encode
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 
@@ -115,7 +114,6 @@ class Prepared:
             from holdfast.api.app import create_app
             from holdfast.api.context import Context
 
-            encode.prepare()
             context = Context(
                 source,
                 framework,

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from holdfast.core import events as ev
 from holdfast_executor.contract.report import Report
 
-MOST_FROM_MASTER = 60
+MOST_FROM_MASTER = 48
 """Events, offers and reports of executors for one step. The offers of one event stay together. A
 status counts twice, unless it answers a question: then it seldom changes a record."""
 

@@ -129,9 +129,11 @@ def accepting(
         ("RESERVE", "resources", reserve),
         ("CREATE", "volumes", create),
     ):
+        if not resources:
+            continue
         by_provider: dict[str, list[Json]] = {}
         for resource in resources:
-            provider = resource.get("provider_id", {}).get("value", "")
+            provider = resource["provider_id"].get("value", "") if "provider_id" in resource else ""
             by_provider.setdefault(provider, []).append(resource)
         result += [_operation(kind, {what: each}, None) for each in by_provider.values()]
     if infos:

@@ -14,13 +14,12 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
-from functools import cache
 from typing import Any
 
 from pydantic import TypeAdapter
 
 from holdfast import __version__, releases
-from holdfast.service.model import PodSpec, ServiceSpec
+from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec
 
 _ADAPTER = TypeAdapter(ServiceSpec)
 _DIGITS = 32
@@ -32,16 +31,6 @@ class UnknownSetting(ValueError):
     """A stored definition has a key or requires a feature that this release does not know."""
 
 
-@cache
-def _of_pod() -> TypeAdapter[PodSpec]:
-    return TypeAdapter(PodSpec)
-
-
-def prepare() -> None:
-    """Do now what the first launch would have to do."""
-    _of_pod()
-
-
 def with_all_keys(spec: ServiceSpec) -> dict[str, Any]:
     """Return `spec` with every key of the model, as values that json.dumps accepts."""
     encoded: dict[str, Any] = _ADAPTER.dump_python(spec, mode="json")
@@ -50,22 +39,25 @@ def with_all_keys(spec: ServiceSpec) -> dict[str, Any]:
 
 def to_json(spec: ServiceSpec) -> dict[str, Any]:
     """Return the record of a service, which names the features that it requires, if any."""
-    record, features = _encoded(_ADAPTER, spec)
+    record, features = _encoded(spec)
     return {**record, releases.REQUIRES: features} if features else record
 
 
 def backup_features(pod: PodSpec) -> list[str]:
     """Return the features that a reader of the pod's backups must know."""
-    return [name for name in _encoded(_of_pod(), pod)[1] if releases.DECLARED[name].in_backups]
+    return [name for name in _encoded(_alone(pod))[1] if releases.DECLARED[name].in_backups]
 
 
-def _encoded(
-    adapter: TypeAdapter[Any], spec: ServiceSpec | PodSpec
-) -> tuple[dict[str, Any], list[str]]:
+def _alone(pod: PodSpec) -> ServiceSpec:
+    """Return a service with nothing but the pod: an adapter for pods would take long to build."""
+    return ServiceSpec("", "", "", "", (pod,), PlanSpec("", ()))
+
+
+def _encoded(spec: ServiceSpec) -> tuple[dict[str, Any], list[str]]:
     """Return `spec` as JSON without the later keys that it does not use, and its features."""
     feature_of = {key: name for name, each in releases.DECLARED.items() for key in each.keys}
-    record = adapter.dump_python(spec, mode="json")
-    used = adapter.dump_python(spec, mode="json", exclude_defaults=True)
+    record = _ADAPTER.dump_python(spec, mode="json")
+    used = _ADAPTER.dump_python(spec, mode="json", exclude_defaults=True)
     required = set()
     for value, encoded, path in _parts(spec, record):
         kind = type(value).__name__
@@ -137,18 +129,21 @@ def config_id(spec: ServiceSpec) -> str:
     Keys with default values are left out: a release that adds a key does not change the id of
     running services.
     """
-    digits = _identity(_ADAPTER, spec)
+    digits = _digest(_settings(spec))
     return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
 
 
 def pod_config_id(spec: PodSpec) -> str:
     """Return the id of a pod type's settings, computed in the same way: 32 hex digits."""
-    return _identity(_of_pod(), spec)
+    return _digest(_settings(_alone(spec))["pods"][0])
 
 
-def _identity(adapter: TypeAdapter[Any], spec: ServiceSpec | PodSpec) -> str:
+def _settings(spec: ServiceSpec) -> Any:
     # There and back, so that a float given as an int has the same digits.
-    same = adapter.validate_python(adapter.dump_python(spec, mode="json"))
-    told = adapter.dump_python(same, mode="json", exclude_defaults=True)
-    canonical = json.dumps(told, sort_keys=True)
+    same = _ADAPTER.validate_python(_ADAPTER.dump_python(spec, mode="json"))
+    return _ADAPTER.dump_python(same, mode="json", exclude_defaults=True)
+
+
+def _digest(settings: object) -> str:
+    canonical = json.dumps(settings, sort_keys=True)
     return hashlib.sha256(canonical.encode()).hexdigest()[:_DIGITS]

@@ -119,7 +119,7 @@ def task_environment(
     name = task_instance_name(pod, index, task)
     flat = service.name.replace("/", "")
     domains = domains or Domains()
-    fields = {constraint.field for constraint in pod.requirements}
+    fields = pod.placement_fields
     instance = f"{pod.type}-{index}"
     env = dict(task.env)
     for variable, addresses in (other_peers or {}).items():

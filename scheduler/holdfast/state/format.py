@@ -89,7 +89,8 @@ class OldestReader:
     def note(self, writes: Writes) -> None:
         """Take in writes that are stored."""
         for path, record in writes:
-            if (needed := _needed([record])) > releases.BASE_FORMAT:
+            requires = record is not None and releases.REQUIRES in record
+            if requires and (needed := _needed([record])) > releases.BASE_FORMAT:
                 self._needs[path] = needed
             else:
                 self._needs.pop(path, None)

@@ -12,6 +12,9 @@ from typing import Any
 from holdfast.frozen import frozen
 from holdfast.state.store import RESERVED_PATHS, Nodes
 
+_PIECE_BYTES = 2047
+"""For more, hashlib lets other threads run, and a commit would wait for them after each record."""
+
 
 @frozen
 class Seal:
@@ -99,4 +102,7 @@ class Sealer:
 
 def digest_of(path: str, raw: bytes) -> int:
     """Return the digest of one record."""
-    return int.from_bytes(hashlib.sha256(b"%s\0%s" % (path.encode(), raw)).digest()[:16])
+    digest = hashlib.sha256(path.encode() + b"\0")
+    for start in range(0, len(raw), _PIECE_BYTES):
+        digest.update(raw[start : start + _PIECE_BYTES])
+    return int.from_bytes(digest.digest()[:16])

@@ -66,7 +66,8 @@ def takes_a_killed_server_for_a_stopped_one(patch):
 
 
 def overlooks_a_restart_of_the_server(patch):
-    patch.setattr(backup_facts, "vital_tasks", lambda spec: ())
+    facts = backup_facts.BackupFacts
+    patch.setattr(backup_facts, "BackupFacts", lambda **all_: facts(**all_ | {"servers": []}))
 
 
 def asks_member_after_the_stop(patch):

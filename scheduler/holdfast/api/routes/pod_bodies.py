@@ -17,7 +17,7 @@ from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.records.step_status import any_plan_tasks, serves, vital_tasks
+from holdfast.core.records.step_status import any_plan_tasks, serves
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.tasks.cause import instance_cause
@@ -293,7 +293,7 @@ def _serves(view: View, pod: Pod) -> bool:
 def _runs_a_server(view: View, pod: Pod) -> bool:
     """Return True if a task runs that the instance needs to serve."""
     specs = (each for each in view.configs[pod.launched_with].pods if each.type == pod.type)
-    vital = next(map(vital_tasks, specs), frozenset())
+    vital = next((spec.vital_tasks for spec in specs), frozenset())
     return any(task.running and task.name in vital for task in pod.tasks)
 
 
@@ -440,7 +440,7 @@ def _steady_at(view: View, pod: Pod) -> float | None:
     spec = _spec(view, pod.name)
     if spec is None:
         return None
-    ready, vital = view.evidence.ready, vital_tasks(spec)
+    ready, vital = view.evidence.ready, spec.vital_tasks
     started = [ready.get(t.id, t.since) for t in pod.tasks if t.running and t.name in vital]
     return max(started) + spec.min_ready_secs if started else None
 

@@ -20,7 +20,6 @@ from holdfast.core.records.catalog import Backup
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Reservation, surplus
 from holdfast.core.records.restores import WaitingRestore
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
@@ -244,7 +243,7 @@ def _grow(name: str) -> str:
 
 def _unproven(spec: PodSpec) -> list[str]:
     """Return a note if servers count as ready as soon as they run."""
-    vital = (task for task in spec.tasks if task.name in vital_tasks(spec))
+    vital = (task for task in spec.tasks if task.name in spec.vital_tasks)
     names = [task.name for task in vital if task.readiness_check is None]
     if not names or not spec.volume_paths:
         return []

@@ -10,7 +10,6 @@ from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract.features import EVIDENCE
@@ -79,7 +78,7 @@ def waits_for_health_check(view: View, pod: Pod) -> bool:
     if not view.evidence.health:
         return False
     waiting = (t for t in pod.tasks if view.evidence.health.get(t.id) is Health.NOT_PASSED)
-    return any(task.name in vital_tasks(view.launched_as(pod, task)) for task in waiting)
+    return any(task.name in view.launched_as(pod, task).vital_tasks for task in waiting)
 
 
 def lost_readiness(view: View, task: Task) -> Failing | None:

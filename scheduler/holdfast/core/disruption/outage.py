@@ -5,7 +5,6 @@ from enum import StrEnum
 
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.roles.status import RoleStatus
 from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -51,7 +50,7 @@ class Serving:
     def among(self, names: Iterable[str]) -> dict[str, list[str]]:
         """Return those of the instances that serve, by pod type."""
         found = wanted(self._service, (name for name in names if name in self._names))
-        return {type_: of for type_, of in found.items() if vital_tasks(self._service.pod(type_))}
+        return {type_: of for type_, of in found.items() if self._service.pod(type_).vital_tasks}
 
     def without(self, names: Iterable[str]) -> list[Outage]:
         """Return what is lost if these instances go down now."""

@@ -6,7 +6,6 @@ from math import inf
 from holdfast.core.evidence.checks import Failing
 from holdfast.core.pacing import Alarms
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.step_status import vital_tasks
 from holdfast_executor.contract.report import READINESS
 
 
@@ -46,5 +45,5 @@ class UnreadyInstances:
             return
         for task in pod.tasks:
             check = ledger.evidence.failing.get(task.id, {}).get(READINESS)
-            if check and task.running and task.name in vital_tasks(ledger.spec_of(pod)):
+            if check and task.running and task.name in ledger.spec_of(pod).vital_tasks:
                 yield check

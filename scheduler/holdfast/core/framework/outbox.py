@@ -32,8 +32,8 @@ class FrameworkOutbox:
         self._services, self._votes, self._journal = services, votes, journal
         self.writes: dict[str, Record | None] = {}
         self.effects: list[ef.Effect] = []
-        self._made: list[tuple[ef.Call, str]] = []
-        self._made_before: deque[list[tuple[ef.Call, str]]] = deque(maxlen=MOST_LAGGING)
+        self._made: list[tuple[object, str]] = []
+        self._made_before: deque[list[tuple[object, str]]] = deque(maxlen=MOST_LAGGING)
 
     def add(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Take on what a service wants done, as one of all."""
@@ -42,6 +42,10 @@ class FrameworkOutbox:
             match effect:
                 case ef.Write():
                     self.writes[service.store(effect)] = effect.data
+                case ef.Accept() | ef.Kill():
+                    self.call(effect, name)
+                case ef.Acknowledge():
+                    self.effects.append(effect)
                 case ef.Journalled() if self._journal is not None:
                     command = replace(effect, service=name)
                     self.writes |= self._journal.answered(command)
@@ -64,12 +68,12 @@ class FrameworkOutbox:
     def call(self, call: ef.Call, service: str) -> None:
         """Have the call sent, and remember for whom."""
         self.effects.append(call)
-        self._made.append((call, service))
+        self._made.append((_key(call), service))
 
     def maker_of(self, call: ef.Call) -> str:
         """Return the service that made the call lately; "" if the framework did."""
-        steps = (self._made, *self._made_before)
-        return next((name for step in steps for made, name in step if made == call), "")
+        steps, key = (self._made, *self._made_before), _key(call)
+        return next((name for step in steps for made, name in step if made == key), "")
 
     def forget_calls(self) -> None:
         """Another step begins. Failures are told in the next one, or later if it lags."""
@@ -83,7 +87,7 @@ class FrameworkOutbox:
         effects: list[ef.Effect] = []
         asked = False
         for effect in self.effects:
-            if effect == FOR_ALL:
+            if isinstance(effect, ef.Reconcile) and not effect.tasks:
                 effects += () if asked else (effect,)
                 asked = True
             elif only is not None and isinstance(effect, ef.Log) and effect.service != only:
@@ -92,3 +96,8 @@ class FrameworkOutbox:
                 effects.append(effect)
         writes, self.writes, self.effects = self.writes, {}, []
         return writes, effects
+
+
+def _key(call: ef.Call) -> object:
+    """Return what tells the call from others. The messages of launches are too large to keep."""
+    return call.offer_ids if isinstance(call, ef.Accept) else call

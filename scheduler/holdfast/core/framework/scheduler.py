@@ -8,6 +8,7 @@ commit. The cores know nothing of each other.
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from operator import attrgetter
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
@@ -435,8 +436,11 @@ class FrameworkScheduler:
 
     def _offers(self, offers: Sequence[Offer], now: float) -> None:
         by_role = self._services.by_role
-        offered = {offer.role for offer in offers} & by_role.keys()
-        takers = {role: by_role[role] for role in offered if not self._holds(by_role[role])}
+        offered = set(map(attrgetter("role"), offers))
+        takers = {r: by_role[r] for r in offered & by_role.keys() if not self._holds(by_role[r])}
+        if len(offered) == len(takers) == 1:  # as in most events, which can have thousands
+            self._inboxes.put(takers[offers[0].role], ev.OffersReceived(tuple(offers), now))
+            return
         sorted_: dict[str, list[Offer]] = defaultdict(list)
         unwanted = []
         for offer in offers:

@@ -11,7 +11,6 @@ from holdfast.core.records.step_status import (
     keeps_failing,
     planned_tasks,
     serves,
-    vital_tasks,
 )
 from holdfast.service.model import Goal
 
@@ -62,7 +61,7 @@ def fails_since(ledger: Ledger, pod: Pod) -> float | None:
     if not down or pod.name in ledger.paused:
         return None
     spec = ledger.spec_of(pod)
-    vital = vital_tasks(spec)
+    vital = spec.vital_tasks
     times = []
     for task in down:
         if task.name not in vital:

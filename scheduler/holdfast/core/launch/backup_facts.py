@@ -10,7 +10,6 @@ from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.runs import InstanceResults, whole_runs
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import Turn
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.mesos.messages import TaskState
@@ -53,7 +52,7 @@ def backup_facts(
         external=bool(writable_mounts(spec)),
         whole_runs=() if task.backup.member else _whole_runs(ledger, spec, pod, task.name),
         killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
-        servers=sorted(vital_tasks(spec)),
+        servers=sorted(spec.vital_tasks),
         sections={
             other.name: dict(other.keep)
             for of, other in ledger.service.backups.values()

@@ -22,6 +22,8 @@ def volume_keys(held: Reservation, spec: PodSpec | None) -> tuple[VolumeKey, ...
 
 def mounted_keys(known: Replicas, executor: Mapping[str, Any]) -> tuple[VolumeKey, ...]:
     """Return the same for the replicated volumes of an ExecutorInfo."""
+    if not known.volumes:
+        return ()
     mounted = known.encrypted(replicated_ids(executor).values())
     return tuple(_key(volume.id, volume.path, its) for volume, its in mounted)
 

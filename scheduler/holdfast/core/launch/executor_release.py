@@ -32,7 +32,11 @@ class ExecutorRelease:
     @property
     def is_older(self) -> bool:
         """Whether a restart would give the instance a later executor."""
-        return _numbers(self.version) < _numbers(__version__) or bool(self.lacks(features.FEATURES))
+        return _numbers(self.version) < _numbers(__version__) or not self.lacks_nothing
+
+    @property
+    def lacks_nothing(self) -> bool:
+        return self.features >= features.FEATURES
 
     def lacks(self, required: Iterable[str]) -> list[str]:
         """Return those of the features that it does not have."""
@@ -44,7 +48,12 @@ RELEASE_0_2_0 = ExecutorRelease("0.2.0", features.OF_0_2_0)
 
 def release_labels() -> dict[str, str]:
     """Return the labels of an executor that this scheduler starts."""
-    return {VERSION_LABEL: __version__, FEATURES_LABEL: ",".join(sorted(features.FEATURES))}
+    return {VERSION_LABEL: __version__, FEATURES_LABEL: _listed(features.FEATURES)}
+
+
+@lru_cache(maxsize=1)
+def _listed(names: frozenset[str]) -> str:
+    return ",".join(sorted(names))
 
 
 def release_of(executor: Json | None) -> ExecutorRelease:
@@ -105,7 +114,7 @@ def lacks_for(pod: Pod, former: PodSpec | None, spec: PodSpec, task: str) -> lis
     tasks: the update is the moment for a restart, and a later backup or recovery is not.
     """
     release = release_of(pod.executor)
-    if release.features >= features.FEATURES:
+    if release.lacks_nothing:
         return []
     if former is None or not pod_changed(former, spec):
         return release.lacks(required_by(spec, spec.task(task)))

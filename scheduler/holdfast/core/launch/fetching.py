@@ -38,6 +38,8 @@ def agent_uris(spec: PodSpec, handed: Collection[str]) -> list[Json]:
 
     The agent leaves them packed: it would unpack them over the volumes. The executor does it.
     """
+    if not spec.uris:
+        return []
     own = _of_executor(spec).difference(handed)
     return [
         {

@@ -14,7 +14,7 @@ from holdfast.core.records.backups_in_use import why_spared
 from holdfast.core.records.causes import VACANT
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Mount, Pod, Task
-from holdfast.core.records.step_status import RESTART, vital_tasks
+from holdfast.core.records.step_status import RESTART
 from holdfast.core.records.turns import mode_of
 from holdfast.core.records.writers import unfenced_volumes
 from holdfast.core.replicated.attachments import mounts_for
@@ -136,7 +136,7 @@ class Launcher:
             for task in old.tasks
         }
         same = self._ledger.asks_the_same(wanted.spec.type, wanted.config_id)
-        vital = vital_tasks(wanted.spec)
+        vital = wanted.spec.vital_tasks
         for spec in wanted.spec.tasks:
             name = spec.name
             if name not in wanted.tasks:

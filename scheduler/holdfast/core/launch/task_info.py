@@ -4,6 +4,7 @@ import hashlib
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import field
+from functools import lru_cache
 
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
@@ -49,6 +50,8 @@ from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
 from holdfast_executor.contract.start_command import start_command
 from holdfast_executor.contract.volume_use import ENV_VANISHED
+
+_start_command = lru_cache(maxsize=1)(start_command)
 
 NANOSECONDS = 1_000_000_000
 
@@ -202,7 +205,7 @@ def bare_executor_info(
         "labels": as_labels(release_labels()),
         "command": {
             "shell": True,
-            "value": start_command(settings.executor_sha256),
+            "value": _start_command(settings.executor_sha256),
             "uris": [archive],
             "user": service.user,
         },

@@ -1,7 +1,7 @@
 """Divides the offers of very many agents into groups. The agents that suit best come first."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.records.index import values_at
@@ -37,7 +37,7 @@ class Grouping:
             self._ranked.append((*rank, turn, offer.hostname))
             self._by_host.setdefault(offer.hostname, []).append(offer.id)
 
-    def groups(self, most: int, wanted: Iterable[Requirement]) -> list[list[str]]:
+    def groups(self, most: int, wanted: Iterable[Requirement]) -> list[Iterator[str]]:
         """Return the ids in even groups of about `most` hosts. The offers of a host stay together.
 
         The first group has all hosts that restored instances return to, or they would go elsewhere.
@@ -52,7 +52,7 @@ class Grouping:
             starts.pop()  # a few agents by themselves would get more than their share
         ends = [*starts[1:], len(hosts)]
         parts = (hosts[start:end] for start, end in zip(starts, ends, strict=True))
-        return [[id_ for host in part for id_ in by_host[host]] for part in parts]
+        return [(id_ for host in part for id_ in by_host[host]) for part in parts]
 
     def _homes(self, wanted: Iterable[Requirement]) -> set[str]:
         if not self._ledger.restores.under_way:

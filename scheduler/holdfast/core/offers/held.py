@@ -53,7 +53,7 @@ class HeldOffers:
         self._to_rank: dict[str, None] = {}
         self._grouping = Grouping(ledger)
         """Those that had arrived when the last group was used up go from one to the other."""
-        self._groups: deque[Sequence[str]] = deque()
+        self._groups: deque[Iterable[str]] = deque()
         self._unexplained: dict[str, Offer] = {}
         self._made_after: dict[str, float] = {}
 

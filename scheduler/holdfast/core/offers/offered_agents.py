@@ -140,10 +140,12 @@ class _Choice:
             if constraint.operator in COMPARING
             or (constraint.operator in COUNTING and constraint.field != "hostname")
         ]
-        groups: dict[object, list[Rank]] = {(): [self._rank(number) for number in pools]}
-        self._group_of = dict.fromkeys(pools, groups[()])
-        if self._common:
-            groups = {}
+        groups: dict[object, list[Rank]] = {}
+        self._group_of: dict[int, list[Rank]] = {}
+        if not self._common:
+            groups[()] = list(map(self._rank, pools))
+            self._group_of = dict.fromkeys(pools, groups[()])
+        else:
             for number, pool in pools.items():
                 values = tuple(values_at(pool, constraint.field) for constraint in self._common)
                 self._group_of[number] = groups.setdefault(values, [])
@@ -161,7 +163,7 @@ class _Choice:
         """
         pool = self._pools[number]
         scarce = pool.has_gpus and not self._needs_gpus
-        return scarce, self._index.counts[pool.agent_id], pool.hostname, number
+        return scarce, self._index.counts.get(pool.agent_id, 0), pool.hostname, number
 
     def ranked(self) -> list[AgentPool]:
         """Return all of them, the best first."""

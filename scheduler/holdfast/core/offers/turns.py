@@ -60,15 +60,17 @@ class Turns:
     def due(self, round_: Round, wanted: Collection[Requirement]) -> Iterator[Requirement]:
         """Yield the instances that are to be tried, and have not been, in their order."""
         pods, tried = self._ledger.pods, round_.tried
-        here = set() if round_.for_all else self._placed_on(round_.pools.values())
+        here: set[str] | None = None
         for each in wanted:
             name = each.name
-            if not round_.for_all and name not in here:
+            if not round_.for_all:
                 pod = pods.get(name)
                 if pod is None and round_.full and (each.spec.type, each.config_id) in round_.full:
                     continue
                 if pod is not None and pod.reservation is not None:
-                    continue
+                    here = self._placed_on(round_.pools.values()) if here is None else here
+                    if name not in here:
+                        continue
             if name not in tried or tried[name] != each:
                 yield each
 

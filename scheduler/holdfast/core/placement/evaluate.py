@@ -318,7 +318,7 @@ def _new_volumes(
 
 def other_region(pod: PodSpec, pool: AgentPool, home: str | None) -> Refusal | None:
     """Return the refusal of an agent outside the region in which the pod stays."""
-    if home is None or any(c.field == "@region" for c in pod.requirements):
+    if home is None or "@region" in pod.placement_fields:
         return None
     if pool.region in (None, home):  # an agent without a domain counts as the master's own
         return None

@@ -22,14 +22,12 @@ from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import AT_WORK, Phase, Plan, Status, Step
+from holdfast.core.records.plan import AT_WORK, UNDER_WAY, Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import Aim, planned_tasks, turn_status
 from holdfast.core.records.turns import is_check
 from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, Strategy
-
-UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
 
 _no_orders = lru_cache(maxsize=64)(PlanOverrides)
 

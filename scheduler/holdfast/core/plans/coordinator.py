@@ -359,7 +359,7 @@ class PlanCoordinator:
         result = self._work_on(rank, name, pod, now)
         if result.reason is None or pod is None or not self.down.fails(name):
             return result
-        if not fails_as_it_is(self._ledger, pod, now) or (why := self.former_because(name)) is None:
+        if fails is None or fails > now or (why := self.former_because(name)) is None:
             return result
         text = f"{FORMER}, because {why}; {result.reason.text}"
         return replace(result, reason=replace(result.reason, text=text))

@@ -6,9 +6,8 @@ restarts the whole instance. Other work waits for the operator.
 
 from collections.abc import Sequence
 
-from holdfast.core.launch.executor_release import lacks_for
+from holdfast.core.launch.executor_release import lacks_for, release_of
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
@@ -35,13 +34,13 @@ def executor_lack(
 
     `run` is that of a custom plan; without it and without `recovers`, the deploy plan is at work.
     """
-    if not pod.has_live_tasks:
+    if not pod.has_live_tasks or release_of(pod.executor).lacks_nothing:
         return NO_LACK
     lacking = {name: found for name in tasks if (found := lacks_for(pod, former, spec, name))}
     if not lacking:
         return NO_LACK
     features = tuple(sorted({name for found in lacking.values() for name in found}))
-    if not run and (not recovers or not vital_tasks(spec).isdisjoint(tasks)):
+    if not run and (not recovers or not spec.vital_tasks.isdisjoint(tasks)):
         return Lack(features, restarts=True)
     if not _outlives(pod, spec, tasks, run):
         return NO_LACK

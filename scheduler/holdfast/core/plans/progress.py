@@ -5,7 +5,6 @@ only that instance's steps derived anew. Messages of steps are left out; nothing
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from typing import NamedTuple
 
 from sortedcontainers import SortedDict, SortedSet
@@ -26,7 +25,8 @@ from holdfast.core.plans.derive import (
     recovery_plan,
 )
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import UNDER_WAY, Phase, Plan, Status, Step
+from holdfast.frozen import replace
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PhaseSpec, PlanSpec, Strategy
 
@@ -92,9 +92,13 @@ class PhaseProgress:
     def open_instances(self) -> set[int]:
         return {position.instance for position in self._open}
 
-    def is_open(self, index: int) -> bool:
-        """Return whether the instance has a step that is not complete."""
-        return any(step.status is not Status.COMPLETE for step in self.steps_of(index))
+    def has_work(self, index: int, plan_is_paused: bool) -> bool:
+        """Return whether a step of the instance is not complete, and paused or not under way."""
+        is_paused = plan_is_paused or self.interrupted
+        for step in self.steps_of(index):
+            if step.status is not Status.COMPLETE and (is_paused or step.status not in UNDER_WAY):
+                return True
+        return False
 
     def steps_of(self, index: int) -> tuple[Step, ...]:
         return self._steps.get(index, ())
@@ -205,9 +209,10 @@ class PlanProgress:
         phases = tuple(phase.whole() for phase in self._phases)
         return Plan(self.name, self._spec.strategy, phases, (), self.orders.interrupted)
 
-    def is_open(self, pod_type: str, index: int) -> bool:
-        """Return whether the instance has a step that is not complete."""
-        return any(phase.spec.pod == pod_type and phase.is_open(index) for phase in self._phases)
+    def has_work(self, pod_type: str, index: int) -> bool:
+        """Return whether a phase has work with the instance."""
+        is_paused = self.orders.interrupted
+        return any(p.spec.pod == pod_type and p.has_work(index, is_paused) for p in self._phases)
 
     def candidates_of(self, pod_type: str, index: int) -> list[Step]:
         """Return the steps of the instance that have their turn."""
@@ -306,7 +311,7 @@ class Progress:
     def has_work(self, pod_type: str, index: int) -> bool:
         """Return whether `shares` can call for an action, or name a paused plan."""
         return f"{pod_type}-{index}" in self._recovery or any(
-            (name == DEPLOY or not plan.orders.interrupted) and plan.is_open(pod_type, index)
+            (name == DEPLOY or not plan.orders.interrupted) and plan.has_work(pod_type, index)
             for name, plan in self._plans.items()
         )
 

@@ -62,11 +62,11 @@ class TaskStopper:
                 continue
             if any(task.run == LEAVE for task in pod.tasks):
                 pod = self._stays(pod)
-            if not ledger.asks_as_target(pod.type)(pod.launched_with):
-                continue
             planned = any_plan_tasks(ledger.service, pod.type, pod.index)
-            finished = ledger.finished(pod)
             extra = {t.name for t in pod.tasks if t.name not in planned}
+            if not extra or not ledger.asks_as_target(pod.type)(pod.launched_with):
+                continue
+            finished = ledger.finished(pod)
             if any(
                 t.name in extra and (t.live or (t.reached and t.name not in finished))
                 for t in pod.tasks

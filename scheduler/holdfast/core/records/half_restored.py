@@ -74,5 +74,7 @@ def source_from_text(text: str, service: str, instance: str) -> BackupSource | N
 def made_for(pod: Pod) -> str:
     """Return RESTORE_LABEL of the volumes that the last executor of the instance got, or ""."""
     resources: Sequence[dict[str, object]] = (pod.executor or {}).get("resources", ())
-    labels = (labels_of(each) for each in resources if "disk" in each)
-    return next((each[RESTORE_LABEL] for each in labels if RESTORE_LABEL in each), "")
+    for resource in resources:
+        if "disk" in resource and RESTORE_LABEL in (labels := labels_of(resource)):
+            return labels[RESTORE_LABEL]
+    return ""

@@ -53,7 +53,8 @@ class Peers:
     def add(self, owner: str, place: Place) -> None:
         self._places[owner] = place
         for field, counts in self._counts.items():
-            counts.update(values_at(place, field))
+            for value in values_at(place, field):
+                counts[value] = counts.get(value, 0) + 1
 
     def remove(self, owner: str) -> None:
         place = self._places.pop(owner)

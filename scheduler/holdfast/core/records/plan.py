@@ -26,6 +26,9 @@ class Status(StrEnum):
     COMPLETE = "COMPLETE"
 
 
+UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
+"""Such a step needs nothing but time."""
+
 AT_WORK = frozenset({Status.PREPARED, Status.STARTING, Status.STARTED})
 
 

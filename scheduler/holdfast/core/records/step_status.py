@@ -199,14 +199,6 @@ def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:
     return Status.PREPARED if stopped else Status.PENDING
 
 
-def vital_tasks(spec: PodSpec) -> frozenset[str]:
-    """Return the tasks without which an instance does not serve: the essential ones that run for
-    ever, or all such tasks where none is essential."""
-    forever = [task for task in spec.tasks if task.goal is Goal.RUNNING]
-    essential = [task for task in forever if task.essential]
-    return frozenset(task.name for task in essential or forever)
-
-
 def serves(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
     """Return whether an instance that was launched does what it is for: its essential tasks run."""
     of_it = _launched_to_run(spec, pod, planned)

@@ -11,7 +11,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import as_all_are
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.volumes.taken import taken_disk
 from holdfast.frozen import frozen, replace
@@ -194,7 +193,7 @@ def _formers(
 def _ran_with(pod: Pod, configs: Mapping[str, ServiceSpec]) -> Iterator[str]:
     if pod.tasks:
         yield pod.launched_with
-        vital = vital_tasks(_spec_of(pod, configs))
+        vital = _spec_of(pod, configs).vital_tasks
         yield from (task.reached for task in pod.tasks if task.reached and task.name in vital)
 
 

@@ -291,7 +291,7 @@ class PodSpec:
             found |= {volume.path: volume for volume in resources.volumes}
         return tuple(found.values())
 
-    @property
+    @cached_property
     def volume_paths(self) -> tuple[str, ...]:
         """Return the paths of the pod's own volumes, local or replicated."""
         local = (volume.path for volume in self.volumes)
@@ -313,11 +313,24 @@ class PodSpec:
         return tuple(task.name for task in self.tasks if task.backup is None)
 
     @cached_property
+    def vital_tasks(self) -> frozenset[str]:
+        """Return the tasks without which an instance does not serve: the essential ones that run
+        for ever, or all such tasks where none is essential."""
+        forever = [task for task in self.tasks if task.goal is Goal.RUNNING]
+        essential = [task for task in forever if task.essential]
+        return frozenset(task.name for task in essential or forever)
+
+    @cached_property
+    def placement_fields(self) -> frozenset[str]:
+        """Return the fields of the `requirements`."""
+        return frozenset(each.field for each in self.requirements)
+
+    @cached_property
     def set_ids(self) -> Mapping[str, str]:
         """Return the id of the resource set of each task, by its name."""
         return {task.name: self.resources(task).id for task in self.tasks}
 
-    @property
+    @cached_property
     def requirements(self) -> tuple[Constraint, ...]:
         """Return the placement rules that can forbid an agent: all but SPREAD."""
         return tuple(each for each in self.placement if each.operator is not Operator.SPREAD)
@@ -345,8 +358,8 @@ class PodSpec:
         sets = (self.resources(task) for task in self.tasks)
         return tuple({resources.id: resources for resources in sets}.values())
 
-    @property
-    def encryptions(self) -> dict[str, EncryptionSpec | None]:
+    @cached_property
+    def encryptions(self) -> Mapping[str, EncryptionSpec | None]:
         """How new volumes of either kind are encrypted, by their paths."""
         local = {volume.path: volume.encryption for volume in self.volumes}
         return local | {volume.path: volume.encryption for volume in self.replicated_volumes}
