@@ -14,8 +14,7 @@ from benchmarks.in_memory import NOW, connected, empty, offers
 from benchmarks.report import Report, Row
 from holdfast.core import events as ev
 from holdfast.core.core import Core
-from holdfast.core.effects import Accept, Effect
-from holdfast.core.offers.evaluator import launched_tasks
+from holdfast.core.effects import Accept, Effect, launched_tasks
 from holdfast.daemon import gc_pauses, gc_tuning
 from holdfast.mesos.messages import TaskState, TaskStatus
 

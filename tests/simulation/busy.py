@@ -5,7 +5,7 @@ from concurrent.futures import Future
 from functools import cached_property, partial
 
 from holdfast.core import events as ev
-from holdfast.core.offers.evaluator import launched_tasks
+from holdfast.core.effects import launched_tasks
 from holdfast.core.records.causes import CauseCode
 from holdfast.engine.loop import Engine, Threads
 from holdfast.mesos.channel import CallOutcome

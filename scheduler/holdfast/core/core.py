@@ -21,11 +21,11 @@ from holdfast.core.effects import (
     Revive,
     Suppress,
     Write,
+    launched_tasks,
 )
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
-from holdfast.core.offers.evaluator import launched_tasks
 from holdfast.core.pacing import SLICE
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words

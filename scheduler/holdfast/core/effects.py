@@ -318,3 +318,15 @@ KeyOrder = KeepKey | DropKey
 Effect = (
     Write | Wipe | Call | Ack | Question | RotateAuthority | KeyOrder | Reply | Log | Journalled
 )
+
+
+def launched_tasks(call: Call) -> list[str]:
+    """Return the ids of the tasks that a call launches."""
+    if not isinstance(call, Accept):
+        return []
+    return [
+        info["task_id"]["value"]
+        for operation in call.operations
+        if operation["type"] == "LAUNCH"
+        for info in operation["launch"]["task_infos"]
+    ]

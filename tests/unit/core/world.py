@@ -13,10 +13,10 @@ from typing import Any
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.core import Core
+from holdfast.core.effects import launched_tasks
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.offers.evaluator import launched_tasks
 from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import NO_SOURCES, BackupSource, Pod, Task, Volume
 from holdfast.core.records.starts import SchedulerStart

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.offers.evaluator import launched_tasks
+from holdfast.core.effects import launched_tasks
 from holdfast.core.records.unrecorded import ROLL_CALL
 from holdfast.mesos.messages import TaskState, TaskStatus
 

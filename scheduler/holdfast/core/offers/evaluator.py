@@ -2,32 +2,34 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cache, partial
 from itertools import chain
 from math import inf
 
 from holdfast.core.disruption.cordon import closed
-from holdfast.core.effects import Accept, Call, Decline
+from holdfast.core.effects import Accept, Decline
 from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.cannot_encrypt import leave_agent, left_out, must_leave
+from holdfast.core.offers.evaluation import Evaluation
 from holdfast.core.offers.guardrails import forbidden_start
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.held import NOTHING_BESIDE, Beside
 from holdfast.core.offers.homes import Homes
 from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import OfferedAgents
+from holdfast.core.offers.resizing import Resizing
 from holdfast.core.offers.spreading import Spreading
 from holdfast.core.offers.turns import Round, Turns
 from holdfast.core.offers.unexpected_resources import UnexpectedResources, UnknownResource
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
 from holdfast.core.placement.constraints import Refusal, preferences
 from holdfast.core.placement.difference import Json, Placement
-from holdfast.core.placement.evaluate import grow, has_volumes, join, missing_parts, place, resume
+from holdfast.core.placement.evaluate import has_volumes, join, missing_parts, place, resume
 from holdfast.core.placement.guardrails import as_refusal, spreads
 from holdfast.core.placement.owner import Owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey, pools
@@ -37,7 +39,6 @@ from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.writers import possible_writers
 from holdfast.core.replicated.supply import has_lost_storage
 from holdfast.core.volumes.grow import wait_to_grow
-from holdfast.core.volumes.shrink import Shrinking
 from holdfast.mesos.messages import Offer
 
 IDLE_REFUSE_SECONDS = 3600.0
@@ -48,9 +49,6 @@ WAITING_REFUSE_SECONDS = 1.0
 BARE_SECONDS = 10.0
 """For so long an agent must offer all volumes of an instance without its cpus, memory or ports,
 before these are taken to be given back. Mesos may offer what an executor had in parts."""
-
-PARTS_SECONDS = 3.0
-"""For so long an instance that is to grow waits for an offer with all that its agent has free."""
 
 MOST_WORK = 60
 """Statuses and operators wait for the end of a step. So it ends with this much work: one for each
@@ -63,44 +61,12 @@ MOST_LAUNCHES = 200
 MOST_TRIES = 3_000
 """The limits with few agents. One that a step has used offers again only a second later."""
 
-GROW_SECONDS = 10.0
-"""The longest that an instance waits for its volumes to grow; then it starts as they are."""
-
-GROW_AGAIN_SECONDS = 300.0
-"""After so long it is tried again, when the instance starts the next time."""
-
-
 Others = Callable[[Owner, OfferedAgents, str | None, float], Iterable[tuple[PoolKey, list[Json]]]]
 """Uses what the instances have left of the offers, given the region: yields where, and what."""
 
 ANEW = "as a new instance"
 ATTACHING = "with its replicated volumes"
 FALLEN_BACK = "with its former resources on its volumes, since there is no room for it to grow"
-
-
-@dataclass(slots=True)
-class Evaluation:
-    """What became of a set of offers.
-
-    `refusals` holds for every pod instance not started the first failing rule per hostname, `ask`
-    the tasks that cannot be running although the records say so. `unrecorded` is what keeps pod
-    instances from being started, as the records may be older than that. `answered` are the offers,
-    by id, that are accepted or declined; the others are to be used in the next step.
-    """
-
-    calls: list[Call] = field(default_factory=list)
-    started: list[str] = field(default_factory=list)
-    refusals: dict[str, Mapping[str, str]] = field(default_factory=dict)
-    ask: list[str] = field(default_factory=list)
-    decisions: list[str] = field(default_factory=list)
-    unrecorded: Mapping[str, UnknownResource] = field(default_factory=dict)
-    answered: frozenset[str] = frozenset()
-    work: int = 0
-    """That of the launches, in the units of MOST_WORK."""
-
-    def refuse(self, name: str, hostname: str, why: str) -> None:
-        """Note why that one agent does not start the instance."""
-        self.refusals[name] = {**self.refusals.get(name, {}), hostname: why}
 
 
 class OfferEvaluator:
@@ -120,12 +86,9 @@ class OfferEvaluator:
         self._inspections = inspections
         self._headroom = headroom
         self._bare: dict[str, float] = {}
-        self._in_parts: dict[str, float] = {}
-        self._growing: dict[str, float] = {}
-        """Since when the volumes of an instance are to grow."""
         self._round: Round | None = None
         self._turns = Turns(ledger)
-        self._shrinking = Shrinking(ledger)
+        self._resizing = Resizing(ledger, headroom)
         self._homes = Homes(ledger)
         self._near = NearFirst(ledger, inspections)
         self._spreading = Spreading(ledger)
@@ -253,18 +216,18 @@ class OfferEvaluator:
         if wanted.join:
             placement = self._join(owner, wanted, agents.by_key, result)
             how = "in its running executor"
-        elif self._awaits_free_part(wanted, agents, now):
+        elif self._resizing.awaits_free_part(wanted, agents, now):
             return None
         else:
-            grown = self._grow(owner, wanted, agents, result, now)
+            grown = self._resizing.grow(owner, wanted, agents, result, now)
             asked = self._ledger.configs[wanted.config_id].pod(wanted.spec.type)
             if isinstance(grown, Refusal) and asked is not wanted.spec:
                 # There is no room for what was ordered: it starts as svc.yml has it.
                 grows_later, wanted = True, replace(wanted, spec=asked)
-                grown = self._grow(owner, wanted, agents, result, now)
+                grown = self._resizing.grow(owner, wanted, agents, result, now)
             if isinstance(grown, tuple):
                 return grown
-            if (shrunk := self._shrink(wanted, agents, result, now)) is not None:
+            if (shrunk := self._resizing.shrink(wanted, agents, result, now)) is not None:
                 return shrunk
             if grown is None or wanted.otherwise is None:
                 placement, how = self._find(owner, wanted, agents, home_region, result, now)
@@ -284,84 +247,6 @@ class OfferEvaluator:
         if grows_later:
             wait_to_grow(self._ledger, wanted.name)
         return placement.pool, launch
-
-    def _awaits_free_part(self, wanted: Requirement, agents: OfferedAgents, now: float) -> bool:
-        """Return whether an instance that is to grow waits a moment for the rest of its agent.
-
-        Mesos offers what has just become free by itself while another offer has all that was free
-        before. Without a free port and free disk, this is likely such a part.
-        """
-        pod = self._ledger.pods.get(wanted.name)
-        held = pod.reservation if pod is not None else None
-        there = agents.holding(held) if held is not None else None
-        if pod is None or held is None or there is None:
-            return False
-        if not has_volumes(held, there.seen(held)):
-            return False
-        free = there.free(held.pre_reserved_role)
-        if free.ports or free.amounts["disk"] or not self._headroom.grows(pod, wanted.spec):
-            self._in_parts.pop(wanted.name, None)
-            return False
-        if now - self._in_parts.setdefault(wanted.name, now) < PARTS_SECONDS:
-            return True
-        del self._in_parts[wanted.name]
-        return False
-
-    def _grow(
-        self,
-        owner: Owner,
-        wanted: Requirement,
-        agents: OfferedAgents,
-        result: Evaluation,
-        now: float,
-    ) -> tuple[PoolKey, list[Json]] | Refusal | None:
-        """Return where volumes of the instance are to grow before it starts, and the operations; or
-        why they cannot; None when they need not.
-
-        Mesos may not do it, and never says why: then the instance starts as it is, after a while.
-        """
-        pod = self._ledger.pods.get(wanted.name)
-        held = pod.reservation if pod is not None else None
-        there = agents.holding(held) if held is not None else None
-        if held is None or there is None or not has_volumes(held, there.seen(held)):
-            return None
-        since = self._growing.get(wanted.name)
-        if since is not None and now >= since + GROW_AGAIN_SECONDS:
-            since = None
-        grown = grow(owner, wanted.spec, wanted.name, held, there)
-        if isinstance(grown, Refusal):
-            return grown
-        grow_volumes, free = grown
-        if not grow_volumes:
-            self._growing.pop(wanted.name, None)
-            return None
-        if since is not None and now >= since + GROW_SECONDS:
-            result.decisions.append(
-                f"{wanted.name} starts with its volumes as they are: Mesos has not made them larger"
-            )
-            return None
-        self._growing[wanted.name] = since or now
-        there.leave(free)
-        agents.resized.add(wanted.name)
-        result.refuse(wanted.name, there.hostname, "its volumes are made larger first")
-        return there.key, grow_volumes
-
-    def _shrink(
-        self, wanted: Requirement, agents: OfferedAgents, result: Evaluation, now: float
-    ) -> tuple[PoolKey, list[Json]] | None:
-        """Return where volumes of the instance shrink before it starts, and the operations."""
-        pod = self._ledger.pods.get(wanted.name)
-        held = pod.reservation if pod is not None else None
-        there = agents.holding(held) if held is not None else None
-        if pod is None or held is None or there is None or not has_volumes(held, there.seen(held)):
-            return None
-        operations, decisions = self._shrinking.operations(pod, there, now)
-        result.decisions += decisions
-        if not operations:
-            return None
-        agents.resized.add(pod.name)
-        result.refuse(pod.name, there.hostname, "its volumes are made smaller first")
-        return there.key, operations
 
     def _join(
         self,
@@ -626,15 +511,3 @@ def _to_be_offered(pod: Pod, held: Reservation, pool: AgentPool) -> Reservation:
     if pool.agent_id != held.agent_id or not any(task.uncertain for task in pod.tasks):
         return held
     return held.proven() if held.volumes else held.settled()
-
-
-def launched_tasks(call: Call) -> list[str]:
-    """Return the ids of the tasks that a call launches."""
-    if not isinstance(call, Accept):
-        return []
-    return [
-        info["task_id"]["value"]
-        for operation in call.operations
-        if operation["type"] == "LAUNCH"
-        for info in operation["launch"]["task_infos"]
-    ]

@@ -13,7 +13,8 @@ from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers import evaluator as allocation
 from holdfast.core.offers.agent_features import Inspections
-from holdfast.core.offers.evaluator import Evaluation, OfferEvaluator
+from holdfast.core.offers.evaluation import Evaluation
+from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import Ask, OfferedAgents
 from holdfast.core.outbox import Outbox
