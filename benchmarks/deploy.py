@@ -84,7 +84,7 @@ def play(folder: Path, load: Load, rounds: int) -> list[Round]:
 
 def rows(load: Load, played: list[Round]) -> list[Row]:
     """Ratios are medians, and times of the calmest round; memory and transactions the worst."""
-    calm = calmest(played)
+    calm = min(played, key=lambda one: one.disturbance)
     ours, all_ = calm.holdfast, [one.holdfast for one in played]
     to_blind, to_bare = median(r.ratio for r in played), median(r.bare_ratio for r in played)
     cpu_to_bare = median(r.holdfast.total.ours / r.bare.total.ours for r in played)
@@ -111,13 +111,9 @@ def rows(load: Load, played: list[Round]) -> list[Row]:
     ]
 
 
-def calmest(played: list[Round]) -> Round:
-    return min(played, key=lambda one: one.disturbance)
-
-
 def warning(played: list[Round]) -> str:
-    """A paragraph when even the calmest round was disturbed too much to judge by; or nothing."""
-    share = calmest(played).disturbance
+    """A paragraph when most rounds were disturbed too much to judge by; or nothing."""
+    share = median(one.disturbance for one in played)
     if share <= DISTURBANCE:
         return ""
     return (

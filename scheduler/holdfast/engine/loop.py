@@ -489,7 +489,7 @@ class Engine:
                 self._carry_out(effect)
         waiting += (each for each in effects if isinstance(each, ef.Ack))
         if self._threads is not None and all(map(asks_for_echo, waiting)):
-            self._sender.queue(self._threads.sending, waiting)  # a master that hangs delays no step
+            self._sender.queue(self._threads.sending, waiting)  # or it would wait for a hung master
         else:
             self._sender.send(waiting)
 

@@ -19,9 +19,9 @@ VALID_SECONDS = 2.0
 delay is added: nothing could ever stop otherwise."""
 AGAIN_SECONDS = 5.0
 """A question without an answer is replaced after so long."""
-STALL_SECONDS = 0.25
-"""After a fast echo, one that takes so long shows that the master has stalled. It may not have
-heard its agents yet, so it is asked again as much later. A stall of twice that is a backlog."""
+STALL_SECONDS, LONG_STALL_SECONDS = 0.25, 1.25
+"""An echo that takes between these, unless it follows a slow one, shows that the master has
+stalled. That may not have heard its agents yet, so it is asked again. A long stall is a backlog."""
 RETRY_SECONDS = 0.5
 WARN_AFTER = 6
 """Questions in a row without an answer."""
@@ -42,7 +42,7 @@ class Echo:
         """Each service has taken in all that the master had told by then."""
         self._number = self._unanswered = 0
         self._asked: float | None = None
-        self._not_before = self._wanted = -inf
+        self._not_before = self._wanted = self._slow_at = -inf
         self._delays = 0.0, 0.0
         """Those of the last two echoes."""
         self._waiting: set[str] = set()
@@ -92,8 +92,10 @@ class Echo:
         `behind` have earlier events still to take in."""
         if task_id != f"{PREFIX}{self._number}" or self._asked is None:
             return []
-        self._delays = self._delays[1], min(AGAIN_SECONDS, now - self._asked)
-        if self._delays[0] < STALL_SECONDS <= self._delays[1] <= 2 * STALL_SECONDS:
+        delay, follows_slow = now - self._asked, self._asked - self._slow_at < VALID_SECONDS
+        self._delays = self._delays[1], min(AGAIN_SECONDS, delay)
+        self._slow_at = now if delay >= STALL_SECONDS else -inf
+        if STALL_SECONDS <= delay <= LONG_STALL_SECONDS and not follows_slow:
             self._asked, self._not_before = None, now + STALL_SECONDS
             return []
         self._behind = dict.fromkeys(behind, self._proven) | self._behind

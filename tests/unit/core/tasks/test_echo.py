@@ -85,10 +85,13 @@ def test_the_echo_for_an_earlier_question_does_not_let_a_command_pass():
     assert world.replied["order"].outcome is Outcome.DONE
 
 
-def test_after_a_short_stall_the_master_has_time_to_hear_its_agents():
+@pytest.mark.parametrize("stall", [0.3, 0.7])
+def test_after_a_short_stall_the_master_has_time_to_hear_its_agents(stall):
     world = Stuck()
-    world.step(ev.RestartPod("db-0", id="order"))
-    world.echo(after=0.4)
+    world.step(ev.EchoWanted())
+    world.echo(after=3.0)
+    world.step(ev.RestartPod("db-0", id="order"), after=10.0)
+    world.echo(after=stall)
     assert world.killed == []
     assert world.scheduler.wakes_at(world.now) == world.now + STALL_SECONDS
     world.step(after=STALL_SECONDS)
