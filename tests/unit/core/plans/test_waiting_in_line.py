@@ -75,10 +75,10 @@ def test_instances_that_serve_do_not_stop_beside_those_that_are_overdue():
 def test_one_that_becomes_unready_in_the_line_is_updated_first():
     stepper = situations.deployed(definition(1))
     stepper.order(replace(definition(1), command="serve anew").order)
-    report_all(stepper, stepper.pods()[200:201], failing_for=600.0)
+    report_all(stepper, stepper.pods()[-SLICE : 1 - SLICE], failing_for=600.0)
     situations.reconcile(stepper)
     stepper.wait(2)
-    assert stopping(stepper) == [200]
+    assert stopping(stepper) == [PODS - SLICE]
 
 
 def test_one_that_is_overdue_stops_when_another_is_back():
