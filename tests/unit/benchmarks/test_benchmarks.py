@@ -85,7 +85,7 @@ def test_uuids_are_of_version_4() -> None:
     assert uuid.UUID(bytes=base64.b64decode(bare_executor.random_uuid())).version == 4
 
 
-def test_the_round_least_disturbed_by_others_counts() -> None:
+def test_the_median_of_the_ratios_counts() -> None:
     def played(ours: float, blindly: float, others: float) -> Round:
         total = Usage(machine=10 + others, ours=10)
         deployment = Deployment(
@@ -101,14 +101,14 @@ def test_the_round_least_disturbed_by_others_counts() -> None:
         )
         return Round(deployment, BlindDeployment(blindly, total), BlindDeployment(1, total))
 
-    rounds = [played(5, 10, 20), played(12, 10, 1), played(30, 10, 9)]
+    rounds = [played(5, 10, 1), played(12, 10, 20), played(30, 10, 9)]
     found = {row.name: row.value for row in rows(Load(100, 20), rounds)}
     assert found["Holdfast / blind launcher"] == pytest.approx(1.2)
     assert found["Holdfast / bare executor"] == 12
     assert found["memory of the scheduler"] == 80, "the worst of all rounds"
     assert found["ZooKeeper transactions per pod"] == 1
-    assert warning(rounds) == "", "one calm round is enough"
-    assert "67%" in warning(rounds[:1])
+    assert "47%" in warning(rounds), "one calm round is not enough"
+    assert warning(rounds[:1]) == ""
 
 
 def test_own_cpu_is_told_apart() -> None:

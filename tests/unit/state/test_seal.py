@@ -1,5 +1,7 @@
 """The digest of the records, and when a seal needs a transaction."""
 
+import hashlib
+
 import pytest
 
 from holdfast.state.seal import Seal, Sealer, digest_of, read_seal
@@ -46,3 +48,10 @@ def test_only_a_request_or_a_doubt_needs_a_transaction():
 def test_anything_else_is_no_seal(stored):
     assert read_seal(stored) is None
     assert read_seal({"created": 1, "version": 2, "records": "a"}) == Seal(1, 2, "a")
+
+
+def test_the_digest_of_a_record_is_that_of_earlier_releases():
+    for size in (0, 2047, 2048, 5000):
+        raw = (bytes(range(256)) * 20)[:size]
+        whole = hashlib.sha256(b"pods/a\0" + raw).digest()
+        assert digest_of("pods/a", raw) == int.from_bytes(whole[:16])

@@ -42,7 +42,7 @@ class FrameworkOutbox:
             match effect:
                 case ef.Write():
                     self.writes[service.store(effect)] = effect.data
-                case ef.Accept() | ef.Kill():
+                case ef.Accept() | ef.Kill():  # the frequent ones first, for speed
                     self.call(effect, name)
                 case ef.Acknowledge():
                     self.effects.append(effect)

@@ -87,7 +87,7 @@ def jobs_of(ledger: Ledger, name: str, shares: Sequence[Share]) -> list[Job]:
     a task that runs to its end. A plan of the operator's that needs what recovery needs, in
     order to launch it itself, goes first: otherwise they would undo each other's work.
     """
-    # What is under way needs nothing but time; recovery may still have to restart it.
+    # Recovery may still have to restart what is under way.
     open_ = [
         (plan, step)
         for plan, steps in shares
