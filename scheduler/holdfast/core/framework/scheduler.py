@@ -301,7 +301,7 @@ class FrameworkScheduler:
 
     def wakes_at(self, now: float) -> float:
         """Return when a step is wanted although no event may come; `inf` if a tick will do."""
-        return min(self._checks.wakes_at(now), self._echo.wakes_at(now))
+        return self._checks.wakes_at(now)
 
     @property
     def confirms_records(self) -> bool:

@@ -19,9 +19,6 @@ VALID_SECONDS = 2.0
 delay is added: nothing could ever stop otherwise."""
 AGAIN_SECONDS = 5.0
 """A question without an answer is replaced after so long."""
-STALL_SECONDS, LONG_STALL_SECONDS = 0.25, 1.25
-"""An echo that takes between these, unless it follows a slow one, shows that the master has
-stalled. That may not have heard its agents yet, so it is asked again. A long stall is a backlog."""
 RETRY_SECONDS = 0.5
 WARN_AFTER = 6
 """Questions in a row without an answer."""
@@ -42,7 +39,7 @@ class Echo:
         """Each service has taken in all that the master had told by then."""
         self._number = self._unanswered = 0
         self._asked: float | None = None
-        self._not_before = self._wanted = self._slow_at = -inf
+        self._not_before = self._wanted = -inf
         self._delays = 0.0, 0.0
         """Those of the last two echoes."""
         self._waiting: set[str] = set()
@@ -71,7 +68,7 @@ class Echo:
     def end_step(self, now: float) -> list[Reconcile | Log]:
         """Return the question that is due. Only for steps with a subscription."""
         self.heard_until = min(self._behind.values(), default=self._proven)
-        if not self._is_needed or now < self._not_before:
+        if not (self._waiting or self._wanted > self._proven) or now < self._not_before:
             return []
         self._unanswered = 0 if self._asked is None else self._unanswered + 1
         warnings = [Log(_UNANSWERED, warning=True)] if self._unanswered == WARN_AFTER else []
@@ -79,26 +76,13 @@ class Echo:
         # For an agent that it does not know, even a new master answers at once.
         return [*warnings, Reconcile(((f"{PREFIX}{self._number}", NOWHERE),))]
 
-    def wakes_at(self, now: float) -> float:
-        """Return when the next question is due, if that is later; else `inf`."""
-        return self._not_before if self._is_needed and self._not_before > now else inf
-
-    @property
-    def _is_needed(self) -> bool:
-        return bool(self._waiting) or self._wanted > self._proven
-
     def came(self, task_id: str, behind: Iterable[str], now: float) -> list[str]:
         """Take in an echo, and return the services that have waited for one. Those that are
         `behind` have earlier events still to take in."""
         if task_id != f"{PREFIX}{self._number}" or self._asked is None:
             return []
-        delay, follows_slow = now - self._asked, self._asked - self._slow_at < VALID_SECONDS
-        self._delays = self._delays[1], min(AGAIN_SECONDS, delay)
-        self._slow_at = now if delay >= STALL_SECONDS else -inf
-        if STALL_SECONDS <= delay <= LONG_STALL_SECONDS and not follows_slow:
-            self._asked, self._not_before = None, now + STALL_SECONDS
-            return []
         self._behind = dict.fromkeys(behind, self._proven) | self._behind
+        self._delays = self._delays[1], min(AGAIN_SECONDS, now - self._asked)
         self._proven, self._asked, self._not_before = self._asked, None, -inf
         waiting, self._waiting = self._waiting, set()
         return sorted(waiting)

@@ -11,7 +11,6 @@ from holdfast.core.framework import scheduler
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.echo import (
     AGAIN_SECONDS,
-    STALL_SECONDS,
     VALID_SECONDS,
     Echo,
     asks_for_echo,
@@ -83,20 +82,6 @@ def test_the_echo_for_an_earlier_question_does_not_let_a_command_pass():
     assert world.killed == []
     world.echo()
     assert world.replied["order"].outcome is Outcome.DONE
-
-
-@pytest.mark.parametrize("stall", [0.3, 0.7])
-def test_after_a_short_stall_the_master_has_time_to_hear_its_agents(stall):
-    world = Stuck()
-    world.step(ev.EchoWanted())
-    world.echo(after=3.0)
-    world.step(ev.RestartPod("db-0", id="order"), after=10.0)
-    world.echo(after=stall)
-    assert world.killed == []
-    assert world.scheduler.wakes_at(world.now) == world.now + STALL_SECONDS
-    world.step(after=STALL_SECONDS)
-    world.echo(after=0.4)
-    assert world.killed == ["db-0-node"]
 
 
 def test_without_an_echo_only_a_forced_command_passes():
