@@ -349,7 +349,8 @@ class Engine:
             self._log(step)
 
     def finish(self) -> None:
-        """Wait until all steps are stored and sent. Raises what the store has raised."""
+        """Wait until all steps are stored and sent, except for a lone question for an echo. Raises
+        what the store has raised."""
         self._await_store()
         self._sender.collect(leave=0)
 

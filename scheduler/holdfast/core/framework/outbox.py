@@ -42,10 +42,6 @@ class FrameworkOutbox:
             match effect:
                 case ef.Write():
                     self.writes[service.store(effect)] = effect.data
-                case ef.Accept() | ef.Kill():  # the frequent ones first, for speed
-                    self.call(effect, name)
-                case ef.Acknowledge():
-                    self.effects.append(effect)
                 case ef.Journalled() if self._journal is not None:
                     command = replace(effect, service=name)
                     self.writes |= self._journal.answered(command)
@@ -87,7 +83,7 @@ class FrameworkOutbox:
         effects: list[ef.Effect] = []
         asked = False
         for effect in self.effects:
-            if isinstance(effect, ef.Reconcile) and not effect.tasks:
+            if effect == FOR_ALL:
                 effects += () if asked else (effect,)
                 asked = True
             elif only is not None and isinstance(effect, ef.Log) and effect.service != only:
