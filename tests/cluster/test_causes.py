@@ -254,13 +254,15 @@ def holdfast(service: Scheduler, *command: str) -> str:
     return result.output
 
 
-def wait_told(service: Scheduler, words: list[str], *command: str) -> None:
-    """Fails with what the command prints when that has not all of the words in time."""
+def wait_told(service: Scheduler, words: list[str], *command: str, row: str = "") -> None:
+    """Fails with what the command prints when that has not all of the words in time; with `row`,
+    in one line that begins so."""
     said = [""]
 
     def told() -> bool:
         said[0] = holdfast(service, *command)
-        return all(word in said[0] for word in words)
+        texts = [line for line in said[0].splitlines() if line.startswith(row)] if row else said
+        return any(all(word in text for word in words) for text in texts)
 
     try:
         wait_until(f"{words}", told, DEADLINE_SECONDS, every=0.5)
@@ -274,11 +276,13 @@ def test_the_first_command_tells_the_cause(service: Scheduler, taken: int, pod: 
         pytest.skip(f"agents neither limit memory nor know images here: {obstacle}")
     words = [text.format(TAKEN=taken) for text in TOLD[pod]]
     wait_told(service, words, "explain", pod)
-    status = holdfast(service, "pod", "status")
-    rows = [row for row in status.splitlines() if row.startswith(pod)]
-    assert any(all(word in row for word in words) for row in rows), rows
-    cause = service.instances()[pod]["cause"]
-    assert (cause and cause["kind"]) == KINDS.get(pod), cause
+    # It fails again and again, and why a fetch has failed is read from the agent a moment later.
+    wait_told(service, words, "pod", "status", row=pod)
+
+    def kind() -> str | None:
+        return (service.instances()[pod]["cause"] or {}).get("kind")
+
+    wait_until(f"its cause is {KINDS.get(pod)}", lambda: kind() == KINDS.get(pod))
 
 
 def test_monitoring_is_not_told_that_all_is_well(service: Scheduler) -> None:

@@ -72,6 +72,7 @@ class Framework:
         assert self._stream.status == 200, self._stream.read()
         self._stream_id = self._stream.headers["Mesos-Stream-Id"]
         self.framework_id: Message | None = None
+        self._closing, self._closed = threading.Lock(), False
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
         eventually(lambda: self.framework_id, "the framework is subscribed")
@@ -102,9 +103,10 @@ class Framework:
         elif event["type"] == "UPDATE":
             status = event["update"]["status"]
             self.updates.append(status)
-            if "uuid" in status:
-                keys = ("agent_id", "task_id", "uuid")
-                self.call("ACKNOWLEDGE", {key: status[key] for key in keys})
+            with self._closing:
+                if "uuid" in status and not self._closed:
+                    keys = ("agent_id", "task_id", "uuid")
+                    self.call("ACKNOWLEDGE", {key: status[key] for key in keys})
 
     def call(self, kind: str, body: Message | None = None) -> None:
         call: Message = {"type": kind, "framework_id": self.framework_id}
@@ -172,7 +174,9 @@ class Framework:
             raise AssertionError(f"{error}; updates: {self.updates}") from None
 
     def close(self) -> None:
-        self.call("TEARDOWN")
+        with self._closing:  # the master refuses an acknowledgement after that
+            self._closed = True
+            self.call("TEARDOWN")
         self._reader.join(30)
         self._connection.close()
 

@@ -211,7 +211,8 @@ class AskQuotas:
 class ReadFetchError:
     """Read in the output of a launch why its agent could not fetch the files of the task.
 
-    `FetchErrorRead` is the answer, in any case. The ids of all launches begin with `executors`.
+    `FetchErrorRead` is the answer, in any case. The ids of all launches begin with `executors`;
+    `failed` is that of this one, which need not be the last by then.
     """
 
     pod: str
@@ -219,6 +220,7 @@ class ReadFetchError:
     agent_id: str
     framework_id: str
     executors: str
+    failed: str | None = None
 
 
 @frozen

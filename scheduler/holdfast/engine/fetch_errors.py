@@ -34,6 +34,7 @@ class FetchErrorReader(Asker[ReadFetchError, FetchErrorRead]):
             task="",
             stream="stderr",
             lines=LINES,
+            last=question.failed,
         )
         try:
             return FetchErrorRead(

@@ -22,6 +22,17 @@ def test_the_reason_is_told_without_passwords() -> None:
     assert fetch_error("Fetched everything\n") == ""
 
 
+def test_the_failed_launch_is_read_although_another_has_begun() -> None:
+    outputs = {"db__db-0__1": WROTE, "db__db-0__2": ""}
+
+    def read(wanted: OutputWanted) -> Output:
+        executor = wanted.last or max(outputs)
+        return Output(executor, outputs[executor], 0)
+
+    question = ReadFetchError("db-0", "task", "agent", "framework", "db__db-0__", "db__db-0__1")
+    assert FetchErrorReader(read, [].append).answer(question).text == TOLD
+
+
 def test_an_agent_that_does_not_tell_is_no_fault() -> None:
     question = ReadFetchError("db-0", "task", "agent", "framework", "db__db-0__")
 

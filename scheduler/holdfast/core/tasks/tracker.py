@@ -214,7 +214,9 @@ class TaskTracker:
         agent_id, framework_id = ledger.agent_of(task_id), ledger.framework_id
         if agent_id and framework_id:
             launches = executor_id(ledger.service.name, pod.name, "")
-            self._out.send(ReadFetchError(pod.name, task_id, agent_id, framework_id, launches))
+            self._out.send(
+                ReadFetchError(pod.name, task_id, agent_id, framework_id, launches, pod.executor_id)
+            )
 
     def _of_transfer(self, status: TaskStatus, now: float) -> None:
         old = self._ledger.moves[self._ledger.index.transfers[status.task_id]]

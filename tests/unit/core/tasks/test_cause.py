@@ -222,10 +222,12 @@ def test_a_lost_agent_is_the_cause_also_when_it_is_back() -> None:
 def test_why_a_fetch_failed_is_read_from_the_agent() -> None:
     world = World(service(1)).settle()
     first = world.core.ledger.pods["db-0"].tasks[0].id
+    executor = world.core.ledger.pods["db-0"].executor_id
     said = heard(first, TaskState.FAILED, "Failed to fetch all URIs for container 1")
     (question,) = [e for e in world.step(StatusReceived(said)) if isinstance(e, ReadFetchError)]
     assert (question.pod, question.task_id) == ("db-0", first)
     world.settle()  # it is launched again before the answer comes
+    assert question.failed == executor != world.core.ledger.pods["db-0"].executor_id
     world.step(FetchErrorRead("db-0", first, "cannot fetch it: HTTP 404"))
     found = instance_cause(world.core.ledger.pods["db-0"])
     assert found is not None
