@@ -226,6 +226,7 @@ def test_why_a_fetch_failed_is_read_from_the_agent() -> None:
     said = heard(first, TaskState.FAILED, "Failed to fetch all URIs for container 1")
     (question,) = [e for e in world.step(StatusReceived(said)) if isinstance(e, ReadFetchError)]
     assert (question.pod, question.task_id) == ("db-0", first)
+    world.end("db-0-node")
     world.settle()  # it is launched again before the answer comes
     assert question.failed == executor != world.core.ledger.pods["db-0"].executor_id
     world.step(FetchErrorRead("db-0", first, "cannot fetch it: HTTP 404"))
