@@ -25,7 +25,7 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.election import Answer
-from holdfast.engine.inbox import MOST_FROM_MASTER
+from holdfast.engine.inbox import MOST_FROM_MASTER, STATUS_WEIGHT
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers
 from holdfast.service.hosted import Hosted
@@ -113,7 +113,7 @@ class Stepper:
         """Give it the events in batches of the engine's size, and step until it has finished."""
         left, effects = iter(events), []
         while (
-            batch := list(itertools.islice(left, MOST_FROM_MASTER // 2))
+            batch := list(itertools.islice(left, MOST_FROM_MASTER // STATUS_WEIGHT))
         ) or self.scheduler.unfinished:
             effects += self.step(batch or [ev.Tick()])
         return effects

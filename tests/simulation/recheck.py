@@ -183,6 +183,7 @@ def _compare_indexes(ledger: Ledger) -> None:
     known = ledger.index
     for part in ("owners", "holders", "volumes", "left", "left_roles"):
         _same(part, getattr(known, part), getattr(fresh, part))
+    _same("names", list(ledger.pod_names()), list(ledger.pods))
     _same("kinds", ledger.kinds.samples(), PodKinds(ledger.pods).samples())
     _same("stopping", known.stopping(), fresh.stopping())
     _same("alive", known.alive(), fresh.alive())

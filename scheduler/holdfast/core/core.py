@@ -26,6 +26,7 @@ from holdfast.core.effects import (
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
+from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.pacing import SLICE
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words
@@ -256,8 +257,9 @@ class Core:
             case ev.OffersReceived(offers, held_since):
                 parts.out.count("offers.received", len(offers))
                 times = (now, parts.news.backlog_since, held_since)
-                parts.offers.add(offers, min(each for each in times if each is not None))
-                parts.unreachable.offered(offers, now)
+                batch = OfferBatch.of(offers)
+                parts.offers.add(batch, min(each for each in times if each is not None))
+                parts.unreachable.offered(batch, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):
                 parts.offers.drop([offer_id])

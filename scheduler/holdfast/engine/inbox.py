@@ -11,8 +11,10 @@ from holdfast.core import events as ev
 from holdfast_executor.contract.report import Report
 
 MOST_FROM_MASTER = 48
-"""Events, offers and reports of executors for one step. The offers of one event stay together. A
-status counts twice, unless it answers a question: then it seldom changes a record."""
+"""Events, offers and reports of executors for one step. The offers of one event stay together."""
+
+STATUS_WEIGHT = 3
+"""A status counts so often, unless it answers a question: then it seldom changes a record."""
 
 _STEP_OF_ITS_OWN = 1_000
 """So many offers wait until the events before them are taken."""
@@ -106,5 +108,5 @@ def _weight(event: ev.Event) -> int:
         case ev.OffersReceived(offers):
             return len(offers)
         case ev.StatusReceived(status) if status.reason != "REASON_RECONCILIATION":
-            return 2
+            return STATUS_WEIGHT
     return 1

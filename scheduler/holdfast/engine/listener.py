@@ -5,6 +5,7 @@ from collections.abc import Callable
 import structlog
 
 from holdfast.core import events as ev
+from holdfast.core.offers.batch import OffersByRole
 from holdfast.engine.exit import EXIT_LEADERSHIP_LOST, EXIT_REFUSED_BY_MASTER, Fatal
 from holdfast.mesos.events import EventListener
 from holdfast.mesos.messages import InverseOffer, MasterInfo, Offer, OperationStatus, TaskStatus
@@ -42,7 +43,7 @@ class Listener(EventListener):
         log.warning("not subscribed to the Mesos master yet; trying again", reason=reason)
 
     def offers(self, offers: tuple[Offer, ...]) -> None:
-        self._post(ev.OffersReceived(offers))
+        self._post(ev.OffersReceived(OffersByRole(offers)))
 
     def rescinded(self, offer_id: str) -> None:
         self._post(ev.OfferRescinded(offer_id))

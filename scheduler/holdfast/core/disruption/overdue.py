@@ -26,7 +26,7 @@ class OverdueReports:
         self._ledger = ledger
         self._changed = ledger.follow_reports()
         self._changed.clear()
-        self._unseen = dict.fromkeys(ledger.pods)
+        self._unseen = ledger.pod_names()
         """Those that were not looked at since reports can arrive. None is overdue that soon."""
         self._alarms = Alarms()
         self._overdue: Map[str, float] = Map()
@@ -42,7 +42,7 @@ class OverdueReports:
         """Return these instances, each with when it was last heard of."""
         ledger, listening = self._ledger, self._ledger.evidence.listening
         if listening != self._listening:
-            self._listening, self._unseen = listening, dict.fromkeys(ledger.pods)
+            self._listening, self._unseen = listening, ledger.pod_names()
             self._alarms, self._overdue = Alarms(), Map()
         names = take(self._changed, len(self._changed))
         if listening is None:

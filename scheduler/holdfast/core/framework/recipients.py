@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from holdfast.core import events as ev
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.services import Services
+from holdfast.core.offers.batch import OfferBatch
 from holdfast.mesos.messages import Offer
 from holdfast_executor.contract.report import CheckState
 
@@ -36,10 +37,10 @@ class Recipients:
             self._forget_offers(name)
 
     def offered(self, name: str, offers: Sequence[Offer]) -> None:
-        self._knows(name, (offer.agent_id for offer in offers))
-        ids = [offer.id for offer in offers]
-        self._by_offer.update(dict.fromkeys(ids, name))
-        self._offers_of.setdefault(name, []).extend(ids)
+        batch = OfferBatch.of(offers)
+        self._knows(name, batch.hostnames)
+        self._by_offer.update(dict.fromkeys(batch.by_id, name))
+        self._offers_of.setdefault(name, []).extend(batch.by_id)
 
     def forget(self, name: str) -> None:
         """The service is gone. The next one gets its bit, and so hears of its agents too."""

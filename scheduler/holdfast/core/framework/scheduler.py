@@ -5,10 +5,8 @@ whose a status is; a failed call goes back to the core that made it. All writes 
 commit. The cores know nothing of each other.
 """
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from operator import attrgetter
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
@@ -43,6 +41,7 @@ from holdfast.core.framework.strays import StrayTasks
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView, with_removed
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.offers.batch import OfferBatch, OffersByRole
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.backups_in_use import tell_of_copies
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
@@ -435,21 +434,17 @@ class FrameworkScheduler:
             self._inboxes.put(service.name, command, at_once=True)
 
     def _offers(self, offers: Sequence[Offer], now: float) -> None:
-        by_role = self._services.by_role
-        offered = set(map(attrgetter("role"), offers))
-        takers = {r: by_role[r] for r in offered & by_role.keys() if not self._holds(by_role[r])}
-        if len(offered) == len(takers) == 1:  # as in most events, which can have thousands
-            self._inboxes.put(takers[offers[0].role], ev.OffersReceived(tuple(offers), now))
-            return
-        sorted_: dict[str, list[Offer]] = defaultdict(list)
-        unwanted = []
-        for offer in offers:
-            if (name := takers.get(offer.role)) is None:
-                unwanted.append(offer.id)
+        by_service: dict[str, OfferBatch] = {}
+        unwanted: list[str] = []
+        for role, batch in OffersByRole.of(offers).batches.items():
+            if (name := self._services.by_role.get(role)) is None or self._holds(name):
+                unwanted += batch.by_id
+            elif name in by_service:  # all offers of a host must come in one event
+                by_service[name] = OfferBatch(by_service[name] + batch)
             else:
-                sorted_[name].append(offer)
-        for name, of_it in sorted_.items():
-            self._inboxes.put(name, ev.OffersReceived(tuple(of_it), now))
+                by_service[name] = batch
+        for name, batch in by_service.items():
+            self._inboxes.put(name, ev.OffersReceived(batch, now))
         if unwanted:
             self._out.effects.append(ef.Decline(tuple(unwanted), REFUSE_SECONDS))
 

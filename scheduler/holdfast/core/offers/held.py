@@ -5,11 +5,12 @@ of a step does not grow with the cluster.
 """
 
 from collections import deque
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field
 
 from holdfast.core.events import OffersReceived
 from holdfast.core.instances.requirement import Requirement
+from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.offers.groups import Grouping
 from holdfast.core.pacing import take
 from holdfast.core.placement.owner import RESOURCE_ID
@@ -73,11 +74,11 @@ class HeldOffers:
     def beside(self) -> Beside:
         return Beside(self.more, self._unexplained.values(), self._made_after)
 
-    def add(self, offers: Sequence[Offer], made_after: float) -> None:
+    def add(self, offers: OfferBatch, made_after: float) -> None:
         """Take offers in. They tell nothing of what has happened since `made_after`."""
-        by_id = {offer.id: offer for offer in offers}
+        by_id = offers.by_id
         self._made_after |= dict.fromkeys(by_id, made_after)
-        self._find_unrecorded(offers)
+        self._find_unrecorded(offers.reserved.values())
         if not self._waiting and len(self._at_hand) + len(offers) <= GROUP:
             self._at_hand |= by_id
         else:

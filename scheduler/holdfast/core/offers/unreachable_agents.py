@@ -14,6 +14,7 @@ from dataclasses import replace
 from immutables import Map
 
 from holdfast.core.disruption.advice import has_check, replace_command
+from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool, pools
@@ -61,9 +62,9 @@ class UnreachableAgents:
         else:
             self._found(status.agent_id, now)
 
-    def offered(self, offers: Iterable[Offer], now: float) -> None:
+    def offered(self, offers: OfferBatch, now: float) -> None:
         """The agents make offers."""
-        agents = {offer.agent_id: offer.hostname for offer in offers}
+        agents = offers.hostnames
         self.last_offer = now
         self._hostnames.update(agents)
         self._offered_at.update(dict.fromkeys(agents, now))

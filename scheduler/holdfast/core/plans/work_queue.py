@@ -69,7 +69,9 @@ class WorkQueue:
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
         self._changes = ledger.follow()
-        self._to_take_in = dict.fromkeys(ledger.instance_names()) | self._changes
+        self._to_take_in = dict.fromkeys(ledger.instance_names())
+        if ledger.leaving() is not None:
+            self._to_take_in |= self._changes
         self._changes.clear()
         self._changed_types = {spec.type for spec in ledger.service.pods}
         self._to_decide: list[Entry] = []

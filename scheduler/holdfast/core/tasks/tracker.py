@@ -163,7 +163,7 @@ class TaskTracker:
         return self._pending.has_more or self._reconciler.unfinished or self._silent.has_more
 
     def _begin_round(self, now: float) -> None:
-        self._unlisted, self._listed = dict.fromkeys(self._ledger.pods), []
+        self._unlisted, self._listed = self._ledger.pod_names(), []
         self._reconciler.prepare()
         if len(self._unlisted) <= MOST_LISTED:
             self._list_tasks(now)
