@@ -13,7 +13,7 @@ from holdfast_executor.contract.report import Report
 MOST_FROM_MASTER = 48
 """Events, offers and reports of executors for one step. The offers of one event stay together."""
 
-STATUS_WEIGHT = 3
+STATUS_WEIGHT = 2
 """A status counts so often, unless it answers a question: then it seldom changes a record."""
 
 _STEP_OF_ITS_OWN = 1_000
