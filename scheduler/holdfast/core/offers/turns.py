@@ -55,7 +55,8 @@ class Turns:
         for_all = wanted <= FEW or (not more and now >= self._all_at + ALL_SECONDS)
         if for_all:
             self._all_at, self._told, self._refusals = now, self._refusals, {}
-        return Round(pools, for_all, is_large=more or len(pools) >= min(wanted, FEW // 2))
+        agents = max(len(pools), len(self._ledger.index.counts))
+        return Round(pools, for_all, is_large=more or len(pools) >= wanted or agents >= FEW // 2)
 
     def due(self, round_: Round, wanted: Collection[Requirement]) -> Iterator[Requirement]:
         """Yield the instances that are to be tried, and have not been, in their order."""

@@ -69,6 +69,15 @@ def test_each_offer_is_answered_once_in_short_steps():
     assert max(sum(isinstance(each, ef.Accept) for each in step) for step in steps) <= 4
 
 
+def test_a_few_offers_take_short_steps_too_if_the_service_has_many_agents(monkeypatch):
+    world = world_of(AGENTS)
+    use(world, offers_of(world)[:20])
+    monkeypatch.setattr(evaluator, "MOST_WORK", 1)
+    steps = use(world, offers_of(world)[20:24])
+    assert len(places(world)) == 24
+    assert max(sum(isinstance(each, ef.Accept) for each in step) for step in steps) == 1
+
+
 def test_a_rescinded_offer_is_not_used():
     world = world_of(AGENTS)
     offers = offers_of(world)
