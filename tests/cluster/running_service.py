@@ -205,6 +205,20 @@ class Scheduler:
         except (requests.ConnectionError, requests.Timeout):
             return False
 
+    def is_subscribed(self) -> bool:
+        """After a restart the API answers from the records before that."""
+        return self.answers() and bool(self.told("health")["connected"])
+
+    def has_reconciled(self) -> bool:
+        """Whether it is subscribed, and Mesos has told this process which tasks run."""
+        if not self.answers():
+            return False
+        health = self.told("health")
+        return health["connected"] and not any(
+            each["severity"] != "info" and "has not yet told which tasks run" in each["text"]
+            for each in health["conditions"]
+        )
+
     def told(self, path: str) -> Told[Any]:
         """The JSON object at `path` under /v1, whatever the status."""
         body = self.get(path)
@@ -234,11 +248,11 @@ class Scheduler:
         return f"what {self.url}/v1/{path} answered ({ran}; log {self.log_file}): {body}"
 
     def is_well(self) -> bool:
-        """Deployed, and nothing left to recover; fails when the process has ended."""
+        """Reconciled, deployed, and nothing left to recover; fails when the process has ended."""
         assert self._process is not None
         code = self._process.poll()
         assert code is None, f"the scheduler ended with exit code {code}\n{self.log[-6000:]}"
-        if not self.answers():
+        if not self.has_reconciled():
             return False
         plans = {name: self.told(f"plans/{name}")["status"] for name in ("deploy", "recovery")}
         return set(plans.values()) == {"COMPLETE"}

@@ -88,8 +88,7 @@ class Site:
             port=self.port,
             options=self.options if options is None else options,
         ).start()
-        wait_until("it leads", lambda: self.scheduler.answers())
-        wait_until("it is subscribed", lambda: self.scheduler.get("health")["connected"])
+        wait_until("it is subscribed", self.scheduler.is_subscribed)
 
     def write_policy(self, regions="eu", repositories="archive-eu", wait=True):
         told = self.scheduler.log.count("is in force") if wait else 0

@@ -75,7 +75,7 @@ def test_a_server_waits_for_all_data_whatever_the_records_say(
         wiped(cluster)
         service.set_environment(HOLDFAST_REBUILD="rows")
         service.start()
-        wait_until("it is subscribed", service.answers)
+        wait_until("it is subscribed", service.is_subscribed)
         (filling,) = (each["id"] for each in service.get("volumes") if "half_restored" in each)
         (data,) = (
             found

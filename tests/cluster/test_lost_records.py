@@ -165,7 +165,7 @@ def test_lost_records_are_made_again(cluster_factory: ClusterFactory, tmp_path: 
 
 def classes(running: Scheduler) -> dict[str, str]:
     """What is reserved and running, and whether the records explain it."""
-    return {one["name"]: one["class"] for one in running.get("orphans")["items"]}
+    return {one["name"]: one["class"] for one in running.told("orphans")["items"]}
 
 
 def changed(running: Scheduler, before: Mapping[str, str]) -> set[str]:
@@ -208,7 +208,7 @@ def test_what_older_records_do_not_know_is_left_alone(
 
         restored(cluster, older)  # there are no newer ones: the operator goes back
         running.start()
-        wait_until("it is told", lambda: running.answers() and running.get("health")["notes"])
+        wait_until("it is told", lambda: running.is_subscribed() and running.get("health")["notes"])
         wait_until("its agent is known", lambda: running.get("orphans")["items"])
         body = {"names": [moved]}
         assert requests.post(f"{running.url}/v1/orphans/apply", json=body, timeout=10).ok

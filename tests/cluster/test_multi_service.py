@@ -39,12 +39,8 @@ def cluster(cluster_factory: ClusterFactory) -> Cluster:
 @pytest.fixture
 def scheduler(cluster: Cluster, tmp_path: Path) -> Iterator[Scheduler]:
     with Scheduler(cluster, None, tmp_path, multi=FRAMEWORK).start() as started:
-        wait_until("it is subscribed", lambda: is_subscribed(started))
+        wait_until("it is subscribed", started.is_subscribed)
         yield started
-
-
-def is_subscribed(scheduler: Scheduler) -> bool:
-    return scheduler.answers() and bool(scheduler.get("health")["connected"])
 
 
 def host(scheduler: Scheduler, name: str, greeting: str = "hello") -> requests.Response:
@@ -54,7 +50,7 @@ def host(scheduler: Scheduler, name: str, greeting: str = "hello") -> requests.R
 
 
 def is_well(scheduler: Scheduler, key: str) -> bool:
-    if not scheduler.answers():
+    if not scheduler.has_reconciled():
         return False
     plans = (scheduler.get(f"service/{key}/plans/{p}") for p in ("deploy", "recovery"))
     return {plan.get("status") for plan in plans} == {"COMPLETE"}

@@ -291,7 +291,7 @@ def test_redis_begins_anew_in_another_cluster_while_the_first_serves(
         options = ("--backup-repositories", str(own))
         fleet = Scheduler(elsewhere, None, folder, multi="fleet", port=8052, options=options)
         with fleet.start():
-            wait_until("it is subscribed", fleet.answers)
+            wait_until("it is subscribed", fleet.is_subscribed)
             given = (str(SERVICES / "redis/svc.yml"), "--env-file", str(folder / "one.env"))
             watched = ("--from", source, "--watch", "--timeout", "90")
             holdfast(fleet.url, "service", "add", *given, *watched)
@@ -322,7 +322,7 @@ def test_of_many_services_each_has_backups_and_all_lost_records_come_back(
         return f"{framework.url}/v1/service/{name}"
 
     with framework.start():
-        wait_until("it is subscribed", framework.answers)
+        wait_until("it is subscribed", framework.is_subscribed)
         backup = back_up(add("clock"), "base")
         add("copy", "--from", f"clock/{backup}")
         (copied_from,) = (

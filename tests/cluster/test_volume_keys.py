@@ -112,7 +112,7 @@ def test_of_many_services_the_keys_come_back_from_the_repository(cluster, tmp_pa
         return "volume-keys-not-copied" not in it.codes()
 
     with framework.start():
-        wait_until("it is subscribed", framework.answers)
+        wait_until("it is subscribed", framework.is_subscribed)
         holdfast(framework.url, "service", "add", str(it.svc_yml), "--watch", "--timeout", "60")
         it.wait_proven()
         wait_until("the key is copied", settled)

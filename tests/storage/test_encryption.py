@@ -92,8 +92,7 @@ class Site:
 
     def start(self):
         self.scheduler.start()
-        wait_until("it leads", self.scheduler.answers, 120)
-        wait_until("it is subscribed", lambda: self.scheduler.get("health")["connected"])
+        wait_until("it is subscribed", self.scheduler.is_subscribed, 120)
 
     def svc_yml(self, name, *keys, of_class="open", more=""):
         text = SVC_YML.replace("VOLUME", ", ".join(keys)).replace("CLASS", of_class)

@@ -64,7 +64,7 @@ def test_neither_users_nor_secrets_nor_programs_of_others(cluster: Cluster, tmp_
         file.write_text(value)
     options = ("--user", "nobody", "--secrets-dir", str(tmp_path / "secrets"))
     with Scheduler(cluster, None, tmp_path, multi="teams", options=options).start() as scheduler:
-        wait_until("it is subscribed", lambda: scheduler.answers() and connected(scheduler))
+        wait_until("it is subscribed", scheduler.is_subscribed)
         refused = add(scheduler, "evil", "root", "password")
         assert refused.status_code == 400
         assert "this scheduler allows only nobody" in refused.json()["message"]
@@ -83,7 +83,3 @@ def test_neither_users_nor_secrets_nor_programs_of_others(cluster: Cluster, tmp_
         assert requests.post(url, json={"SNAPSHOT_NAME": "daily"}, timeout=15).status_code == 200
         wait_until("the backup ran", lambda: written(cluster, "snapshot") == {"daily"}, 60)
         assert written(cluster, "seen") == {"own"}
-
-
-def connected(scheduler: Scheduler) -> bool:
-    return bool(scheduler.get("health")["connected"])
