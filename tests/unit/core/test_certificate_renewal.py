@@ -14,9 +14,11 @@ from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.pods import Certified
 from holdfast.core.settings import CoreSettings
 from holdfast.core.shortage import Shortage, Signer, Stage
+from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
 from tests.commands import status_of
+from tests.unit.core.tasks.test_echo import answer
 from tests.unit.core.test_plan_engine import build, task, with_pod
 from tests.unit.core.world import World
 
@@ -76,6 +78,19 @@ def test_nothing_is_restarted_early_or_without_being_asked_to() -> None:
         world.settle(30)
         assert world.launched == []
         assert world.killed == []
+
+
+def test_a_renewal_waits_for_the_echo_and_no_longer(monkeypatch):
+    world = Renewing()
+    world.conduct = replace(world.conduct, echoes=True)
+    world.start(world.core.ledger.service, signed_by(OURS))
+    world.settle(20)
+    monkeypatch.setattr(world, "_call_the_roll", list)  # it would answer at once
+    (question,) = filter(asks_for_echo, world.step(after=336 * DAY))
+    assert world.killed == []
+    ((task_id, _),) = question.tasks
+    world.step(answer(task_id), after=0.01)
+    assert world.killed == ["db-0-a"]
 
 
 def test_one_is_restarted_after_the_other_and_then_nobody() -> None:
