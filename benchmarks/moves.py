@@ -201,7 +201,7 @@ def measure(case: Case, rounds: int) -> list[Row]:
         Row("the move / one copy by rsync", times.move / times.rsync, "", LONGER, headline=True),
         Row("the same ratio for one copy and the pause by hand", 1 + by_hand / times.rsync, ""),
         Row("the whole job by hand: three passes, checksums, stop and start", whole_job, "s"),
-        Row("the move, times as long as that", times.move / whole_job, "", LONGER),
+        Row("the move / the whole job by hand", times.move / whole_job, "", LONGER),
         Row("stop, last pass and start by hand", by_hand, "s"),
         Row("the same with a comparison of checksums", by_hand + times.checksums, "s"),
         Row(
