@@ -18,6 +18,7 @@ RELEASES: Mapping[int, str] = {
     9: "0.13.0",
     10: "0.14.0",
     11: "0.15.0",
+    12: "0.17.0",
 }
 """The first release that wrote each format."""
 
