@@ -43,6 +43,7 @@ setup(
         **{top: ["py.typed"] for top in SOURCES},
         "holdfast.api.page": ["files/*"],
         "holdfast.ready_made": ["services/*/*"],
+        "": ["*.lock.json"],
     },
     install_requires=tested(
         "addict",
@@ -78,8 +79,8 @@ setup(
     ),
     extras_require={
         "notify": tested("apprise"),
-        "package": tested("pex"),
-        "playground": tested("psutil", "pypi-simple"),
+        "package": tested("pex", "py-rattler", "pyelftools"),
+        "playground": tested("psutil", "py-rattler", "pyelftools", "pypi-simple"),
         "test": tested(
             "aiosmtpd",
             "apprise",
@@ -101,6 +102,8 @@ setup(
             "psutil",
             "psycopg",  # the client of PostgreSQL; the next one has libpq for it
             "psycopg-binary",
+            "py-rattler",
+            "pyelftools",
             "PyMySQL",  # the client of services/mariadb-galera
             "pypi-simple",
             "pytest",
