@@ -22,6 +22,11 @@ CAPABILITIES = (
 """Capabilities of every service. Without GPU_RESOURCES agents with GPUs would offer it nothing,
 not even its own volumes."""
 
+SMALLEST_OFFERS = {"cpus": 0.01, "mem": 32.0}
+"""An agent is offered if it has one of these amounts free, which is the default of Mesos. DC/OS
+asks for both and a port, so a move or a change of a volume would wait for CPUs that it does not
+need. Masters before Mesos 1.8 ignore the field."""
+
 
 def framework_info(
     name: str,
@@ -37,10 +42,13 @@ def framework_info(
     Tasks are checkpointed, so they survive an agent's restart, and are kept for two weeks while no
     scheduler is connected. Neither can change after the framework is registered.
     """
+    amounts = [{"quantities": {kind: {"value": least}}} for kind, least in SMALLEST_OFFERS.items()]
+    filters = {"min_allocatable_resources": {"quantities": amounts}}
     info: Json = {
         "name": name,
         "user": user,
         "roles": list(roles),
+        "offer_filters": dict.fromkeys(roles, filters),
         "checkpoint": True,
         "failover_timeout": FAILOVER_TIMEOUT_SECONDS,
         "capabilities": [{"type": capability} for capability in CAPABILITIES],
