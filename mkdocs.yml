@@ -61,6 +61,7 @@ nav:
       - Frameworks for pymesos: pymesos.md
   - Run it:
       - Installing: installing.md
+      - Runtimes: runtimes.md
       - Production checklist: production-checklist.md
       - Upgrading: upgrading.md
       - Running the scheduler: operations.md

@@ -43,6 +43,7 @@ setup(
         **{top: ["py.typed"] for top in SOURCES},
         "holdfast.api.page": ["files/*"],
         "holdfast.ready_made": ["services/*/*"],
+        "holdfast.runtimes": ["start.sh"],
         "": ["*.lock.json"],
     },
     install_requires=tested(

@@ -31,8 +31,8 @@ _CHARACTERS = [sys.intern(chr(number)) for number in range(256)]
 """Keeps them interned, for `_byte_code`."""
 _ON_DEMAND = """
     __main__ attached_container attached_process bootstrap check_output container_check
-    container_runner downloads drills entered_container nested operator_api progress session
-    sessions tls transfer unpack websocket
+    container_runner downloads drills entered_container nested operator_api progress runtimes
+    session sessions tls transfer unpack websocket
     contract.archive_import contract.downloads contract.drill contract.mustache contract.progress
     contract.session_order contract.start_command volumes.snapshot_keys
 """

@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 
-from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME
+from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, ENV_RUNTIME_PATH, UNPACK_NAME
 from holdfast_executor.contract.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -65,6 +65,10 @@ def _run_executor() -> int:
     reactor = Reactor()
     runner = supervisor.Supervisor(reactor, found, tls, own_environment, log, stdout, stderr)
     reactor.handle_signals(lambda: runner.shutdown("the executor received a signal to stop"))
+    if runtime_path := own_environment.get(ENV_RUNTIME_PATH):
+        from holdfast_executor import runtimes
+
+        runtimes.keep(reactor, runtime_path, log)
     runner.start()
     try:
         reactor.run()

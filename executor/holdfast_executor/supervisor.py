@@ -15,6 +15,7 @@ from holdfast_executor.agent_link import AgentLink
 from holdfast_executor.contract import (
     DOWNLOADS_LABEL,
     ENV_CONTAINER,
+    ENV_RUNTIME_PATH,
     ENV_SECRET_FILES,
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
@@ -375,6 +376,8 @@ class Supervisor:
             self._environment, address, image=launch.container is not None
         )
         inherited.update(scratch.variables(launch, sandbox, within))
+        if "PATH" in variables and ENV_RUNTIME_PATH in inherited:
+            variables["PATH"] = f"{inherited[ENV_RUNTIME_PATH]}:{variables['PATH']}"
         persistent = {**self._persistent, **{volume.path: volume for volume in launch.volumes}}
         mark = os.urandom(8).hex()
         return TaskPlan(

@@ -15,7 +15,7 @@ import stat
 import sys
 from collections.abc import Callable, Sequence
 
-from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
+from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER, RUNTIMES_FOLDER
 from holdfast_executor.contract.light_typing import IO, TYPE_CHECKING
 from holdfast_executor.volumes.paths import Volumes
 
@@ -27,7 +27,7 @@ ARCHIVES = (".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", "
 """File names that Mesos' fetcher unpacks; the content determines the format."""
 PACKED = ".gz"
 """The ending of a single compressed file."""
-OURS = (ARCHIVE_NAME, FETCHED_FOLDER, "stdout", "stderr")
+OURS = (ARCHIVE_NAME, FETCHED_FOLDER, RUNTIMES_FOLDER, "stdout", "stderr")
 """Reserved names at the top of the sandbox."""
 CHUNK = 1 << 20
 SHOWN = 3

@@ -212,6 +212,7 @@ DECLARED: Mapping[str, Feature] = {
             "DrillSchedule.drills",
         ),
     ),
+    "runtimes": Feature(12, ("PodSpec.runtimes",)),
 }
 """Declare each new feature here."""
 

@@ -29,6 +29,11 @@ ENV_VOLUMES = "HOLDFAST_VOLUMES"
 accident.
 """
 
+ENV_RUNTIME_PATH = "HOLDFAST_RUNTIME_PATH"
+"""The folders that the start command has put at the front of PATH."""
+RUNTIMES_FOLDER = ".runtimes"
+"""The folder of the sandbox with a link to each runtime."""
+
 CONFIG_TEMPLATE_PREFIX = "CONFIG_TEMPLATE_"
 CONFIG_TEMPLATE_FOLDER = "config-templates"
 FETCHED_FOLDER = ".fetched"

@@ -7,6 +7,7 @@ from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecu
 from contextvars import copy_context
 from dataclasses import field
 from functools import partial
+from pathlib import Path
 from typing import Annotated, Any, Protocol, TypeVar
 
 from fastapi import Depends, Response
@@ -108,7 +109,7 @@ class Context:
     many: bool = False
     read: Read = Hosted.read
     settings: Mapping[str, str] | None = None
-    artifacts: Mapping[str, bytes] = field(default_factory=dict)
+    artifacts: Mapping[str, bytes | Path] = field(default_factory=dict)
     answer_seconds: float = 10.0
     ask_master: AskMaster = no_master
     agents: Agents = NO_AGENTS

@@ -143,8 +143,8 @@ NONE = Repositories((), Path(), "")
 """Those of a scheduler without `--backup-repositories`."""
 
 
-def read_repositories(path: Path) -> Repositories:
-    """Return what the file says. Raises BadRepositories."""
+def read_repositories(path: Path, own_restic: Path | None = None) -> Repositories:
+    """Return what the file says. `own_restic` wins over that in PATH. Raises BadRepositories."""
     report = Report(str(path), PLACES, has_secrets=True)
     found: list[Repository] = []
     records = ""
@@ -153,11 +153,11 @@ def read_repositories(path: Path) -> Repositories:
     if report.errors:
         listed = "".join(f"\n  {problem}" for problem in sorted(report.warnings + report.errors))
         raise BadRepositories(f"the file of --backup-repositories cannot be used:{listed}")
-    restic = shutil.which("restic")
+    restic = own_restic or shutil.which("restic")
     if restic is None:
         raise BadRepositories(
             "--backup-repositories needs the program restic, which is not in the PATH of the"
-            " scheduler. Agents get it from there; they need not have it"
+            " scheduler. Install it there, or use --runtimes. Agents get it from the scheduler"
         )
     digest = hashlib.sha256(Path(restic).read_bytes()).hexdigest()
     warnings = (*report.warnings, *(doubt for each in found for doubt in each.doubts))

@@ -307,7 +307,8 @@ class Core:
                 parts.storage.answered(event, now)
             case ev.ShortageChanged(shortage):
                 self.ledger.keys = shortage.keys
-                parts.coordinator.set_shortage(shortage)
+                runtimes = parts.gate.shortage.runtimes  # fixed at the start
+                parts.coordinator.set_shortage(replace(shortage, runtimes=runtimes))
                 session.short_since = now
                 parts.evaluator.launcher.signer = shortage.signer
             case ev.AgentsDeactivated(since):

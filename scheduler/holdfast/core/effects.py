@@ -213,6 +213,7 @@ class ReadFetchError:
 
     `FetchErrorRead` is the answer, in any case. The ids of all launches begin with `executors`;
     `failed` is that of this one, which need not be the last by then.
+    With `ended_at`, the time of the failure, it asks why the executor ended before its task began.
     """
 
     pod: str
@@ -221,6 +222,7 @@ class ReadFetchError:
     framework_id: str
     executors: str
     failed: str | None = None
+    ended_at: float | None = None
 
 
 @frozen

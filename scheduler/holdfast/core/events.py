@@ -214,11 +214,12 @@ class AgentsDeactivated:
 
 @frozen
 class FetchErrorRead:
-    """Why the files of a task could not be fetched; "" when its agent does not tell."""
+    """The answer to a `ReadFetchError`. The text is "" when the agent does not tell."""
 
     pod: str
     task_id: str
     text: str
+    ended_at: float | None = None
 
 
 @frozen

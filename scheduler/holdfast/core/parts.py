@@ -40,6 +40,7 @@ from holdfast.core.recovery.countdown import Countdown
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import CoreSettings
+from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import Echo
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.news import News
@@ -103,6 +104,8 @@ class Parts:
             Switchovers(ledger, self.out, KnownRoles(ledger), new_id),
             self.news,
         )
+        if settings.runtimes is not None:
+            self.gate.shortage = Shortage(runtimes=frozenset(settings.runtimes.digests))
         self.stopper = TaskStopper(ledger, self.out, new_id, self.gate)
         self.tasks = TaskTracker(
             *(ledger, self.out, self.reconciler, self.readiness, self.failed_calls),

@@ -8,6 +8,7 @@ from typing import NamedTuple, Self
 from holdfast.core.records.encryption import Keys
 from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, SecretSpec, TaskSpec
+from holdfast.service.runtimes import missing_runtime
 from holdfast_executor.contract.confidential import Secret
 
 
@@ -83,6 +84,7 @@ class Shortage:
     made, "" if they can; `signer` makes them. `versions` has the secrets that this scheduler has
     seen change, by path. `marks` stand for the present values of the secrets whose change starts a
     plan, the latest last; they say nothing about the values. `keys` are those of volumes.
+    `runtimes` are those that this scheduler serves.
     """
 
     secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
@@ -91,6 +93,7 @@ class Shortage:
     versions: Mapping[str, tuple[Version, ...]] = field(default_factory=dict)
     marks: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     keys: Keys = field(default_factory=Keys)
+    runtimes: frozenset[str] = frozenset()
 
     def of_own(self, spec: PodSpec, tasks: Collection[str]) -> str | None:
         """Return which of their own secrets those tasks lack. No other task waits for these."""
@@ -108,4 +111,6 @@ class Shortage:
             task.transport_encryption for task in spec.tasks if task.name in names
         ):
             lacking.append(f"for a certificate: {self.certificates}")
+        if missing := missing_runtime(spec, self.runtimes):
+            lacking.append(f"for {missing}")
         return f"it waits {'; '.join(lacking)}" if lacking else None

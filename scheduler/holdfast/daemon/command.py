@@ -38,6 +38,7 @@ from holdfast.engine.exit import (
     Ending,
     Fatal,
 )
+from holdfast.frozen import replace
 from holdfast.images.checker import ImageChecker
 from holdfast.inputs.arguments import Amount, given_twice
 from holdfast.inputs.env_file import read_env_file
@@ -55,6 +56,7 @@ from holdfast.notify.routes import BadRoutes
 from holdfast.notify.sender import Sender
 from holdfast.notify.targets import open_routes
 from holdfast.ready_made import SvcYml
+from holdfast.runtimes.folder import RuntimeFolder, read_runtimes
 from holdfast.secrets.settings import SecretSettings, SettingsError
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
@@ -62,6 +64,7 @@ from holdfast.service.policy.model import NO_POLICY, SitePolicy
 from holdfast.service.policy.read import BadPolicy, read_policy
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import rendered, without_login
+from holdfast.service.runtimes import runtime_variables
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
 from holdfast.state.process_lock import ProcessLock, lock_folder
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
@@ -178,6 +181,12 @@ class _Command(click.Command):
     help="With --rebuild and --multi: has a folder for each service, with svc.yml and service.env.",
 )
 @click.option("--backup-repositories", type=FILE, help="Where the backups of svc.yml go.")
+@click.option(
+    "--runtimes",
+    metavar="FOLDER",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="Serve Python, rsync and servers from this folder, so that agents need none installed.",
+)
 @click.option("--storage", type=FILE, help="The storage classes for replicated volumes.")
 @click.option(
     "--policy",
@@ -260,7 +269,10 @@ def _taken(settings: type[S], given: dict[str, Any]) -> S:
 
 
 def _run(options: Options) -> None:
-    environment, zk_login = without_login(_environment(options.env_file))
+    runtimes = _runtimes(options.runtimes)
+    environment, zk_login = without_login(
+        {**_environment(options.env_file), **runtime_variables(runtimes.digests)}
+    )
     rendered.add(environment)
     settings = _settings(environment)
     own = service = None
@@ -268,14 +280,14 @@ def _run(options: Options) -> None:
         own = OwnDefinition(options.svc_yml, environment, settings, _warn)
         service = own.service
         _check_secrets(options, service)
-    framework = _framework(options, settings, service)
+    framework = replace(_framework(options, settings, service), runtimes=tuple(runtimes.digests))
     storage = _storage(options, service)
     policy = _check_policy(options.policy)
     sender = _sender(options.notify, framework.name)
     repositories = None
     if options.backup_repositories is not None:
         try:
-            repositories = read_repositories(options.backup_repositories)
+            repositories = read_repositories(options.backup_repositories, runtimes.restic)
         except BadRepositories as error:
             raise Fatal(str(error), EXIT_BAD_INPUT) from error
         for problem in repositories.warnings:
@@ -347,6 +359,7 @@ def _run(options: Options) -> None:
         own.variables if own else {},
         storage.check,
         ImageChecker(ending.stop),
+        runtimes,
     )
     check_images = partial(for_update, peek=store.peek, checker=prepared.images, policy=policy)
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
@@ -440,6 +453,13 @@ def _zookeeper(address: str) -> ZkAddress:
 def _environment(env_file: Path | None) -> Mapping[str, str]:
     try:
         return {**os.environ, **(read_env_file(env_file, _warn) if env_file else {})}
+    except InputError as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+
+
+def _runtimes(folder: Path | None) -> RuntimeFolder:
+    try:
+        return read_runtimes(folder)
     except InputError as error:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
 

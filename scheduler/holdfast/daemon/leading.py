@@ -318,6 +318,7 @@ class Leader:
             executor=settings.executor,
             domains=settings.domains,
             backup_program=self.prepared.backup_program,
+            runtimes=self.prepared.runtimes.served(self._artifacts),
         )
 
     def _delivery(self, core: FrameworkScheduler, stored: Mapping[str, Record]) -> Delivery | None:

@@ -41,6 +41,7 @@ class Options:
     env_file: Path | None
     notify: Path | None
     backup_repositories: Path | None
+    runtimes: Path | None
     storage: Path | None
     policy: Path | None
     restore_records: str | None

@@ -15,6 +15,7 @@ from holdfast.service.load import loads, open_file
 from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import without_login
+from holdfast.service.runtimes import runtime_variables
 from holdfast.service.settings.staying import undecided, why_undecided
 
 SVC_YML, VARIABLES = "svc.yml", "service.env"
@@ -52,6 +53,7 @@ def _service(folder: Path, framework: Framework, warn: Warn) -> tuple[Hosted, Se
         "FRAMEWORK_ZOOKEEPER": framework.zookeeper,
         "FRAMEWORK_PRINCIPAL": framework.principal,
         "FRAMEWORK_USER": framework.user,
+        **runtime_variables(framework.runtimes),
         **without_login(given)[0],
     }
     files: dict[str, str] = {}

@@ -26,6 +26,7 @@ from holdfast.mesos.access import Access
 from holdfast.mesos.agents import Agents
 from holdfast.mesos.channel import CallResult, rejected
 from holdfast.mesos.inventory import Inventory, ask_master
+from holdfast.runtimes.folder import NO_RUNTIMES, RuntimeFolder
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 
@@ -80,6 +81,7 @@ class Prepared:
         settings: Mapping[str, str] | None = None,
         check_storage: Callable[[ServiceSpec], None] = lambda _spec: None,
         images: ImageChecker | None = None,
+        runtimes: RuntimeFolder = NO_RUNTIMES,
     ) -> None:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
@@ -94,7 +96,8 @@ class Prepared:
         self.images = images or ImageChecker()
         self.repositories = repositories
         source: Any = self.awaited
-        artifacts = {self.executor: content}
+        self.runtimes = runtimes
+        artifacts = {self.executor: content, **runtimes.artifacts()}
         if repositories is not None:
             artifacts[repositories.artifact] = repositories.restic.read_bytes()
 

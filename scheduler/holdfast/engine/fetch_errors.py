@@ -1,4 +1,4 @@
-"""Reads why an agent could not fetch the files of a task: only the output of the launch says so."""
+"""Reads why a fetch failed, or an executor did not start: only the output of the launch says so."""
 
 import re
 from collections.abc import Callable
@@ -11,10 +11,13 @@ from holdfast.engine.background import Asker
 from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import Output, OutputWanted
 from holdfast.service.redact import without_logins
+from holdfast_executor.contract.start_command import CANNOT_START
 
 LINES = 100
 _FAILED = re.compile(r"Failed to fetch '([^']+)': (.+)")
 """How the fetcher of Mesos ends (fetcher.cpp); the rest of the line is the reason."""
+_NO_REASON = re.compile(r"[IW]\d{4} |(\S+Z )?holdfast-executor: |Failed to set .*limit")
+"""Notes of Mesos and of the executor. The core has better words for a refused limit."""
 
 log = structlog.get_logger("holdfast.engine.fetch_errors")
 
@@ -37,15 +40,21 @@ class FetchErrorReader(Asker[ReadFetchError, FetchErrorRead]):
             last=question.failed,
         )
         try:
-            return FetchErrorRead(
-                question.pod, question.task_id, fetch_error(self._read(wanted).text)
-            )
+            output = self._read(wanted).text
         except NoAnswer as problem:
             return self.failed(question, str(problem))
+        text = fetch_error(output) if question.ended_at is None else start_error(output)
+        return FetchErrorRead(question.pod, question.task_id, text, question.ended_at)
 
     def failed(self, question: ReadFetchError, reason: str) -> FetchErrorRead:
         log.info("cannot read why a fetch failed", task=question.task_id, why=reason)
         return FetchErrorRead(question.pod, question.task_id, "")
+
+
+def start_error(output: str) -> str:
+    """Return the line with which an executor that did not start has ended; "" without one."""
+    line = output.strip().rpartition("\n")[2].removeprefix(CANNOT_START)
+    return "" if _NO_REASON.match(line) else without_logins(line, anywhere=True)
 
 
 def fetch_error(output: str) -> str:

@@ -85,7 +85,7 @@ _BACKUP_ID = r" ([0-9a-f]{8}) of "
 
 _OF_MESOS = (
     (Sign.OUT_OF_MEMORY, r"Memory limit exceeded: "),  # with cgroups v2, no limit follows
-    (Sign.FETCH_FAILED, r"Failed to fetch all URIs"),
+    (Sign.FETCH_FAILED, r"Failed to fetch all URIs|cannot fetch the runtime "),
     (Sign.DISK_FULL, r"exceeds quota"),
     (Sign.UNKNOWN_USER, r"[Nn]o such user|Failed to get user"),
     (Sign.EXECUTOR_TERMINATED, r"\AExecutor terminated\Z"),

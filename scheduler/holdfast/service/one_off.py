@@ -40,6 +40,7 @@ def work_changes(old: PodSpec, new: PodSpec, name: str) -> tuple[str, ...]:
         "env": (was.env, now.env),
         "configs": (was.configs, now.configs),
         "uris": (old.uris, new.uris),
+        "runtimes": (old.runtimes, new.runtimes),
         "image": (old.image_reference, new.image_reference),
     }
     return tuple(key for key, (before, after) in pairs.items() if before != after)

@@ -40,6 +40,7 @@ from holdfast.service.replicated_section import (
     read_replicated,
 )
 from holdfast.service.resource_section import read_resources, read_volumes
+from holdfast.service.runtimes import read_pod_runtimes
 from holdfast.service.sandbox_files import check_files
 from holdfast.service.size import MOST_INSTANCES, MOST_TASKS
 from holdfast.service.task_env import routed_settings
@@ -109,6 +110,7 @@ def read_pod(
         placement=read_placement(section),
         uris=tuple(text for _, _, text in uris),
         downloads=downloads,
+        runtimes=read_pod_runtimes(section),
         rlimits=read_rlimits(section),
         hooks=_hooks(section),
         allow_decommission=section.boolean("allow-decommission", False),

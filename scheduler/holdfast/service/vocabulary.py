@@ -76,7 +76,7 @@ RULE = Keys(("path", "message", *RULE_KINDS))
 POD = Keys(
     (
         *("count", "placement", "max-unavailable", "min-ready-secs", "min-serving-copies"),
-        *("allow-decommission", "shutdown-delay", "uris", "rlimits"),
+        *("allow-decommission", "shutdown-delay", "uris", "runtimes", "rlimits"),
         *("image", "networks", "volume", "volumes", "host-volumes", "external-volumes"),
         *("secrets", "resource-sets", "pre-reserved-role", "share-pid-namespace"),
         *("seccomp-unconfined", "seccomp-profile-name", "ipc-mode", "shm-size"),

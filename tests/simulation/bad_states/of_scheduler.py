@@ -278,6 +278,20 @@ def recovery_is_left_paused(stage):
     return OWN_COMMAND
 
 
+@STATES.row(Code.RUNTIME_MISSING)
+def a_start_names_a_runtime_that_the_scheduler_lacks(stage):
+    stage.install()
+    running = stage.scheduler.view.pods["db-0"].tasks[0].id
+    stage.update(pod={"runtimes": ["db-2.0"]})
+
+    def mend():
+        task = stage.scheduler.view.pods["db-0"].tasks[0]
+        assert (task.id, task.running) == (running, True)
+        stage.update()
+
+    return mend
+
+
 @STATES.row(Code.SECRET_MISSING)
 def the_file_of_a_secret_is_deleted(stage):
     file = stage.folder / "password"

@@ -151,7 +151,7 @@ def test_nothing_runs_of_an_archive_that_was_replaced(archive: Path, tmp_path: P
 def test_it_starts_where_memory_has_no_files(archive: Path, tmp_path: Path) -> None:
     """As on Linux before 3.17."""
     shutil.copy(archive, tmp_path)
-    program = f"import os\ndel os.memfd_create\n{START}"
+    program = "import os\ndel os.memfd_create\n" + START.replace("syscall(319", "syscall(9999")
     done = subprocess.run(
         [sys.executable, "-IS", "-c", program, ARCHIVE_NAME, digest(archive)],
         cwd=tmp_path,

@@ -1,8 +1,10 @@
 """Routes for files that agents fetch, and for the templates of configuration files."""
 
+from pathlib import Path
 from typing import Annotated
 
-from fastapi import Response
+from fastapi import HTTPException, Response
+from fastapi.responses import FileResponse
 
 from holdfast.api.answers import as_text, documented, look_up, new_router, ok_text
 from holdfast.api.context import Current
@@ -27,6 +29,10 @@ async def get_artifact(context: Current, name: ArtifactName) -> Response:
     """Return a file for agents. The content for a name never changes."""
     content = look_up("artifact", name, context.artifacts)
     headers = {"cache-control": "public, max-age=31536000, immutable"}
+    if isinstance(content, Path):
+        if not content.is_file():
+            raise HTTPException(404, f"{content.name} was removed from the folder of --runtimes.")
+        return FileResponse(content, media_type="application/octet-stream", headers=headers)
     return Response(content, media_type="application/octet-stream", headers=headers)
 
 

@@ -28,6 +28,7 @@ from holdfast.service.load import name_in
 from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import without_login
+from holdfast.service.runtimes import require_runtimes, runtime_variables
 from holdfast.service.settings.present import PresentSettings, present_settings
 from holdfast.service.settings.section import declared_in
 from holdfast.service.settings.staying import has_staying, with_staying
@@ -113,6 +114,7 @@ def variables(context: Context) -> dict[str, str]:
         "FRAMEWORK_ZOOKEEPER": framework.zookeeper,
         "FRAMEWORK_PRINCIPAL": framework.principal,
         "FRAMEWORK_USER": framework.user,
+        **runtime_variables(context.framework.runtimes),
     }
 
 
@@ -202,7 +204,9 @@ async def _in_turn(read: Callable[..., T], *arguments: object) -> T:
 async def _read(context: Context, hosted: Hosted) -> ServiceSpec:
     read = partial(_admitted, context) if context.many else context.read
     try:
-        return await _in_turn(read, hosted)
+        spec = await _in_turn(read, hosted)
+        require_runtimes(spec, context.framework.runtimes)
+        return spec
     except ServiceError as error:
         raise Unusable(str(error), error.errors) from None
     except SettingsError as error:

@@ -29,9 +29,10 @@ def of_certificates(view: View) -> Iterator[Condition]:
             text = f"no instance of {spec.type} can start: {why}"
             subject = Subject(About.POD, spec.type)
             severity = ERROR if _none_serves(view, spec) else None
-            yield condition(
-                Code.SECRET_MISSING, subject, view.short_since, text, "holdfast explain", severity
-            )
+            has_runtimes = view.shortage.runtimes.issuperset(spec.runtimes)
+            code = Code.SECRET_MISSING if has_runtimes else Code.RUNTIME_MISSING
+            since = view.short_since or view.begun
+            yield condition(code, subject, since, text, "holdfast explain", severity)
     pods = (spec for service in view.configs.values() for spec in service.pods)
     if not any(task.transport_encryption for spec in pods for task in spec.tasks):
         return

@@ -116,6 +116,12 @@ class Code(StrEnum):
     DEFINITION_REFUSED = "definition-refused", CRITICAL, "was refused", _UNTOUCHED
     COMMAND_NOT_ALLOWED = "command-not-allowed", CRITICAL, "waits for permission", _UNTOUCHED
     NAME_CLASH = "name-clash", CRITICAL, "has a name that leads to nobody", _UNTOUCHED
+    RUNTIME_MISSING = (
+        "runtime-missing",
+        WARNING,
+        "lacks a runtime",
+        "The data is kept, but an instance that stops cannot start again.",
+    )
     SECRET_MISSING = (
         "secret-missing",
         WARNING,

@@ -16,7 +16,13 @@ _OF_THE_SCHEDULER = {
     Fault.LOSE_ZOOKEEPER: (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST),
 }
 _OF_ALL = (About.SERVICE, About.POD, About.ENDPOINT)
-_NEVER = (Code.INTERNAL_ERROR, Code.SECRET_MISSING, Code.RECORDS_OUTDATED, Code.TASKS_UNCONFIRMED)
+_NEVER = (
+    Code.INTERNAL_ERROR,
+    Code.SECRET_MISSING,
+    Code.RUNTIME_MISSING,
+    Code.RECORDS_OUTDATED,
+    Code.TASKS_UNCONFIRMED,
+)
 """These are due to no drill unless they name its instances. Each new scheduler has the last one."""
 
 

@@ -23,6 +23,8 @@ class Framework:
     task_users: tuple[str, ...] = ()
     allowed_commands: frozenset[str] = frozenset()
     records: str = ""
+    runtimes: tuple[str, ...] = ()
+    """Those that its scheduler serves, as NAME-VERSION."""
 
     @property
     def policy(self) -> Policy:

@@ -33,6 +33,13 @@ def handed_to_agent(pod: Pod, spec: PodSpec) -> set[str]:
     return lacking | had if lacking - had else set()
 
 
+def failed_to_fetch(pod: Pod) -> bool:
+    """Return whether the last failure was that of a download. Then the agent fetches the runtimes:
+    it may lack curl, or only the agent may reach the scheduler."""
+    failures = (task.failed for task in pod.tasks if task.failures and task.failed)
+    return any(failed.kind is FailureKind.FETCH for failed in failures)
+
+
 def agent_uris(spec: PodSpec, handed: Collection[str]) -> list[Json]:
     """Return the CommandInfo.URI of each file of the pod that the agent fetches.
 

@@ -6,7 +6,8 @@ from holdfast.core.instances.encryption import as_launched, keys_to_make
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.backup_facts import backup_facts
-from holdfast.core.launch.fetching import handed_to_agent
+from holdfast.core.launch.fetching import failed_to_fetch, handed_to_agent
+from holdfast.core.launch.idle_cpus import as_run_by, with_idle_cpus
 from holdfast.core.launch.secrets import certified
 from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
 from holdfast.core.placement.difference import Json, Placement
@@ -64,7 +65,10 @@ class Launcher:
                 cached=not any(task.failures for task in old.tasks),
                 replicated=mounts_for(ledger, old, spec, placement, id_),
                 for_agent=handed_to_agent(old, spec),
+                agent_fetches_runtimes=failed_to_fetch(old),
             )
+            executor = with_idle_cpus(executor, wanted, old)
+        spec = as_run_by(executor, spec)
         tasks = self._tasks(wanted, _on_agent(ledger, old, placement.reservation.agent_id), now)
         pod = replace(
             old,

@@ -4,7 +4,6 @@ import hashlib
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import field
-from functools import lru_cache
 
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
@@ -48,10 +47,8 @@ from holdfast_executor.contract.confidential import Certificate
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
-from holdfast_executor.contract.start_command import start_command
+from holdfast_executor.contract.start_command import ServedRuntimes, start_command
 from holdfast_executor.contract.volume_use import ENV_VANISHED
-
-_start_command = lru_cache(maxsize=1)(start_command)
 
 NANOSECONDS = 1_000_000_000
 
@@ -79,6 +76,7 @@ class LaunchSettings:
     executor: ExecutorShare = USUAL_SHARE
     domains: Domains = USUAL_DOMAINS
     backup_program: str = ""
+    runtimes: ServedRuntimes | None = None
 
 
 @frozen
@@ -143,11 +141,12 @@ def executor_info(
     cached: bool = True,
     replicated: Sequence[Json] = (),
     for_agent: Collection[str] = (),
+    agent_fetches_runtimes: bool = False,
 ) -> Json:
     """Return the ExecutorInfo of a pod instance; tasks that join it later must repeat it exactly.
 
     `cached` lets the agent take the executor from its cache, where a damaged copy would stay.
-    `replicated` are the mounts of its replicated volumes. For `for_agent` see `fetching`.
+    `replicated` are the mounts of its replicated volumes. For the last two see `fetching`.
     """
     uris = agent_uris(spec, for_agent)
     container = executor_container(service.name, spec, index, held.ports, replicated)
@@ -164,6 +163,8 @@ def executor_info(
         # An entry of the cache is complete when all URIs of its container are (fetcher.cpp,
         # __fetch). Until then, every other launch on that agent waits for it.
         cached=cached and not uris,
+        runtimes=spec.runtimes,
+        agent_fetches_runtimes=agent_fetches_runtimes,
     )
     info["command"]["uris"] += uris
     if spec.downloads:
@@ -185,17 +186,16 @@ def bare_executor_info(
     *,
     grace: int,
     cached: bool,
+    runtimes: Sequence[str] = (),
+    agent_fetches_runtimes: bool = False,
 ) -> Json:
     """Return an ExecutorInfo without a container and without files of the service.
 
     `grace` is the longest that its tasks take to stop, in seconds.
     """
-    archive = {
-        "value": settings.executor_uri,
-        "output_file": ARCHIVE_NAME,
-        "extract": False,
-        "cache": cached,
-    }
+    files = {ARCHIVE_NAME: settings.executor_uri}
+    if settings.runtimes is not None:
+        files |= settings.runtimes.files(runtimes, agent_fetches_runtimes)
     return {
         "type": "CUSTOM",
         "executor_id": {"value": executor_id},
@@ -205,8 +205,11 @@ def bare_executor_info(
         "labels": as_labels(release_labels()),
         "command": {
             "shell": True,
-            "value": _start_command(settings.executor_sha256),
-            "uris": [archive],
+            "value": start_command(settings.executor_sha256, settings.runtimes, runtimes),
+            "uris": [
+                {"value": uri, "output_file": path, "extract": False, "cache": cached}
+                for path, uri in files.items()
+            ],
             "user": service.user,
         },
         "resources": resources,

@@ -129,6 +129,7 @@ class TransferLaunches:
             self._settings,
             grace=KILL_GRACE_SECONDS,
             cached=not failures,
+            agent_fetches_runtimes=bool(failures),
         )
         return info, rest
 

@@ -6,6 +6,7 @@ from holdfast.core.replicated.failover import driver_error
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
 from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
+from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast_executor.contract import transfer
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT, NOT_ENCRYPTED
 
@@ -62,6 +63,8 @@ def _failure(move: Move, task: TransferTask, receives: bool) -> Failure:
         receives and task.fault == transfer.NO_RSYNC
     )
     host = move.target_host if receives or of_target else move.source_host
+    if Sign.EXECUTOR_TERMINATED in signs_in(why):
+        why += ". `holdfast doctor` checks whether the agent has Python and rsync"
     return Failure(f"on {host}: {why}", task.fault, of_target, task.fault in FINAL)
 
 

@@ -9,6 +9,7 @@ from holdfast.core.records.failures import FailureKind, LastFailure, next_failur
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.storage.faults import Fault, error_in
+from holdfast.core.tasks.missing import not_started, with_remedy
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -58,22 +59,32 @@ _STATES = {
 
 
 def message_of(
-    status: TaskStatus, spec: PodSpec, *, staging: bool = False, executor_mb: float = 0.0
+    status: TaskStatus,
+    spec: PodSpec,
+    *,
+    staging: bool = False,
+    executor_mb: float = 0.0,
+    host: str = "",
 ) -> Cause:
     """Return the message that the task's record gets from the status; see `cause`."""
-    text = cause(status, spec, staging=staging, executor_mb=executor_mb)
+    text = cause(status, spec, staging=staging, executor_mb=executor_mb, host=host)
     if status.state is TaskState.FINISHED and Sign.BACKUP_MADE in status.signs:
         return Cause(CauseCode.BACKUP_MADE, text, backup_id_in(status.message))
     return reported(text)
 
 
 def cause(
-    status: TaskStatus, spec: PodSpec, *, staging: bool = False, executor_mb: float = 0.0
+    status: TaskStatus,
+    spec: PodSpec,
+    *,
+    staging: bool = False,
+    executor_mb: float = 0.0,
+    host: str = "",
 ) -> str:
     """Return what the status says of the task's state, for people; empty if nothing.
 
     `staging` says that nothing was heard of the task before. `executor_mb` is the memory that
-    the executor of its instance adds to that of the tasks.
+    the executor of its instance adds to that of the tasks. `host` is its agent.
     """
     text, signs = status.message, status.signs
     if signs.memory_limit_mb is not None:  # what follows is a page of statistics
@@ -92,6 +103,8 @@ def cause(
             f"{text} before it started the task: the agent may lack CAP_SYS_RESOURCE, which it"
             f" needs to set {names}. Give it that, or remove the limit from `rlimits`"
         )
+    elif staging and Sign.EXECUTOR_TERMINATED in signs:
+        text = not_started(host)
     elif Sign.AGENT_RETURNED in signs:
         text = "its agent was unreachable for a while"
     elif Sign.AGENT_SILENT in signs:
@@ -105,7 +118,7 @@ def cause(
         for task in spec.tasks:
             mask.add_variables(task.env)
         text = mask.message(text)
-    return without_logins(text)[:LONGEST]
+    return with_remedy(without_logins(text)[:LONGEST], host, image=spec.image is not None)
 
 
 def ended_with_agent(status: TaskStatus) -> bool:
@@ -127,8 +140,8 @@ def _signalled(signs: Signs) -> FailureKind | None:
 
 
 def fetch_failed(failed: LastFailure, text: str) -> LastFailure:
-    """Return the failure of a fetch once the output of the launch has told why."""
-    kind = _signalled(signs_in(text)) or FailureKind.FETCH
+    """Return the failure of a fetch or of an executor once the launch's output has told why."""
+    kind = _signalled(signs_in(text)) or failed.kind
     if kind is FailureKind.DISK_FULL:
         text = f"the disk of the agent is full: {text}"
     return replace(failed, kind=kind, text=text[:LONGEST])

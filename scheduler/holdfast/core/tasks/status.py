@@ -144,7 +144,8 @@ def pod_after(
         status = replace(status, has_check=True, check_exit_code=0 if before.ready else None)
     staging = before.state is TaskState.STAGING
     executor_mb = 0.0 if status.signs.memory_limit_mb is None else _executor_memory(pod)
-    message = message_of(status, launched, staging=staging, executor_mb=executor_mb)
+    host = pod.reservation.hostname if pod.reservation else ""
+    message = message_of(status, launched, staging=staging, executor_mb=executor_mb, host=host)
     if spec is not None and spec.backup and lacks_words(before) and status.state is before.state:
         return pod.with_task(_with_words(before, status, message))
     task = task_after(before, status, message, now)

@@ -23,6 +23,7 @@ from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.cause import fetch_failed
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.kills import PendingKills, TaskKiller
+from holdfast.core.tasks.missing import not_started
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
@@ -197,25 +198,32 @@ class TaskTracker:
         return self._ledger.agent_of(task_id) or self._ledger.unrecorded.tasks.get(task_id)
 
     def fetch_failed(self, event: FetchErrorRead) -> None:
-        """Take in why the files of a task could not be fetched; it may have another id by now."""
+        """Take in why a launch failed before its task began; it may have another id by now."""
         pod = self._ledger.pods.get(event.pod)
         name = event.task_id.rpartition("__")[0]
         for task in pod.tasks if pod is not None and event.text else ():
             before = task.failed
             if before is None or task.id.rpartition("__")[0] != name:
                 continue
-            if before.kind is FailureKind.FETCH and before.text != event.text:
-                told = replace(task, failed=fetch_failed(before, event.text))
+            text, is_meant = event.text, before.kind is FailureKind.FETCH
+            if event.ended_at is not None:
+                held = self._ledger.pods[event.pod].reservation
+                text = not_started(held.hostname if held else "", event.text)
+                is_meant = before.at == event.ended_at
+            if is_meant and before.text != text:
+                told = replace(task, failed=fetch_failed(before, text))
                 self._ledger.put_pod(self._ledger.pods[event.pod].with_task(told))
-                self._out.log(f"{event.pod}: {event.text}")
+                self._out.log(f"{event.pod}: {text}")
 
-    def _read_fetch_error(self, pod: Pod, task_id: str) -> None:
+    def _read_fetch_error(self, pod: Pod, task_id: str, ended_at: float | None = None) -> None:
         ledger = self._ledger
         agent_id, framework_id = ledger.agent_of(task_id), ledger.framework_id
         if agent_id and framework_id:
             launches = executor_id(ledger.service.name, pod.name, "")
             self._out.send(
-                ReadFetchError(pod.name, task_id, agent_id, framework_id, launches, pod.executor_id)
+                ReadFetchError(
+                    pod.name, task_id, agent_id, framework_id, launches, pod.executor_id, ended_at
+                )
             )
 
     def _of_transfer(self, status: TaskStatus, now: float) -> None:
@@ -277,6 +285,8 @@ class TaskTracker:
             self._out.count(f"task_failures.{task.failed.kind}")
             if task.failed.kind is FailureKind.FETCH and status.source != "SOURCE_EXECUTOR":
                 self._read_fetch_error(new, task.id)
+            elif before.state is TaskState.STAGING and Sign.EXECUTOR_TERMINATED in status.signs:
+                self._read_fetch_error(new, task.id, task.failed.at)
         if task.failures > before.failures and task.not_before > now and not is_answer:
             wait = task.not_before - now
             log(f"{new.name}: failed {task.failures} times; next try in {wait:.0f} s")

@@ -52,6 +52,9 @@ def value_at(document: Mapping[str, Any], path: str) -> Value:
     for key in path.removeprefix("scheduler.").split("."):
         if isinstance(node, dict) and "tasks" in node and "count" in node:
             replicated = node.get("replicated_volumes", [])
+            if key == "runtimes":  # the version of the first one with each name
+                node = dict(each.split("-", 1) for each in reversed(node.get(key, ())))
+                continue
         node = _child(node, key)
         if key in ("volume", "volumes") and isinstance(node, list):
             node = [*node, *replicated]

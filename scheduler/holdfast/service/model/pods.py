@@ -222,6 +222,7 @@ class PodSpec:
     stopped. `read_by` is set if the pod is as an earlier release read it. A pod has either
     `volumes` or `replicated_volumes`; `failover` is only for the latter. `downloads` say
     which of the `uris` are proven and cached. `pin` has the digest that `image` was resolved to.
+    `runtimes` are the archives of programs that its tasks get, as NAME-VERSION.
     """
 
     type: str
@@ -256,6 +257,7 @@ class PodSpec:
     failover: FailoverPolicy | None = None
     downloads: tuple[DownloadSpec, ...] = ()
     pin: ImagePin | None = None
+    runtimes: tuple[str, ...] = ()
 
     @property
     def image_reference(self) -> str | None:

@@ -42,7 +42,7 @@ def heard(task_id, state, message, reason=""):
         ("exit code 1: no port", "exit code 1: no port"),
         (
             "Failed to create executor directory: No such user 'db' (/var/lib/mesos/work/runs/1)",
-            "Failed to create executor directory: No such user 'db'",
+            "Failed to create executor directory: No such user 'db'. Create that user on the agent",
         ),
     ],
 )
@@ -65,7 +65,7 @@ def test_a_limit_that_the_agent_may_not_raise() -> None:
     )
     assert cause(status, locked) == status.message  # it ran, and ended for another reason
     files = dataclasses.replace(SPEC, rlimits=(RLimitSpec("RLIMIT_NOFILE", 9, 9),))
-    assert cause(status, files, staging=True) == status.message
+    assert "ended on agent a1 before it started" in cause(status, files, staging=True, host="a1")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,41 @@
+"""Names the agent and the remedy when a task fails because a program or a user is missing."""
+
+import re
+
+from holdfast.mesos.status_signs import Sign, signs_in
+
+_OF_SHELLS = re.compile(
+    r"(?:(?:line|:) \d+|\b(?:ba)?sh|exec): ([\w+-][\w.+-]{0,99}): (?:command )?not found"
+    r"|\benv: \W?([\w+-][\w.+-]{0,99})\W?: No such file"
+)
+"""How bash, dash and env say that a program is not in PATH."""
+_OF_SERVICES = "this agent has no "
+"""How the start command and the ready-made services say it. Their line has the remedy."""
+
+
+def not_started(host: str, output: str = "") -> str:
+    """Say that an executor ended before its task began. `output` is the line that tells why."""
+    ended = f"the executor ended on {_agent(host)} before it started the task"
+    if output:
+        return f"{ended}: {with_remedy(output, host)}"
+    return f"{ended}. `holdfast logs` tells why; often the agent lacks Python 3.8 or later"
+
+
+def with_remedy(text: str, host: str, *, image: bool = False) -> str:
+    """Return the message of a failure on that agent, with what to install if it lacks something."""
+    agent = _agent(host)
+    if _OF_SERVICES in text:
+        return text.replace(_OF_SERVICES, f"{agent} has no ")
+    if found := _OF_SHELLS.search(text):
+        program = found[1] or found[2]
+        if image:
+            return f"{text}. The image has no program {program} in its PATH"
+        wanted = "Python 3.8 or later as python3" if program == "python3" else program
+        return f"{text}. Install {wanted} on {agent}, or serve it with the scheduler's --runtimes"
+    if Sign.UNKNOWN_USER in signs_in(text) and text.startswith("Failed to "):
+        return f"{text}. Create that user on {agent}"
+    return text
+
+
+def _agent(host: str) -> str:
+    return f"agent {host}" if host else "the agent"
