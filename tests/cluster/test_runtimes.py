@@ -43,7 +43,7 @@ def test_from_a_bare_agent_to_a_version_that_is_rolled_back(tmp_path):
             return holdfast(service.url, *words, "--yes", fails=fails)
 
         told = f"Install Python 3.8 or later as python3 on agent {cluster.agents[0].ip}"
-        wait_until("the remedy", lambda: told in service.log())
+        wait_until("the remedy", lambda: told in service.log)
         service.end()
         folder = write_runtimes(tmp_path / "runtimes", scripts)
         service.set_environment(HOLDFAST_RUNTIMES=str(folder), VERSION="1")
