@@ -29,6 +29,7 @@ JOIN=data/join       # how to start on an empty store: written by a hook, read b
 VOTED=data/voted     # this store belongs to a voting member
 SERVED=served        # in the sandbox: etcd has answered since it was started
 QUOTA=data/quota     # the quota of the last start, in bytes
+SERIES=data/series   # the series of the last start, such as 3.6, once a runtime has run on this volume
 GROWN=grown          # in the sandbox: etcd was started with a larger quota than before
 DAMAGED=data/damaged # what was wrong with the last snapshot of this store
 UNPROVEN=unproven    # in the sandbox: why the last snapshot could not be checked
@@ -374,6 +375,7 @@ restore() {
     # A snapshot has the free pages of the database, too, and they count for the quota.
     fits "$(wc -c <"$STORE/member/snap/db")" || "$tool" defrag --data-dir "$STORE" >&2 ||
         fail "$tool cannot defragment the restored data, which fills the quota. Restore to a larger volume."
+    if has_used_runtime; then own_series >"$SERIES"; fi # a new cluster, whichever etcd made the snapshot
     write_join new "$NAME=$PEER_URL"
 }
 
@@ -404,11 +406,29 @@ settle() {
     done
 }
 
+own_series() { etcd --version | sed -n 's/^etcd Version: \([0-9]*\.[0-9]*\).*/\1/p'; }
+has_used_runtime() { [ -f "$SERIES" ] || ls -d .runtimes/etcd-* >/dev/null 2>&1; }
+
+# etcd supports the data of its own series and of the one before, but it writes to any that it opens.
+require_fitting_series() {
+    own=$(own_series)
+    [ -n "$own" ] || fail "etcd does not tell its version. Nothing was started"
+    [ "$own" != "$(cat "$SERIES" 2>/dev/null)" ] || return 0
+    # The value follows its key in the database. Free pages can have earlier values, and 3.0 means none.
+    found=$(LC_ALL=C grep -aszoE 'clusterVersion3\.[1-9][0-9]*' "$STORE/member/snap/db" |
+        tr '\0' '\n' | sed 's/clusterVersion//' | sort -uV)
+    [ -z "$found" ] || echo "$found" | grep -qxF -e "$own" -e "3.$((${own#*.} - 1))" ||
+        fail "FATAL: etcd $own cannot take over the data of etcd $(echo "$found" | tail -n 1), which is unchanged." \
+            "Update to the former ETCD_VERSION, and see 'Upgrading' in etcd's README"
+    echo "$own" >"$SERIES"
+}
+
 run() {
     [ -f "$JOIN" ] || fail "the volume has no $JOIN: neither create nor replace finished here"
     # A voter that forgets its votes can lose committed data: better not to start it.
     [ ! -f "$VOTED" ] || [ -d "$STORE/member" ] ||
         fail "the data of this member is gone from the volume. Replace the pod."
+    if has_used_runtime; then require_fitting_series; fi
     rm -f "$SERVED"
     former=$(cat "$QUOTA" 2>/dev/null)
     if [ -f "$VOTED" ] && [ "${former:-0}" -lt "$(quota)" ]; then : >"$GROWN"; fi
@@ -485,6 +505,15 @@ ready() {
     *) fail "etcd has an alarm: $alarms" ;;
     esac
 }
+
+case "${1:-}" in
+create | replace | restore | run)
+    for program in etcd etcdctl; do
+        command -v $program >/dev/null || fail "this agent has no program $program." \
+            "Install the packages etcd-server and etcd-client there, or set ETCD_VERSION"
+    done
+    ;;
+esac
 
 case "${1:-}" in
 create | replace | sound | backup | restore | run | alive | ready | warnings) "$1" ;;

@@ -1,6 +1,6 @@
 # An etcd cluster whose members keep their data and can be replaced one at a time.
 #
-# The agents need etcd and etcdctl 3.4 or later in PATH. Traffic is not encrypted.
+# With ETCD_VERSION=agent the agents need etcd and etcdctl 3.4 or later in PATH. Traffic is not encrypted.
 settings:
   FRAMEWORK_NAME:
     default: etcd
@@ -13,6 +13,13 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
+  ETCD_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}3.6.17{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.etcd.runtimes.etcd
+    former-default: agent
+    description: The version of the runtime etcd, or agent for the agents' own etcd
   NODE_COUNT:
     type: integer
     default: 3
@@ -104,6 +111,7 @@ pods:
     # Every member has all data, and a new one gets it from a quorum of the others.
     min-serving-copies: majority
     placement: '{{{PLACEMENT_CONSTRAINT}}}'
+    runtimes: ['etcd-{{ETCD_VERSION}}']
     # No member is stopped on purpose if etcd needs it for its quorum, which counts all its voters.
     disruption-check:
       url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop'

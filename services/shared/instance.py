@@ -7,6 +7,7 @@ import ctypes
 import json
 import os
 import shlex
+import shutil
 import signal
 import socket
 import ssl
@@ -57,6 +58,13 @@ def say(text: str) -> None:
 def fail(text: str) -> NoReturn:
     say(text)
     sys.exit(1)
+
+
+def require(package: str, *programs: str) -> None:
+    """End the program if the agent lacks one of these programs. `package` says what to install."""
+    for program in programs:
+        if not shutil.which(program):
+            fail(f"this agent has no program {program}. Install {package} there")
 
 
 def wait_until_allowed(obstacle: Callable[[], str], seconds: float = JOIN_SECONDS) -> None:

@@ -113,6 +113,7 @@ def document(text, variables):
     found = yaml.load(mustache.render(*values_for(text, variables)), loader)
     found["scheduler"] = {"principal": "", "zookeeper": DEFAULT_ZOOKEEPER, **found["scheduler"]}
     for pod in found["pods"].values():  # checksums and mirrors restart nothing
+        assert all(each.endswith("-agent") for each in pod.pop("runtimes", ()))
         if "uris" in pod:
             pod["uris"] = [each if isinstance(each, str) else each["uri"] for each in pod["uris"]]
     for endpoint in found.get("endpoints", {}).values():
