@@ -192,7 +192,7 @@ def test_an_executor_is_let_in_by_its_own_token_alone(client: TestClient) -> Non
         (bearer("t-unknown"), "The token is unknown"),
         (bearer("t-old"), "The token 'old' has expired"),
         (bearer(dcos(seconds=-60)), "The DC/OS token has expired: run `dcos auth login`"),
-        (bearer(dcos(key=OTHER_KEY)), "nor a valid DC/OS token"),
+        (bearer(dcos(key=OTHER_KEY)), "signed with an unknown key"),
         (bearer(dcos(key="x" * 64, algorithm="HS256")), "nor a valid DC/OS token"),
         (bearer("a.b.c"), "nor a valid DC/OS token"),
         (bearer(jwt.encode({"uid": "boss"}, KEY, algorithm="RS256")), "nor a valid DC/OS token"),
@@ -228,7 +228,8 @@ def test_keys_may_be_a_jwks(file: Path, source: Source) -> None:
 
     assert status(dcos(headers={"kid": "two"})) == 200
     assert status(dcos(headers={"kid": "one"})) == 401
-    assert status(dcos()) == 401
+    assert status(dcos()) == status(dcos(key=OTHER_KEY)) == 200  # DC/OS names no key
+    assert status(dcos(seconds=-60)) == 401
 
 
 @pytest.mark.parametrize("path", ["/v1/health", "/v1/artifacts/executor.pyz", "/openapi.json"])

@@ -13,7 +13,7 @@ import structlog
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from holdfast.api.answers import as_json
-from holdfast.api.auth.credentials import ANY_ACCOUNT, Credentials, Role, digest_of
+from holdfast.api.auth.credentials import ANY_ACCOUNT, Accounts, Credentials, Role, digest_of
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.auth.origins import is_for_other_page, is_known_host, names_of_this_machine
 from holdfast.api.auth.passwords import PasswordChecks, TooMany
@@ -28,7 +28,7 @@ READS = frozenset({"GET", "HEAD"})
 HEALTH = "/v1/health"
 OPEN_PATHS = frozenset({HEALTH, "/openapi.json"})
 OPEN_FOLDER = "/v1/artifacts"
-"""The health checks of Marathon and the fetcher of agents send no credentials. Without them, these
+"""Monitors of the health and the fetcher of agents send no credentials. Without them, these
 paths show nothing private.
 """
 
@@ -232,23 +232,33 @@ def identify_token(token: str, known: Credentials, now: float) -> Caller:
     if known.accounts is None or token.count(".") != 2:
         raise Denied(401, "The token is unknown.")
     try:
-        key_id = jwt.get_unverified_header(token).get("kid")
-        keys = known.accounts.keys
-        key = keys.get(key_id) or keys.get(None)
-        if key is None:
-            raise Denied(401, "The token is signed with an unknown key.")
-        claims = jwt.decode(
-            token,
-            key,
-            algorithms=["RS256"],
-            options={"require": ["exp", "uid"], "verify_aud": False},
-        )
+        uid = _signed_uid(token, known.accounts)
     except jwt.ExpiredSignatureError:
         raise Denied(401, "The DC/OS token has expired: run `dcos auth login`.") from None
     except jwt.PyJWTError:
         raise Denied(401, "The token is neither known here nor a valid DC/OS token.") from None
-    uid = str(claims["uid"])
     role = known.accounts.roles.get(uid) or known.accounts.roles.get(ANY_ACCOUNT)
     if role is None:
         raise Denied(403, f"The DC/OS account {uid[:SHOWN]!r} has no role here.", uid[:SHOWN])
     return Caller(uid, role)
+
+
+def _signed_uid(token: str, accounts: Accounts) -> str:
+    """Return the account of a token that one of the keys has signed. Raises Denied or PyJWTError.
+
+    DC/OS names the key in its JWKS, but not in its tokens (bouncer/app/crypt.py).
+    """
+    named = jwt.get_unverified_header(token).get("kid")
+    for key_id, key in accounts.keys.items():
+        if named is None or key_id in (named, None):
+            try:
+                claims = jwt.decode(
+                    token,
+                    key,
+                    algorithms=["RS256"],
+                    options={"require": ["exp", "uid"], "verify_aud": False},
+                )
+            except jwt.InvalidSignatureError:
+                continue
+            return str(claims["uid"])
+    raise Denied(401, "The token is signed with an unknown key.")
