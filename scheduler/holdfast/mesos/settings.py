@@ -43,6 +43,7 @@ class MesosSettings:
     master_ca: Path | None
     agent_auth_file: Path | None = None
     ignore_framework: tuple[str, ...] = ()
+    service_account_file: Path | None = None
 
     @staticmethod
     def options(command: F) -> F:
@@ -66,6 +67,11 @@ class MesosSettings:
                 " framework's."
             ),
         )(command)
+        command = click.option(
+            "--service-account-file",
+            type=_FILE,
+            help="The DC/OS service account of scheduler.principal, as JSON.",
+        )(command)
         return click.option(
             "--principal-secret-file",
             type=_FILE,
@@ -74,17 +80,17 @@ class MesosSettings:
 
     def access(self, principal: str, environment: Mapping[str, str]) -> Access:
         """Return the credentials for masters. Raises MesosSettingsError."""
-        account = environment.get(ACCOUNT_VARIABLE, "").strip()
+        source = "--service-account-file" if self.service_account_file else ACCOUNT_VARIABLE
+        account = str(self.service_account_file or environment.get(ACCOUNT_VARIABLE, "").strip())
         verify = self._verify()
         tls = self.master_ca is not None
         if account:
             if self.principal_secret_file:
                 raise MesosSettingsError(
-                    f"give either --principal-secret-file or {ACCOUNT_VARIABLE}, not both"
+                    f"give either --principal-secret-file or {source}, not both"
                 )
-            return Access(
-                verify=verify, tls=tls, account=_account(account, principal, verify, environment)
-            )
+            signed_in = _signed_in(_account(source, account, principal), verify, environment)
+            return Access(verify=verify, tls=tls, account=signed_in)
         if self.principal_secret_file is None:
             return Access(verify=verify, tls=tls)
         secret = _text(self.principal_secret_file)
@@ -126,12 +132,9 @@ class MesosSettings:
         return str(self.master_ca)
 
 
-def _account(
-    text: str, principal: str, verify: bool | str, environment: Mapping[str, str]
-) -> ServiceAccount:
-    where = ACCOUNT_VARIABLE
+def _account(where: str, text: str, principal: str) -> Credential:
     if not text.startswith("{"):
-        where, text = f"{text} ({ACCOUNT_VARIABLE})", _text(Path(text))
+        where, text = f"{text} ({where})", _text(Path(text))
     credential = _credential(where, text)
     if credential.uid != principal:
         raise MesosSettingsError(
@@ -139,7 +142,7 @@ def _account(
             "Mesos requires the same name. A service with volumes must keep the principal that "
             "reserved them, so use its credentials"
         )
-    return _signed_in(credential, verify, environment)
+    return credential
 
 
 def _credential(where: str, text: str) -> Credential:

@@ -8,6 +8,7 @@ import pytest
 import requests
 
 from holdfast.core.effects import InspectAgent
+from holdfast.daemon.command import main
 from holdfast.engine.agent_inspector import inspect
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
@@ -234,6 +235,14 @@ class TestSettings:
         access = MesosSettings(None, None).access(UID, {"DCOS_SERVICE_ACCOUNT_CREDENTIAL": text})
         assert isinstance(access.account, ServiceAccount)
         assert json.loads(login.credential())["private_key"] not in repr(access.account)
+
+    def test_an_account_among_the_credentials(self, login: LoginServer, tmp_path: Path) -> None:
+        (tmp_path / "service-account").write_text(login.credential())
+        given = main.make_context("scheduler", ["--credentials-dir", str(tmp_path)]).params
+        settings = MesosSettings(None, None, service_account_file=given["service_account_file"])
+        assert isinstance(settings.access(UID, {}).account, ServiceAccount)
+        with pytest.raises(MesosSettingsError, match=r"\(--service-account-file\): belongs to"):
+            settings.access("other", {})
 
     def test_an_account_of_another_principal(self, login: LoginServer) -> None:
         variables = {"DCOS_SERVICE_ACCOUNT_CREDENTIAL": login.credential()}
