@@ -36,8 +36,17 @@ _OF_DCOSDEV = re.compile(r"%\(([\w-]+)\)s")
 _BUILD_SETTING = re.compile(r"^\s*export TEMPLATE_(\w+)=[\"']?(.*?)[\"']?\s*$", re.MULTILINE)
 
 
+def _pattern(_validator: object, pattern: str, value: object, _schema: object) -> Iterator[Any]:
+    """Match as JavaScript does for Cosmos: there, `$` does not match before a last newline."""
+    exact = re.sub(r"(\\.|\[(?:\\.|[^]\\])*])|\$", lambda found: found[1] or r"\Z", pattern)
+    if isinstance(value, str) and not re.search(exact, value):
+        yield jsonschema.ValidationError(f"{value!r} does not match {pattern!r}")
+
+
 _Validator = jsonschema.validators.extend(
-    jsonschema.Draft4Validator, type_checker=jsonschema.Draft6Validator.TYPE_CHECKER
+    jsonschema.Draft4Validator,
+    {"pattern": _pattern},
+    type_checker=jsonschema.Draft6Validator.TYPE_CHECKER,
 )
 """Takes 512.0 for a whole number, as Cosmos does."""
 
@@ -170,7 +179,9 @@ def wrong_options(schema: Mapping[str, Any], options: Mapping[str, Any]) -> Iter
                     (*path, name),
                     f"unknown option; {_home(name, schema) or nearest(name, known)}",
                 )
-        elif error.validator == "anyOf" and not path and "title" in error.schema:
+        elif error.validator == "not" and "title" in error.schema["not"]:
+            yield path, error.schema["not"]["title"]
+        elif error.validator == "anyOf" and error.schema.keys() == {"title", "anyOf"}:
             yield path, error.schema["title"]
         elif error.validator == "anyOf":
             known = [name for one in error.schema["anyOf"] for name in one.get("properties", ())]

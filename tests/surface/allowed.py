@@ -1,10 +1,13 @@
 """The only things that a release offered and that are gone: 0.2.0 contradicts 0.1.0 in them.
 
-Nothing that 0.2.0 or a later release offered belongs here.
+Nothing that 0.2.0 or a later release offered belongs here, except a default of the package that
+installed services keep.
 """
 
 import re
 from dataclasses import dataclass
+
+from tests.releases.table import RELEASES
 
 
 @dataclass(frozen=True)
@@ -27,6 +30,16 @@ def _of_0_1_0(in_docs, reason, *patterns):
 _STATUS_KEYS = r"(disaster|state|agent|zone|reason|volumes|decision|ready|message|certificate_exp)"
 
 ALLOWED = (
+    *(
+        Difference(
+            release.version,
+            "`nodes.placement`",
+            "no agent of open DC/OS has a zone",
+            (r"package \.nodes\.placement = ",),
+        )
+        for release in RELEASES
+        if release.format < 12
+    ),
     _of_0_1_0(
         "`GET /v1/pod/status`",
         "clients of dcos-commons count the keys",

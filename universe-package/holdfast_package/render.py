@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from holdfast_cli import output
 from holdfast_cli.dcos_package import (
     PackageError,
     default_options,
@@ -76,7 +77,21 @@ def app(
     wrong = [name for name, value in labels.items() if not isinstance(value, str)]
     if wrong:
         raise PackageError(f"labels must be texts: {', '.join(wrong)}")
-    return {**found, **({"id": app_id} if app_id else {}), "labels": labels}
+    found |= {**({"id": app_id} if app_id else {}), "labels": labels}
+    _warn_of_foreign_secrets(found)
+    return found
+
+
+def _warn_of_foreign_secrets(app: Mapping[str, Any]) -> None:
+    """DC/OS gives the secret a/b only to the app /a, and to the apps below /a."""
+    for secret in app.get("secrets", {}).values():
+        name, path = app.get("id", "").strip("/"), secret.get("source", "")
+        folder, _, last = path.strip("/").rpartition("/")
+        if folder and not f"{name}/".startswith(f"{folder}/"):
+            output.warn(
+                f"DC/OS does not let the service {name} read the secret {path}, so its scheduler"
+                f" would not start. Store the secret as {name}/{last}"
+            )
 
 
 def installed(labels: Mapping[str, str]) -> tuple[dict[str, Any], dict[str, Any]]:

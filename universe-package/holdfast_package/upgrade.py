@@ -10,13 +10,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from holdfast_cli.dcos_package import PackageError, merged, read_object
+from holdfast_cli.dcos_package import PackageError, default_options, merged, read_object
 from holdfast_package import render
 
 Json = dict[str, Any]
 
 _FILES = {
     "scheduler": re.compile(r"holdfast-scheduler-[-a-zA-Z0-9.]+\.pex"),
+    "runtimes": re.compile(r"holdfast-runtimes-[-a-zA-Z0-9.]+\.tar"),
     "services": re.compile(r"holdfast-services-[-a-zA-Z0-9.]+\.tar\.gz"),
 }
 
@@ -27,6 +28,8 @@ def read_app(path: Path) -> Json:
     found = read_object(path, expected)
     match found.get("app", found):
         case {"cmd": str(), "fetch": list(), "version": str()} as app:
+            # `dcos` shows a secret that is a file as a variable without a name.
+            app.get("env", {}).pop("", None)
             return dict(app)
     raise PackageError(f"{path} lacks `cmd`, `fetch` or `version`; expected {expected}")
 
@@ -69,10 +72,14 @@ def _name(package: Json, kind: str) -> str:
 
 
 def _of_own_app(app: Json, package: Json) -> Json:
-    """Return `cmd` and `fetch` with the files of the package in place of the former ones."""
+    """Return `cmd` and `fetch` with the files of the package in place of the former ones.
+
+    Checks of /v1/health are removed: Marathon does not replace a scheduler that fails them.
+    """
     cmd, fetch = app["cmd"], [dict(item) for item in app["fetch"]]
     for kind, pattern in _FILES.items():
-        cmd = pattern.sub(_name(package, kind), cmd)
+        if pattern.search(cmd):
+            cmd = pattern.sub(_name(package, kind), cmd)
         for item in fetch:
             if pattern.search(item["uri"]):
                 item["uri"] = _uri(package, kind)
@@ -80,7 +87,8 @@ def _of_own_app(app: Json, package: Json) -> Json:
                     item["destPath"] = pattern.sub(_name(package, kind), item["destPath"])
     if all(item["uri"] != _uri(package, "scheduler") for item in fetch):
         raise PackageError("`fetch` of the app has no holdfast-scheduler-VERSION.pex")
-    return {"cmd": cmd, "fetch": fetch}
+    checks = [each for each in app.get("healthChecks", ()) if each.get("path") != "/v1/health"]
+    return {"cmd": cmd, "fetch": fetch, "healthChecks": checks}
 
 
 def _of_package(app: Json, package: Json, options: Json, places: render.Places) -> Json:
@@ -90,6 +98,8 @@ def _of_package(app: Json, package: Json, options: Json, places: render.Places) 
         raise PackageError(f"the app is of the package {former['name']}, not {package['name']}")
     source = app["labels"].get("DCOS_PACKAGE_SOURCE", "")
     before = render.app(former, stored, source=source)
+    kept = _changed(default_options(former["config"]), default_options(package["config"]))
+    stored = merged(kept, stored)
     try:
         after = render.app(package, merged(stored, options), source=source, places=places)
     except PackageError as error:
@@ -108,6 +118,18 @@ def _of_package(app: Json, package: Json, options: Json, places: render.Places) 
     for key in ("env", "labels"):
         changes[key] = _with_changes(app.get(key, {}), before.get(key, {}), after.get(key, {}))
     return changes
+
+
+def _changed(former: Json, present: Json) -> Json:
+    """Return the former defaults of the options that have another default now."""
+    found = {}
+    for name, value in former.items():
+        if isinstance(value, dict) and isinstance(present.get(name), dict):
+            if inner := _changed(value, present[name]):
+                found[name] = inner
+        elif present.get(name, value) != value:
+            found[name] = value
+    return found
 
 
 def _uris(app: Json) -> list[str]:

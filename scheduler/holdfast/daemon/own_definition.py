@@ -6,6 +6,8 @@ from functools import cache
 from pathlib import Path
 
 from holdfast.core.records.starts import SchedulerStart, same
+from holdfast.daemon import package_placement
+from holdfast.daemon.package_placement import PLACEMENT
 from holdfast.daemon.settings import Settings
 from holdfast.daemon.starting import stored_service
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
@@ -41,6 +43,9 @@ class OwnDefinition:
     def __init__(
         self, path: Path, environment: Mapping[str, str], settings: Settings, warn: Warn
     ) -> None:
+        self._chooses_placement = package_placement.is_open(environment)
+        if self._chooses_placement:
+            environment = {**environment, PLACEMENT: package_placement.DEFAULT}
         self._path, self._environment, self._settings = path, environment, settings
         self._warn = warn
         self._warned: set[Problem] = set()
@@ -54,13 +59,14 @@ class OwnDefinition:
         except ServiceError as error:
             raise Fatal(str(error), EXIT_BAD_INPUT) from error
         self._shipped = shipped_version(path) if path.is_file() else ""
-        self.variables = settings_in(self._text, environment)
-        """Those of the scheduler's variables that the file is read with."""
+        self._needs_records = self._chooses_placement or has_staying(self._text)
+        self.variables = dict(settings_in(self._text, environment))
+        """Those of the scheduler's variables that the file is read with. `start` updates them."""
 
     def start(self, scheduler: str, peek: Peek) -> SchedulerStart:
         """Return the start of the scheduler with that name. `peek` raises StoreError."""
         variables, service = self._first, self.service
-        if has_staying(self._text):
+        if self._needs_records:
             try:
                 stored = stored_service(peek, self.service.name, scheduler)
                 variables = self._variables(*stored) if stored else self._environment
@@ -77,7 +83,7 @@ class OwnDefinition:
 
         The leader may be restoring them: the defaults of a new service would then order an update.
         """
-        if has_staying(self._text) and stored_service(peek, self.service.name, scheduler) is None:
+        if self._needs_records and stored_service(peek, self.service.name, scheduler) is None:
             return None
         return self.start(scheduler, peek)
 
@@ -102,6 +108,8 @@ class OwnDefinition:
         even if an update has changed such a value since. Else it would count as an order.
         """
         known = [running, *([last.definition] if last and not last.refused else [])]
+        if self._chooses_placement:
+            self._keep_placement(known)
         choices = [with_staying(self._text, self._environment, with_all_keys(s)) for s in known]
         tried = [self._tried(variables) for variables in choices]
         for spec, variables, found in zip(known, choices, tried, strict=True):
@@ -112,6 +120,12 @@ class OwnDefinition:
             self._warn_once(Problem(0, "", OUTDATED, str(self._path)))
             return self._first
         return choices[0]
+
+    def _keep_placement(self, known: list[ServiceSpec]) -> None:
+        variables = with_staying(self._text, self._environment, with_all_keys(known[0]))
+        kept = package_placement.kept(known, lambda it: self._tried({**variables, PLACEMENT: it}))
+        self._environment = {**self._environment, PLACEMENT: kept}
+        self.variables.update(settings_in(self._text, self._environment))
 
     def _warn_once(self, problem: Problem) -> None:
         if problem not in self._warned:

@@ -27,6 +27,7 @@ FILES = {
     kind: Artifact(Path(f"/out/{name}"), DIGEST)
     for kind, name in (
         ("scheduler", "scheduler.pex"),
+        ("runtimes", "runtimes.tar"),
         ("services", "services.tar.gz"),
         ("cli-linux", "linux.zip"),
         ("cli-darwin", "darwin.zip"),
@@ -94,6 +95,7 @@ def test_the_files_hold_to_the_schemas_of_the_catalog(definition: dict[str, Any]
         {"security": {"credentials_uri": ARCHIVE, "principal": "me", "api_tls": True}},
         {"security": {"credentials": "db/credentials"}},
         {"security": {"unprotected": True}},
+        {"security": {}},
     ],
 )
 def test_the_app_is_what_marathon_takes(
@@ -119,12 +121,36 @@ def test_every_option_is_described_and_has_a_default(definition: dict[str, Any])
             assert option["type"] in ("string", "integer", "number", "boolean"), name
 
 
-def test_one_scheduler_at_a_time_that_marathon_never_kills(definition: dict[str, Any]) -> None:
-    app = rendered(definition)
-    assert app["instances"] == 1
-    assert app["upgradeStrategy"] == {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}
-    (check,) = app["healthChecks"]
-    assert check["maxConsecutiveFailures"] == 0  # /v1/health is 500 or 503 while tasks run on
+def test_one_scheduler_at_a_time_that_marathon_always_replaces(definition: dict[str, Any]) -> None:
+    plain = json.loads((HERE.parent / "deploy" / "marathon.json").read_text())
+    for app in (rendered(definition), plain):
+        assert app["instances"] == 1
+        assert app["upgradeStrategy"] == {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}
+        assert app["healthChecks"] == []
+        assert f"exec {app['env']['HOLDFAST_RUNTIMES']}/python/bin/python3 " in app["cmd"]
+    assert [item for item in plain["fetch"] if __version__ not in item["uri"]] == []
+
+
+def test_what_the_catalog_tells(definition):
+    assert definition["minDcosReleaseVersion"] == "1.12"  # the first with Mesos 1.6 or later
+    assert "has begun" in definition["postUninstallNotes"]
+    assert "./package render" in definition["preInstallNotes"]
+
+
+@pytest.mark.parametrize(
+    ("secret", "warns"),
+    [("c", False), ("team/c", False), ("/team/db/c", False), ("team/d/c", True), ("db/c", True)],
+)
+def test_a_secret_that_the_service_may_not_read(definition, capsys, secret, warns):
+    rendered(definition, {"service": {"name": "/team/db"}, "security": {"credentials": secret}})
+    assert ("Store the secret as team/db/c" in capsys.readouterr().err) == warns
+
+
+def test_the_options_in_the_manual_are_accepted(definition, capsys):
+    page = (HERE.parent / "docs" / "installing.md").read_text()
+    for example in collecting.matches(r"(?ms)^    {\n.+?^    }$", page):
+        render.app(definition, json.loads(example), source=URL)
+    assert capsys.readouterr().err == ""
 
 
 def test_the_scheduler_has_credentials_unless_told_otherwise(definition: dict[str, Any]) -> None:
@@ -138,7 +164,6 @@ def test_the_scheduler_has_credentials_unless_told_otherwise(definition: dict[st
     (volume,) = stored["container"]["volumes"]
     assert volume == {"containerPath": "credentials.tar.gz", "secret": "credentials"}
     assert stored["labels"]["DCOS_SERVICE_SCHEME"] == "https"
-    assert stored["healthChecks"][0]["protocol"] == "MESOS_HTTPS"
     assert "credentials" not in rendered(definition, {"security": {"unprotected": True}})["cmd"]
 
 
@@ -185,7 +210,7 @@ def test_options_reach_the_service(definition: dict[str, Any]) -> None:
 def test_every_ready_made_service_can_be_named(definition: dict[str, Any]) -> None:
     """etcd is the default, and the only one that has the options of `nodes`."""
     names = definition["config"]["properties"]["service"]["properties"]["ready_made"]["enum"]
-    assert names == ["", *(name for name in ready_made.names() if name != "etcd")]
+    assert names == ["", *ready_made.names()]
     assert " services/etcd/svc.yml " in rendered(definition)["cmd"]
     postgres = {"ready_made": "postgres", "environment": "NODE_COUNT=5"}
     app = rendered(definition, {"service": postgres})
@@ -251,10 +276,12 @@ def test_artifacts_are_named_by_url_and_content(definition: dict[str, Any]) -> N
             "service: expected one of ready_made, definition, definition_uri",
         ),
         ({"service": []}, "service: [] is not of type 'object'"),
-        (
-            {"security": {}},
-            "one of credentials, credentials_uri, unprotected",
-        ),
+        ({"security": {"api_tls": True}}, "security: api_tls needs credentials"),
+        ({"service": {"name": "db\n"}}, "service.name: 'db\\n' does not match"),
+        ({"etcd": {"watch_port": "1\n"}}, "etcd.watch_port: '1\\n' does not match"),
+        ({"service": {"name": "team/tasks"}}, "service.name: Marathon reserves"),
+        ({"service": {"definition_uri": "http://a/b c/svc.yml"}}, "a space as %20"),
+        ({"security": {"credentials_uri": "file:///100%.tgz"}}, "Marathon refuses this URI"),
     ],
 )
 def test_wrong_options_are_named(

@@ -17,6 +17,7 @@ OPTIONS = {"security": {"unprotected": True}, "nodes": {"mem": 128}}
 def release(version):
     files = FILES | {
         "scheduler": Artifact(Path(f"holdfast-scheduler-{version}.pex"), ""),
+        "runtimes": Artifact(Path(f"holdfast-runtimes-{version}.tar"), ""),
         "services": Artifact(Path(f"holdfast-services-{version}.tar.gz"), ""),
     }
     return package.definition(package.read(HERE), files, URL) | {"version": version}
@@ -46,7 +47,27 @@ def test_an_app_of_ones_own_changes_only_in_the_files_of_holdfast():
     assert upgrade.requests(app, release("2.0"), {})["upgrade.json"] == {
         "cmd": "./holdfast-scheduler-2.0.pex a-0.1.0.yml",
         "fetch": [other, {"uri": f"{URL}/holdfast-scheduler-2.0.pex", "executable": True}],
+        "healthChecks": [],
     }
+
+
+def test_the_plain_app_gets_all_new_files_and_loses_the_check_of_the_service():
+    app = json.loads((HERE.parent / "deploy" / "marathon.json").read_text())
+    own = {"protocol": "COMMAND", "command": {"value": "test -d credentials"}}
+    app |= {"version": VERSION, "healthChecks": [{"path": "/v1/health"}, own]}
+    changes = upgrade.requests(app, release("2.0"), {})["upgrade.json"]
+    assert changes["healthChecks"] == [own]
+    uris = release("2.0")["resource"]["assets"]["uris"]
+    assert {item["uri"] for item in changes["fetch"]} == set(uris.values())
+
+
+def test_a_package_keeps_the_defaults_that_it_was_installed_with():
+    later = release("2.0")
+    later["config"]["properties"]["service"]["properties"]["user"]["default"] = "nobody"
+    later["config"]["properties"]["nodes"]["properties"]["mem"]["default"] = 1
+    changes = upgrade.requests(installed(), later, {})["upgrade.json"]
+    assert changes["env"] == installed()["env"]
+    assert render.installed(changes["labels"])[1] == OPTIONS | {"service": {"user": "root"}}
 
 
 @pytest.mark.parametrize(
@@ -60,7 +81,7 @@ def test_an_app_of_ones_own_changes_only_in_the_files_of_holdfast():
         ({"labels": {"DCOS_PACKAGE_NAME": "holdfast"}}, {}, "cannot be read"),
         ({"labels": {}}, OPTIONS, "has no options"),
         ({}, {"service": {"name": "other"}}, "change the name"),
-        ({}, {"security": {"unprotected": False}}, "security: expected one of"),
+        ({}, {"nodes": {"count": 0}}, "less than the minimum"),
     ],
 )
 def test_what_cannot_be_upgraded_is_refused(edits, options, words):
@@ -70,7 +91,9 @@ def test_what_cannot_be_upgraded_is_refused(edits, options, words):
 
 def test_the_app_is_read_from_marathon_and_from_dcos(tmp_path):
     file = tmp_path / "app.json"
-    for body in ({"app": installed()}, installed()):
+    of_dcos = installed()
+    of_dcos["env"][""] = {"secret": "credentials"}
+    for body in ({"app": installed()}, of_dcos):
         file.write_text(json.dumps(body))
         assert upgrade.read_app(file) == installed()
     file.write_text('{"message": "App does not exist"}')

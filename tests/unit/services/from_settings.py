@@ -77,7 +77,7 @@ def _options(name, settings):
     return [
         (setting, default)
         for setting, default in settings
-        if not setting.name.startswith("FRAMEWORK_") and setting.name not in taken
+        if not setting.name.startswith(("FRAMEWORK_", "HOLDFAST_")) and setting.name not in taken
     ]
 
 
@@ -99,18 +99,18 @@ def config(known, text):
     """Return config.json with a group for each service, which only that service may use."""
     schema = json.loads(text)
     groups = {name: schema["properties"][name] for name in OWN_GROUPS}
-    chosen_by = {name: "" if name == DEFAULT_SERVICE else name for name in known}
-    groups["service"]["properties"]["ready_made"]["enum"] = sorted(chosen_by.values())
+    chosen_by = {name: [name, ""] if name == DEFAULT_SERVICE else [name] for name in known}
+    groups["service"]["properties"]["ready_made"]["enum"] = ["", *sorted(known)]
     rules = []
     for name, settings in known.items():
-        when = f"service.ready_made is {chosen_by[name] or 'empty'}"
+        when = f"service.ready_made is {' or '.join(each or 'empty' for each in chosen_by[name])}"
         groups[name] = {
             "type": "object",
             "description": f"The settings of {name}, if {when}.",
             "additionalProperties": False,
             "properties": {s.name.lower(): _option(s, d) for s, d in _options(name, settings)},
         }
-        chosen = {"service": {"properties": {"ready_made": {"enum": [chosen_by[name]]}}}}
+        chosen = {"service": {"properties": {"ready_made": {"enum": chosen_by[name]}}}}
         unused = {name: {"additionalProperties": {"enum": [""]}}}
         title = f"the group {name} can be used only if {when}"
         rules.append({"title": title, "anyOf": [{"properties": chosen}, {"properties": unused}]})

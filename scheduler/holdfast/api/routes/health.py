@@ -1,4 +1,4 @@
-"""Reports the health of the service as an HTTP status, as Marathon and the monitoring tools of
+"""Reports the health of the service as an HTTP status, as the monitoring tools of
 dcos-commons expect. It is 500 or more only for a refused svc.yml, or without a subscription.
 """
 
