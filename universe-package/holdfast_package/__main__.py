@@ -6,9 +6,13 @@ from pathlib import Path
 
 import click
 
+from holdfast.conda.cache import FetchError
+from holdfast.conda.packages import renew_lock
 from holdfast_cli import dcos_package
 from holdfast_package import artifacts, credentials, package, render, server, upgrade
-from holdfast_package.artifacts import ROOT
+from holdfast_package.runtimes import lock
+from holdfast_package.runtimes.recipes import RECIPES
+from holdfast_package.tools import ROOT, BuildError, sha256
 
 HERE = Path(__file__).parents[1]
 BUILD = "Build it with `./package build FOLDER --url URL`."
@@ -46,18 +50,60 @@ def main() -> None:
     help="Folder for the schedulers' credentials, created if missing; default: private/ in the "
     "checkout. Never serve it, and keep a copy.",
 )
+@click.option(
+    "--archive",
+    "archives",
+    metavar="NAME-VERSION=FILE",
+    multiple=True,
+    help="Take FILE instead of downloading the release archive of this runtime from its makers.",
+)
 @package_option
-def build(destination: Path, url: str, dcos: str | None, private: Path, folder: Path) -> None:
-    """Write the scheduler, the services, the command line and the repository to DESTINATION."""
+def build(
+    destination: Path,
+    url: str,
+    dcos: str | None,
+    private: Path,
+    archives: tuple[str, ...],
+    folder: Path,
+) -> None:
+    """Write scheduler, runtimes, services, command line and repository to DESTINATION."""
+    supplied = {}
+    for archive in archives:
+        runtime, _, file = archive.partition("=")
+        if not Path(file).is_file():
+            raise click.UsageError(f"--archive {archive} names no file. Write NAME-VERSION=FILE.")
+        supplied[runtime] = Path(file)
     try:
         credentials.make(private, url, dcos)
-        files = artifacts.build(destination)
+        files = artifacts.build(destination, supplied)
         source = package.read(folder)
         package.write_repository(source, files, url, destination)
-    except (artifacts.BuildError, package.PackageError, OSError) as error:
+    except (BuildError, FetchError, package.PackageError, OSError) as error:
         raise click.ClickException(str(error)) from None
     for path in sorted(destination.iterdir()):
-        click.echo(f"{artifacts.sha256(path)}  {path.name}  {path.stat().st_size} bytes")
+        click.echo(f"{sha256(path)}  {path.name}  {path.stat().st_size} bytes")
+
+
+@main.command("lock")
+@click.argument("names", metavar="[NAME[-VERSION]]...", nargs=-1)
+def lock_command(names: tuple[str, ...]) -> None:
+    """Lock the newest versions of the runtimes and of the playground's programs, or those named.
+
+    Python, restic and rsync are replaced. A server keeps its former versions, because running
+    services name them.
+    """
+    try:
+        before = lock.read()
+        lock.renew([name for name in names or RECIPES if name != "playground"])
+        for runtime, entry in lock.read().items():
+            state = "unchanged" if before.get(runtime) == entry else "locked"
+            click.echo(f"{runtime}: {state}")
+        if not names or "playground" in names:
+            for path in sorted(ROOT.glob("playground/**/*.lock.json")):
+                renew_lock(path)
+                click.echo(f"{path.relative_to(ROOT)}: locked")
+    except (BuildError, FetchError, OSError) as error:
+        raise click.ClickException(str(error)) from None
 
 
 @main.command()

@@ -1,4 +1,4 @@
-"""Builds the files of the package: scheduler, services and command line. Builds are reproducible.
+"""Builds the files of the package: scheduler, runtimes, services and command line, reproducibly.
 
 The scheduler is a PEX file: one executable with all libraries, but without the interpreter. Nothing
 is downloaded when a program starts.
@@ -6,12 +6,8 @@ is downloaded when a program starts.
 
 import ast
 import gzip
-import hashlib
 import io
-import os
 import shutil
-import subprocess
-import sys
 import tarfile
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -21,16 +17,13 @@ from typing import Any
 
 from holdfast import __version__
 from holdfast_package import plugin
+from holdfast_package.runtimes import bundle, recipes
+from holdfast_package.tools import LINUX, ROOT, download, run, sha256
 
-ROOT = Path(__file__).parents[2]
 PYTHONS = ("3.11", "3.12", "3.13")
 """The Python versions that the programs support; on Linux, x86-64, with glibc 2.17 or later."""
 
-_WHEELS = ("manylinux2014_x86_64", "manylinux_2_17_x86_64", "manylinux_2_28_x86_64")
-
-
-class BuildError(Exception):
-    """A program cannot be built; the text contains the output of the tool that failed."""
+_TESTED = "--constraint=constraints.txt"
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,20 +34,18 @@ class Artifact:
     sha256: str
 
 
-def sha256(path: Path) -> str:
-    """Return the digest of a file in hexadecimal."""
-    with path.open("rb") as stream:
-        return hashlib.file_digest(stream, "sha256").hexdigest()
+def build(destination: Path, supplied: Mapping[str, Path] | None = None) -> Mapping[str, Artifact]:
+    """Write all artifacts into the folder: scheduler, runtimes, services, and each cli-SYSTEM.
 
-
-def build(destination: Path) -> Mapping[str, Artifact]:
-    """Write all artifacts into the folder: scheduler, services, and cli-SYSTEM for each system.
-
-    Downloads the wheels of the versions in constraints.txt, or uses pip's cache. Raises BuildError.
+    Downloads the wheels of the versions in constraints.txt, and what the lock file names,
+    except for the `supplied` archives. Raises BuildError and FetchError.
     """
+    runtimes = bundle.archives(supplied or {})
+    (python,) = (file for file in runtimes if file.name.startswith("python-"))
     destination.mkdir(parents=True, exist_ok=True)
     paths = {
         "scheduler": destination / f"holdfast-scheduler-{__version__}.pex",
+        "runtimes": destination / f"holdfast-runtimes-{__version__}.tar",
         "services": destination / f"holdfast-services-{__version__}.tar.gz",
         **{
             f"cli-{system}": destination / f"dcos-holdfast-{__version__}-{system}.zip"
@@ -64,16 +55,12 @@ def build(destination: Path) -> Mapping[str, Artifact]:
     with tempfile.TemporaryDirectory(prefix="holdfast-package-") as scratch:
         folder = Path(scratch)
         shutil.copy(_scheduler(folder), paths["scheduler"])
-        _download(folder / "any", PYTHONS[0], ("any",), plugin.REQUIRES)
-        here = (
-            "--no-index",
-            f"--find-links={folder / 'wheels'}",
-        )  # the scheduler's libraries are sufficient
-        for version in PYTHONS:
-            _download(folder / version, version, _WHEELS, (*here, *plugin.READING_REQUIRES))
-        reading = {version: folder / version for version in PYTHONS}
-        for system, content in plugin.build(ROOT, folder / "any", reading).items():
+        download(folder / "any", PYTHONS[0], ("any",), (_TESTED, *plugin.REQUIRES))
+        here = (_TESTED, "--no-index", f"--find-links={folder / 'wheels'}")  # the scheduler's
+        download(folder / "linux", recipes.PYTHON, LINUX, (*here, *plugin.READING_REQUIRES))
+        for system, content in plugin.build(ROOT, folder / "any", folder / "linux", python).items():
             paths[f"cli-{system}"].write_bytes(content)
+    bundle.write(paths["runtimes"], runtimes)
     _write_archive(paths["services"], ROOT / "services")
     return {kind: Artifact(path, sha256(path)) for kind, path in paths.items()}
 
@@ -82,7 +69,7 @@ def _scheduler(folder: Path) -> Path:
     """Build the scheduler with its libraries, and the executor that agents fetch from it."""
     requires, wheels, path = _scheduler_requires(), folder / "wheels", folder / "scheduler.pex"
     for version in PYTHONS:
-        _download(wheels, version, _WHEELS, requires)
+        download(wheels, version, LINUX, (_TESTED, *requires))
     # pex follows no links. Without these files the scheduler would take a ready-made definition
     # for the operator's own, and restart the tasks when a release changes it.
     shutil.copytree(
@@ -90,7 +77,7 @@ def _scheduler(folder: Path) -> Path:
         folder / "linked" / "holdfast" / "ready_made" / "services",
         ignore=shutil.ignore_patterns("__pycache__"),
     )
-    _run(
+    run(
         *("pex", *requires, "--pre-resolved-dists", str(wheels)),
         *("--entry-point", "holdfast.daemon.main:main"),
         *("--package=holdfast@scheduler", "--package=holdfast_executor@executor"),
@@ -116,37 +103,8 @@ def _scheduler_requires() -> Sequence[str]:
     return [ast.literal_eval(name) for call in calls for name in call.args]
 
 
-def _download(wheels: Path, python: str, platforms: Sequence[str], requires: Sequence[str]) -> None:
-    """Download the wheels of requirements into a folder, for a Python version on one of the
-    platforms.
-    """
-    _run(
-        *("pip", "download", "--quiet", "--only-binary=:all:", "--dest", str(wheels)),
-        *("--implementation", "cp", "--python-version", python),
-        *(f"--platform={platform}" for platform in platforms),
-        *("--constraint", "constraints.txt", *requires),
-    )
-
-
 def _target(version: str) -> str:
-    return f"{_WHEELS[0]}-cp-{version}-cp{version.replace('.', '')}"
-
-
-def _run(module: str, *arguments: str) -> None:
-    environment = {key: value for key, value in os.environ.items() if not key.startswith("PEX_")}
-    done = subprocess.run(
-        [sys.executable, "-m", module, *arguments],
-        cwd=ROOT,
-        env=environment,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-    )
-    if done.returncode:
-        said = (done.stderr or done.stdout).strip()
-        raise BuildError(
-            f"{module} {arguments[0]} failed with exit code {done.returncode}:\n{said}"
-        )
+    return f"{LINUX[0]}-cp-{version}-cp{version.replace('.', '')}"
 
 
 def _write_archive(path: Path, folder: Path) -> None:

@@ -12,7 +12,7 @@ import yaml
 
 from holdfast.daemon import credentials_dir
 from holdfast.http_session import CONNECT_SECONDS, open_session, proxies_for
-from holdfast_package.artifacts import ROOT, BuildError
+from holdfast_package.tools import ROOT, BuildError
 
 FOLDER = "credentials"
 JWKS = "jwks.json"

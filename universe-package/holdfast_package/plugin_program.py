@@ -25,7 +25,7 @@ def begin() -> None:
         this = "{} is {}.{}".format(sys.executable, *sys.version_info)
         sys.exit(f"Error: `dcos holdfast` needs Python 3.11 or later; {this}.")
     sys.dont_write_bytecode = False  # otherwise each command would compile them again
-    # Compiled libraries exist only for some versions of Python on Linux.
+    # Compiled libraries exist only for the Python that the plugin for Linux contains.
     sys.path[:0] = [LIBRARIES, os.path.join(LIBRARIES, "{}.{}".format(*sys.version_info))]
     from holdfast_cli.dcos import main
 
@@ -36,7 +36,7 @@ def begin() -> None:
             raise
         this = "Python {}.{}".format(*sys.version_info)
         sys.exit(
-            "Error: `dcos holdfast` can read a svc.yml on Linux with Python 3.11, 3.12 or 3.13;"
+            "Error: `dcos holdfast` can read a svc.yml on Linux with glibc, on x86-64;"
             f" this is {this} on {sys.platform}. Nothing was changed."
         )
 

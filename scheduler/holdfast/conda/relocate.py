@@ -84,23 +84,24 @@ def _write(file: _File, target: Path) -> list[str]:
         usr = b"/usr".rjust(len(prefix) if b"\0" in content else 0, b"/")
         content = content.replace(prefix + data, usr + data)
     if content.startswith(b"\x7fELF"):
-        elf = ELFFile(io.BytesIO(content))
+        bare = bytearray(content)  # without the table of sections, which is damaged in Go programs
+        bare[0x28:0x30], bare[0x3C:0x40] = bytes(8), bytes(4)  # e_shoff, e_shnum, e_shstrndx
+        elf = ELFFile(io.BytesIO(bare))
         for segment in elf.iter_segments():
             if isinstance(segment, DynamicSegment):
                 libraries += (vars(tag)["needed"] for tag in segment.iter_tags("DT_NEEDED"))
-        if libraries and elf.has_section(".debug_info"):
-            content = _stripped(elf, content)
+        if libraries and b"\0.debug_info\0" in content:
+            content = _stripped(elf, bare)
     target.write_bytes(content)
     target.chmod(0o755 if file.path.stat().st_mode & 0o100 else 0o644)
     return libraries
 
 
-def _stripped(elf: ELFFile, content: bytes) -> bytes:
+def _stripped(elf: ELFFile, content: bytearray) -> bytes:
     """Keep only what the loader reads. Debugging information is most of Python and libstdc++."""
     parts = [(0, elf["e_ehsize"]), (elf["e_phoff"], elf["e_phnum"] * elf["e_phentsize"])]
     parts += [(segment["p_offset"], segment["p_filesz"]) for segment in elf.iter_segments()]
     kept = bytearray(max(start + size for start, size in parts))
     for start, size in parts:
         kept[start : start + size] = content[start : start + size]
-    kept[0x28:0x30], kept[0x3C:0x40] = bytes(8), bytes(4)  # e_shoff, e_shnum, e_shstrndx
     return bytes(kept)

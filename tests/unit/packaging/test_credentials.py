@@ -13,7 +13,7 @@ from jwt.algorithms import RSAAlgorithm
 from holdfast.api.auth.credentials import Role
 from holdfast.api.auth.credentials_file import read
 from holdfast_package import credentials, server
-from holdfast_package.artifacts import BuildError
+from holdfast_package.tools import BuildError
 
 URL = "http://10.0.0.9:8000/"
 
