@@ -7,6 +7,7 @@ import getpass
 import itertools
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -26,7 +27,8 @@ _numbers = itertools.count(1)
 @pytest.fixture(scope="module")
 def one_agent(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     folder = tmp_path_factory.mktemp("calls") / "cluster"
-    with running(folder, ClusterSpec(agents=1), keep_logs=True) as cluster:
+    of_dcos = {"MESOS_MIN_ALLOCATABLE_RESOURCES": "cpus:0.01;mem:32;ports:1"}
+    with running(folder, ClusterSpec(agents=1, master_settings=of_dcos), keep_logs=True) as cluster:
         yield cluster
 
 
@@ -150,7 +152,7 @@ def is_connected(cluster: Cluster, framework_id: str) -> bool:
 
 
 def test_without_cpus_and_memory_a_volume_is_not_offered(framework: RawFramework) -> None:
-    """Mesos' default of `min_allocatable_resources`."""
+    """Mesos' default of `min_allocatable_resources`, which the framework asks for."""
     offer = framework.offer()
     volume = framework.volume("v-alone")
     everything = [
@@ -170,6 +172,31 @@ def test_without_cpus_and_memory_a_volume_is_not_offered(framework: RawFramework
     framework.told("t1", "KILLED")
     found = framework.offer(lambda offer: bool(volumes(offer)))
     framework.accept(found, operations.destroy([volume]))
+
+
+def test_the_filters_of_each_role_override_the_smallest_offer_of_the_master(
+    one_agent: Cluster, framework: RawFramework
+) -> None:
+    """The framework begins without filters, as an earlier release has left it."""
+    role, offer = framework.role, framework.offer()
+    former = calls.framework_info(role, roles=[role], user=getpass.getuser(), principal=role)
+    del former["offer_filters"]
+    framework.send(calls.update_framework(former, framework.id))
+    all_cpus = [framework.plain("cpus", amount(offer, "cpus") - 0.1)]
+    info = framework.task("t1", offer.agent_id, framework.executor("e1"), resources=all_cpus)
+    framework.accept(offer, operations.launch([info]))
+    framework.told("t1", "RUNNING")
+    framework.nothing_offered()
+    assert len(framework.heard.of("offers")) == 1
+
+    later = RawFramework(one_agent.master_url, role, framework.archive, framework_id=framework.id)
+    with closing(later.start().subscribed()):
+        offer = later.offer()
+        assert amount(offer, "cpus") == 0
+        take_roles(later, [role, f"{role}-added"], suppressed=[role])
+        later.send(calls.decline([offer.id], 0.0))
+        offer = later.offer()
+        assert (offer.role, amount(offer, "cpus")) == (f"{role}-added", 0)
 
 
 def test_each_role_has_its_own_offers_filters_and_reservations(framework: RawFramework) -> None:

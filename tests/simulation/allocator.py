@@ -27,6 +27,7 @@ class Allocator:
     ) -> None:
         """`heard` tells whether a framework is subscribed to a master that leads."""
         self.roles: tuple[str, ...] = ()
+        self.offer_filters: Json = {}
         self.quiet: set[str] = set()
         self.framework_id: str | None = None
         self.schedule = Schedule(clock)
@@ -165,7 +166,7 @@ class Allocator:
         if (
             not known.connected
             or known.id in self.schedule.drained
-            or not allocatable(free)
+            or not allocatable(free, self.offer_filters.get(role, {}))
             or known.filtered(role, free, self._clock.now)
         ):
             return {}

@@ -93,7 +93,7 @@ class Master:
         self,
         subscriber: Subscriber,
         framework_id: str | None,
-        roles: Collection[str],
+        info: Json,
         suppressed: Collection[str],
     ) -> None:
         if framework_id in self.completed:
@@ -114,7 +114,8 @@ class Master:
         self.framework_id = framework_id
         self.knows_framework = True
         self.subscriber = subscriber
-        self.allocator.roles, self.allocator.quiet = tuple(roles), set(suppressed)
+        self.allocator.roles, self.allocator.quiet = tuple(info["roles"]), set(suppressed)
+        self.allocator.offer_filters = info.get("offer_filters", {})
         self.allocator.framework_id = framework_id
         subscriber.deliver("SUBSCRIBED", framework_id)
         self.allocator.soon()
@@ -358,7 +359,8 @@ class Master:
             case "REVIVE":
                 self.allocator.revive(body.get("roles") or self.allocator.roles)
             case "UPDATE_FRAMEWORK":
-                self.allocator.update(body["roles"], body["suppressed_roles"])
+                self.allocator.offer_filters = body["framework_info"].get("offer_filters", {})
+                self.allocator.update(body["framework_info"]["roles"], body["suppressed_roles"])
             case "KILL":
                 self._kill(body["task_id"]["value"], body.get("agent_id", {}).get("value"))
             case "RECONCILE":

@@ -80,11 +80,22 @@ def offer_message(
     }
 
 
-def allocatable(free: Bag) -> bool:
-    """Mesos' default min_allocatable_resources: cpus:0.01|mem:32."""
-    cpus = sum(a for kind, a in free.items() if kind[0] == "cpus" and isinstance(a, int))
-    mem = sum(a for kind, a in free.items() if kind[0] == "mem" and isinstance(a, int))
-    return cpus >= 10 or mem >= 32_000
+OF_DCOS = {"quantities": {"cpus": {"value": 0.01}, "mem": {"value": 32}, "ports": {"value": 1}}}
+"""The master's flag --min_allocatable_resources."""
+
+
+def allocatable(free: Bag, filters: Json) -> bool:
+    """HierarchicalAllocatorProcess::allocatable: the role's OfferFilters override the flag."""
+
+    def thousandths(name: str) -> int:
+        amounts = (amount for kind, amount in free.items() if kind[0] == name)
+        return sum(each if isinstance(each, int) else 1000 * len(each) for each in amounts)
+
+    choices = filters.get("min_allocatable_resources", {"quantities": [OF_DCOS]}).get("quantities")
+    return not choices or any(
+        all(thousandths(name) >= least["value"] * 1000 for name, least in of["quantities"].items())
+        for of in choices
+    )
 
 
 def task_infos(operations: Sequence[Json]) -> list[Json]:

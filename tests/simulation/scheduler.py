@@ -17,6 +17,7 @@ from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.settings import USUAL
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
+from holdfast.mesos.calls import framework_info
 from holdfast.mesos.channel import SENT, CallOutcome, CallResult, rejected, unknown
 from holdfast.mesos.messages import MasterInfo, TaskState
 from holdfast.mesos.parse import parse_inverse_offers, parse_offer, parse_task_status
@@ -402,7 +403,7 @@ class Scheduler:
         if self._roles == self.framework.roles:
             return SENT
         roles = self.framework.roles
-        body = {"roles": roles, "suppressed_roles": self.framework.suppressed_roles}
+        body = {"framework_info": self._info(), "suppressed_roles": self.framework.suppressed_roles}
         result = self.call({"type": "UPDATE_FRAMEWORK", "update_framework": body})
         if result.outcome is CallOutcome.UNKNOWN:
             self._roles = None  # it may still arrive, after later ones
@@ -577,13 +578,17 @@ class Scheduler:
         self._stream = Stream(self, self._clock, f"stream-{self._clock.new_id()}")
         self._subscribe(self._stream)
 
+    def _info(self) -> dict[str, Any]:
+        config = self.framework.config
+        return framework_info(config.name, roles=self.framework.roles, user=config.user)
+
     def _subscribe(self, stream: Stream) -> None:
         framework = self.framework
         if framework.framework_id is None:
             self.store.subscribes_anew(t.id for t in self._master.tasks.values() if t.used)
         self._roles = framework.roles
         self._master.subscribe(
-            stream, framework.framework_id, framework.roles, framework.suppressed_roles
+            stream, framework.framework_id, self._info(), framework.suppressed_roles
         )
 
     def break_stream(self, half_open: bool) -> None:

@@ -2,11 +2,14 @@
 
 from typing import Any
 
+import pytest
+
+from holdfast.mesos.calls import framework_info
 from tests.simulation import resources
 from tests.simulation.agent import Agent
 from tests.simulation.allocator import Allocator
 from tests.simulation.clock import Clock
-from tests.simulation.registry import Known
+from tests.simulation.registry import Known, allocatable
 
 HOUR = 3600.0
 
@@ -38,6 +41,14 @@ class Offered:
     def decline(self) -> None:
         self.allocator.decline(list(self.allocator.offers), HOUR)
         self.clock.run_until(self.clock.now + 2.0)
+
+
+@pytest.mark.parametrize("used_up", ["cpus", "mem", "ports"])
+def test_an_agent_that_lacks_one_resource_is_offered_only_with_the_filters(used_up: str) -> None:
+    whole = resources.unreserved(4, 4096, 9999, range(1000, 1010))
+    free = {kind: amount for kind, amount in whole.items() if kind[0] != used_up}
+    filters = framework_info("db", roles=["a", "b"], user="root")["offer_filters"]
+    assert [allocatable(free, of) for of in ({}, filters["a"], filters["b"])] == [False, True, True]
 
 
 def test_what_one_role_declined_is_offered_to_the_other() -> None:
