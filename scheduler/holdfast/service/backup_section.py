@@ -199,7 +199,7 @@ def _task(backup: Section, name: str) -> TaskSpec:
         name=backup_task(name),
         goal=Goal.FINISH,
         cmd=backup.words("command", command),
-        cpus=CPUS,
+        cpus=backup.cpus("cpus") or CPUS,
         memory_mb=backup.whole("memory", MEMORY_MB, least=LEAST_MEMORY_MB, unit=MEGABYTES),
         kill_grace_period=AFTER_SECONDS if backup.has("after") else 0,
         essential=False,

@@ -37,7 +37,7 @@ SETTING = Keys(
 BACKUP = Keys(
     (
         *("pod", "to", "schedule", "late-after", "member", "before", "snapshot", "command"),
-        *("after", "restore", "new-identity", "keep", "memory", "verify"),
+        *("after", "restore", "new-identity", "keep", "cpus", "memory", "verify"),
         *("timeout", "check-every", "restore-check", "prune"),
     )
 )

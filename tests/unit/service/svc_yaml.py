@@ -56,6 +56,7 @@ def to_yaml(spec: ServiceSpec) -> str:
             "restore-check": task.backup.restore_check or None,
             "prune": task.backup.prune or None,
             "schedule": task.backup.schedule,
+            "cpus": task.cpus,
             "memory": task.memory_mb,
             "verify": {
                 "every": f"{task.backup.verify_every}s" if task.backup.verify_every else None,

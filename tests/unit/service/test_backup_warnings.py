@@ -86,6 +86,7 @@ def test_the_preview_of_another_command_restarts_nothing():
     assert previewed(text) == ("nothing", "")
     assert previewed(text.replace("cmd: serve", "cmd: run")) == ("restart", "server.cmd")
     assert previewed(f"{text}    memory: 512\n") == ("resize", "backup-nightly.memory")
+    assert previewed(f"{text}    cpus: 1\n") == ("resize", "backup-nightly.cpus")
 
 
 def test_prune_lengthens_a_stop():

@@ -11,6 +11,7 @@ from holdfast.core.disruption.cordon import closed
 from holdfast.core.effects import Accept, Decline
 from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
+from holdfast.core.launch.idle_cpus import as_run_by
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
@@ -261,8 +262,9 @@ class OfferEvaluator:
         key = PoolKey(held.agent_id, role_for(self._ledger.service, held.pre_reserved_role))
         if key not in by_key:
             return None
-        tasks = [wanted.spec.task(name) for name in wanted.tasks]
-        joined = join(owner, wanted.spec, pod.name, held, tasks, by_key[key])
+        spec = as_run_by(pod.executor, wanted.spec)
+        tasks = [spec.task(name) for name in wanted.tasks]
+        joined = join(owner, spec, pod.name, held, tasks, by_key[key])
         if isinstance(joined, Refusal):
             result.refuse(wanted.name, by_key[key].hostname, str(joined))
             return None
