@@ -27,6 +27,7 @@ VERIFY = "verify"
 
 # Why an end has failed. The codes never change.
 NO_RSYNC = "no-rsync"
+NO_TLS = "no-tls"
 TARGET_FULL = "target-full"
 NOT_EMPTY = "not-empty"
 """A new target volume has files, which belong to somebody else."""

@@ -13,7 +13,7 @@ from collections import deque
 from functools import partial
 from typing import NamedTuple
 
-from holdfast_executor.contract.transfer import CONNECTION, ENV_KEYS, Transfer
+from holdfast_executor.contract.transfer import CONNECTION, ENV_KEYS, NO_TLS, Transfer
 from holdfast_executor.transfer import memory_file
 from holdfast_executor.transfer.faults import Failed, in_thread
 from holdfast_executor.transfer.link import Link
@@ -47,6 +47,12 @@ class Links(NamedTuple):
 
 def load_keys(pem: str, sends: bool) -> Keys:
     """Return the keys in the value of ENV_KEYS. They touch no disk."""
+    if not ssl.HAS_TLSv1_3:
+        raise Failed(
+            NO_TLS,
+            f"the agent's Python has no TLS 1.3, because it uses {ssl.OPENSSL_VERSION}. Install a"
+            " Python with OpenSSL 1.1.1 or later there, and restart its instances",
+        )
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT if sends else ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False

@@ -17,6 +17,14 @@ from tests.unit.executor.test_transfer import MB, NO_MARGIN, as_root, mount, mov
 __all__ = ["mount", "move"]
 
 
+def test_a_python_without_tls_1_3_is_named_as_the_cause(move):
+    as_centos_7 = "import ssl; ssl.HAS_TLSv1_3, ssl.OPENSSL_VERSION = False, 'OpenSSL 1.0.2k'"
+    for end in (move.receiver(as_centos_7), move.sender(as_centos_7)):
+        code, text = end.fault()
+        assert code == contract.NO_TLS
+        assert "no TLS 1.3, because it uses OpenSSL 1.0.2k. Install" in text
+
+
 def test_a_hole_that_has_data_is_not_believed(move):
     with (move.source / "file").open("wb") as file:
         file.seek(3 * MB)

@@ -16,7 +16,8 @@ OTHER_END_SECONDS = 3.0
 PROOF_SECONDS = 30.0
 """How long a finished end waits for the other one, and for the update that has its proof."""
 
-FINAL = (transfer.NO_RSYNC, transfer.TARGET_FULL, transfer.NOT_EMPTY, transfer.CANNOT_COPY)
+LACKING = (transfer.NO_RSYNC, transfer.NO_TLS)
+FINAL = (*LACKING, transfer.TARGET_FULL, transfer.NOT_EMPTY, transfer.CANNOT_COPY)
 """Another session with the same two agents would fail in the same way."""
 
 
@@ -60,7 +61,7 @@ def _failure(move: Move, task: TransferTask, receives: bool) -> Failure:
     if receives and task.fault in (CANNOT_ENCRYPT, NOT_ENCRYPTED):
         return Failure(f"on {move.target_host}: {why}", task.fault, of_target=True, final=True)
     of_target = task.fault in (transfer.TARGET_FULL, transfer.NOT_EMPTY) or (
-        receives and task.fault == transfer.NO_RSYNC
+        receives and task.fault in LACKING
     )
     host = move.target_host if receives or of_target else move.source_host
     if Sign.EXECUTOR_TERMINATED in signs_in(why):
