@@ -97,9 +97,11 @@ def java_for(release: Release) -> Java:
             return Java(program, version)
         others.append(f"Java {version}" if version else f"{program}, which does not run")
     needs = f"Java {' or '.join(map(str, wanted))}" if wanted else "Java"
+    if not others:
+        instance.require(f"{needs} (a package openjdk-N-jre-headless)", "java")
     return instance.fail(
         f"Cassandra {named(release.series)} needs {needs}, but there is"
-        f" {', '.join(others) or 'none'}. Nothing was started. Set JRE_URI to the archive of such a"
+        f" {', '.join(others)}. Nothing was started. Set JRE_URI to the archive of such a"
         " Java. Or install one on the agent, and set neither JRE_URI nor JAVA_HOME."
     )
 

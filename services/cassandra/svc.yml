@@ -16,6 +16,8 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   CASSANDRA_URI:
     default: https://archive.apache.org/dist/cassandra/5.0.9/apache-cassandra-5.0.9-bin.tar.gz
     stays: pods.cassandra.uris.0
@@ -32,10 +34,15 @@ settings:
     matches: '[3-9][.][0-9]+'
     description: The first two numbers of the release, by which a downgrade is refused. Give it if the name of the archive does not tell them
   JRE_URI:
-    description: The archive of a Java runtime. Without it, a Java of the agent that fits the release
+    description: The archive of a Java runtime. Without it, JRE_VERSION chooses the Java
   JRE_SHA256:
     matches: '[0-9A-Fa-f ]+'
     description: The checksum of JRE_URI
+  JRE_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}{{#JRE_URI}}agent{{/JRE_URI}}{{^JRE_URI}}17.0.18{{/JRE_URI}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.cassandra.runtimes.jre
+    former-default: agent
+    description: The version of the runtime jre, or agent for the agents' own Java. JRE_URI wins over it
   NODE_COUNT:
     type: integer
     default: 3
@@ -181,6 +188,7 @@ pods:
       password:
         secret: {{{FRAMEWORK_NAME}}}/password
         env-key: CASSANDRA_PASSWORD
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris:
       - uri: {{{CASSANDRA_URI}}}
         sha256: '{{{CASSANDRA_SHA256}}}'

@@ -21,7 +21,9 @@ EXCLUDED = Path("excluded")  # a name node decommissions the data nodes in it
 BEGUN = Path("segment")  # the journal's last segment when it was started
 WANTED = Path("transaction")  # what a standby name node must read next
 PACKAGES = ("java.io", "java.lang", "java.lang.reflect", "java.net", "java.nio", "java.util")
-UTF_8 = "export LC_ALL=C.UTF-8"  # otherwise Java knows only names in ASCII
+UTF_8 = r"""name=$(locale -a 2>/dev/null | grep -aixE -m1 '(C|en_US)\.utf-?8')
+export LC_ALL=${name:-C.UTF-8}"""
+"""Otherwise Java knows only names in ASCII. Old C libraries have no C.UTF-8."""
 TOOLS = {
     "balancer": "org.apache.hadoop.hdfs.server.balancer.Balancer",
     "dfs": "org.apache.hadoop.fs.FsShell",
@@ -75,7 +77,10 @@ def become(command: List[str]) -> None:
     try:
         os.execvp(command[0], command)
     except FileNotFoundError:
-        fail("this agent has no `java`. Install Java, or set JRE_URI to the address of a JRE.")
+        fail(
+            "this agent has no program java. Install the package default-jre-headless there,"
+            " or set JRE_VERSION or JRE_URI"
+        )
 
 
 def home() -> Path:

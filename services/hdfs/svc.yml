@@ -11,6 +11,8 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   HADOOP_URI:
     default: https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz
     stays: pods.journal.uris.0
@@ -26,10 +28,15 @@ settings:
     type: boolean
     description: Updates take the data nodes first. Set it to go back from an upgrade that is not finalized
   JRE_URI:
-    description: The archive of a Java runtime. Without it, the agent's own java
+    description: The archive of a Java runtime. Without it, JRE_VERSION chooses the Java
   JRE_SHA256:
     matches: '[0-9A-Fa-f ]+'
     description: The checksum of JRE_URI
+  JRE_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}{{#JRE_URI}}agent{{/JRE_URI}}{{^JRE_URI}}17.0.18{{/JRE_URI}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.journal.runtimes.jre
+    former-default: agent
+    description: The version of the runtime jre, or agent for the agents' own Java. JRE_URI wins over it
   HDFS_ZOOKEEPER:
     default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'
     description: 'Where it keeps its records in ZooKeeper: host:port,.../path. It cannot change'
@@ -222,6 +229,7 @@ pods:
       url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop'
     # It is ready only when it could do all that the others do, so no more patience is needed.
     min-ready-secs: 5
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: &software
       - uri: {{{HADOOP_URI}}}
         sha512: '{{{HADOOP_SHA512}}}'
@@ -319,6 +327,7 @@ pods:
       replace: *prepare
     disruption-check: *check
     min-ready-secs: 5
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: *software
     rlimits: *limits
     volume:
@@ -375,6 +384,7 @@ pods:
     min-serving-copies: majority
     {{/DATA_COUNT.given}}
     disruption-check: *check
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: *software
     rlimits: *limits
     volume:
@@ -429,6 +439,7 @@ pods:
   # It has no data. Operators use its ./hdfs, and it runs backups, upgrades and the balancer.
   client:
     count: 1
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: *software
     resource-sets:
       admin: {cpus: 0.2, memory: 256}

@@ -70,7 +70,10 @@ def become(command: List[str]) -> NoReturn:
 
 
 def lacks_java() -> NoReturn:
-    instance.fail("this agent has no `java`. Install Java, or set JRE_URI to the address of a JRE.")
+    instance.fail(
+        "this agent has no program java. Install the package default-jre-headless there,"
+        " or set JRE_VERSION or JRE_URI"
+    )
 
 
 def own_properties() -> Dict[str, str]:

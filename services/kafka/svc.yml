@@ -15,6 +15,8 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   KAFKA_ZOOKEEPER:
     default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'
     description: 'In ZooKeeper mode, where it keeps its records: host:port,.../path. It cannot change. With it a new service gets Kafka 3.9.2'
@@ -44,10 +46,15 @@ settings:
     former-default: zookeeper
     description: Who keeps the metadata. A new service gets zookeeper unless KAFKA_URI has the name of an archive of Kafka 4. Only the migration changes it
   JRE_URI:
-    description: The archive of a Java runtime. Without it, the agent's own java. Kafka 4 needs Java 17 or later
+    description: The archive of a Java runtime. Without it, JRE_VERSION chooses the Java. Kafka 4 needs Java 17 or later
   JRE_SHA256:
     matches: '[0-9A-Fa-f ]+'
     description: The checksum of JRE_URI
+  JRE_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}{{#JRE_URI}}agent{{/JRE_URI}}{{^JRE_URI}}17.0.18{{/JRE_URI}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.kafka.runtimes.jre
+    former-default: agent
+    description: The version of the runtime jre, or agent for the agents' own Java. JRE_URI wins over it
   NODE_COUNT:
     type: integer
     default: 3
@@ -246,6 +253,7 @@ pods:
       url: 'http://${PEER_IP}:${PEER_PORT_METRICS}/may-stop?mode={{KAFKA_MODE}}'
     # A broker is ready only when all its partitions are in sync, so no more patience is needed.
     min-ready-secs: 5
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: &software
       - uri: {{{KAFKA_URI}}}
         sha512: '{{{KAFKA_SHA512}}}'
@@ -419,6 +427,7 @@ pods:
       url: 'http://${PEER_IP}:${PEER_PORT_CONTROLLER_METRICS}/may-stop?mode={{KAFKA_MODE}}'
     {{/KAFKA_MODE=migration-undo}}
     min-ready-secs: 5
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: *software
     rlimits: *limits
     volume:
@@ -509,6 +518,7 @@ pods:
     allow-decommission: true
     min-ready-secs: 1
     {{#BACKUP_REPOSITORY}}
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris: *software
     {{/BACKUP_REPOSITORY}}
     tasks:

@@ -65,13 +65,19 @@ REGROUP_SECONDS = 20.0
 # create, run --------------------------------------------------------------------------------
 
 
+def require_packages() -> None:
+    instance.require("the packages mariadb-server and mariadb-backup", "mariadbd", "mariadb-backup")
+
+
 def create() -> None:
+    require_packages()
     if instance.INDEX == 0 and not instance.peers():
         FIRST.touch()
 
 
 def run() -> None:
     """Run the server, once it is known whether it joins the cluster or begins it."""
+    require_packages()
     inconsistency.refuse_if_marked()
     write_settings()
     if FIRST.exists():
@@ -133,7 +139,7 @@ def server_user() -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(SERVER_USER)
     except KeyError:
-        instance.fail(f"this agent has no user {SERVER_USER!r}: install MariaDB there")
+        instance.fail(f"this agent has no user {SERVER_USER}. Install the package mariadb-server")
 
 
 def hand_over(*files: Path) -> None:

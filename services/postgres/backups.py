@@ -11,6 +11,7 @@ It needs Python 3.8 or later and nothing else.
 """
 
 import json
+import locale
 import os
 import re
 import shutil
@@ -66,6 +67,10 @@ LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
 WAL_IS_GONE = re.compile(r"WAL segment \w+ has already been removed|could not find (any )?WAL file")
 TOO_EARLY = "requested recovery stop point is before consistent recovery point"
+LOCALES = (
+    "SELECT string_agg(DISTINCT name, ' ') FROM pg_database,"
+    " unnest(ARRAY[datcollate::text, datctype::text]) AS name"
+)
 
 
 def backup() -> None:
@@ -74,10 +79,11 @@ def backup() -> None:
         programs.use_for(DATABASE)
     copy = ("--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast")
     version = psql(here(), "SHOW server_version").split()[0]
+    locales = psql(here(), LOCALES)
     catch_up.before_backup(lambda: replay_lag(here(), leader(), for_backup=True))
     with keeping_wal():
         notes = pass_on((program("pg_basebackup"), *copy, f"--dbname={here()} {WITH_WARNINGS}"))
-    notes = {"VERSION": version, "SYSTEM_ID": wal.system_of(DATABASE), **notes}
+    notes = {"VERSION": version, "SYSTEM_ID": wal.system_of(DATABASE), "LOCALES": locales, **notes}
     with open(os.environ["BACKUP_NOTES"], "a") as file:
         file.writelines(f"{name}={value}\n" for name, value in notes.items())
     if wal.ARCHIVE:
@@ -230,6 +236,13 @@ def check(until: str) -> None:
     notes = json.loads(os.environ["RESTORE_NOTES"])
     if "VERSION" in notes:
         programs.use_for_backup(int(re.split(r"\D", notes["VERSION"])[0]))
+    for name in notes.get("LOCALES", "").split():
+        try:
+            locale.setlocale(locale.LC_COLLATE, name)
+        except locale.Error:
+            raise Refused(
+                f"this agent has no locale {name}, which the backup needs. Add it with localedef"
+            ) from None
     require_archive(until)
     as_owner()
     libraries.require(settings_in_force(), DATABASE)

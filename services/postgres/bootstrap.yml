@@ -4,7 +4,15 @@ bootstrap:
   initdb:
     - encoding: UTF8
     # Sorts by code point, so that an index is the same on agents with another C library.
+    {{^BUILTIN_LOCALE}}
     - locale: C.UTF-8
+    {{/BUILTIN_LOCALE}}
+    {{#BUILTIN_LOCALE}}
+    # PostgreSQL's own C.UTF-8, because old C libraries have none.
+    - locale: C
+    - locale-provider: builtin
+    - builtin-locale: C.UTF-8
+    {{/BUILTIN_LOCALE}}
     - data-checksums
   # Makes the user postgres, for clients.
   post_init: python3 member.py users

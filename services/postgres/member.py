@@ -52,7 +52,9 @@ import wal
 from instance import HOST, end_with_parent, in_own_group, say
 from wal_rules import MOST_BEHIND, SEGMENT_MB, Refused, segment_named
 
-USER = "postgres"  # of the agent's machine
+USERS = ("postgres", "daemon") if "POSTGRES_VERSION" in os.environ else ("postgres",)
+"""Root runs PostgreSQL as the first of these users that the agent has. `nobody` is none of them:
+other tasks run as that user, and could change the scripts that root runs here."""
 SETTINGS = Path("patroni")
 BOOTSTRAP = Path("bootstrap.yml")
 DATABASE = Path("data/postgres")
@@ -125,8 +127,24 @@ def psql_command(connection: str) -> Sequence[str]:
     return (program("psql"), *plain, connection)
 
 
+def require_packages() -> None:
+    instance.require("the packages patroni and python3-kazoo", "patroni", "patronictl")
+    instance.require("the package postgresql", program("postgres"))
+    instance.require("the package curl", "curl")
+
+
+def pgbouncer() -> str:
+    """Return the path of PgBouncer, or end the program."""
+    found = shutil.which("pgbouncer") or "/usr/sbin/pgbouncer"
+    instance.require("the package pgbouncer", found)
+    return found
+
+
 def create() -> None:
     """Permit a new database if this is the first instance of a new service."""
+    require_packages()
+    if "://" in wal.ARCHIVE:  # a member that has data serves without it, and warns
+        instance.require("the package barman-cli-cloud", "barman-cloud-wal-archive")
     if os.environ["POD_INSTANCE_INDEX"] != "0" or os.environ["POD_PEERS"]:
         return
     forget_members(os.environ["FRAMEWORK_NAME"])
@@ -169,6 +187,7 @@ def run() -> NoReturn:
         mark.unlink(missing_ok=True)
     if os.geteuid() == 0:
         become_user()
+    require_packages()
     drop_interrupted_copy()
     write_settings()
     HELD.unlink(missing_ok=True)
@@ -253,17 +272,21 @@ def start(*command: str) -> int:
     return subprocess.Popen(command, preexec_fn=in_own_group).pid
 
 
+def server_user() -> pwd.struct_passwd:
+    for name in USERS:
+        with suppress(KeyError):
+            return pwd.getpwnam(name)
+    instance.fail("this agent has no user postgres. Add it, or install the package postgresql")
+
+
 def become_user() -> None:
     """Continue as the user of PostgreSQL, which refuses to run as root."""
-    try:
-        user = pwd.getpwnam(USER)
-    except KeyError:
-        sys.exit(f"this agent has no user {USER!r}: install PostgreSQL there")
+    user = server_user()
     owner.adopt(DATABASE, user)
     own = (Path(), Path("data"), SETTINGS, BOOTSTRAP, *SETTINGS.iterdir())
     for path in (*own, *Path().glob("*.py"), *Path().glob("member.*")):
         os.chown(path, user.pw_uid, user.pw_gid)
-    os.initgroups(USER, user.pw_gid)
+    os.initgroups(user.pw_name, user.pw_gid)
     os.setgid(user.pw_gid)
     os.setuid(user.pw_uid)
     end_with_parent()  # a change of user resets it
@@ -296,8 +319,8 @@ def write_settings() -> None:
         "recovery_conf": recovery,
         "authentication": {"replication": certificate_files()},
     }
-    if os.environ.get("UPGRADE_FROM"):
-        settings["bin_dir"] = os.environ["POSTGRES_BIN"]  # upgrading.py has chosen it
+    if os.environ.get("UPGRADE_FROM") or "POSTGRES_VERSION" in os.environ:
+        settings["bin_dir"] = os.environ["POSTGRES_BIN"]  # programs.py has chosen it
     (SETTINGS / "settings.yml").write_text(json.dumps({"postgresql": settings}))
     put(ZONE, zone_tags(nosync=False))
     shared = {}
@@ -471,9 +494,7 @@ def require_serving() -> None:
         try:
             socket.create_connection((HOST, int(os.environ["PGBOUNCER_PORT"])), 2).close()
         except OSError:
-            instance.fail(
-                "PgBouncer is starting, or this agent lacks it. `holdfast logs` says which"
-            )
+            instance.fail(f"{pgbouncer()} is starting, or fails. `holdfast logs` says which")
     instance.WAS_READY.touch()
     with suppress(OSError):  # on a full disk the next check does not wait
         PASSED.touch()

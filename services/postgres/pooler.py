@@ -7,7 +7,6 @@ It needs Python 3.8 or later and nothing else.
 
 import os
 import resource
-import shutil
 import signal
 import subprocess
 import time
@@ -17,7 +16,7 @@ from typing import Iterator, NoReturn, Sequence
 
 import pg_hba
 from instance import HOST, fail, in_own_group, say
-from member import SETTINGS, put
+from member import SETTINGS, pgbouncer, put
 from store import Store
 
 CONFIG, RULES = Path("pgbouncer.ini"), Path("pgbouncer_hba.conf")
@@ -71,9 +70,7 @@ def _quoted(names: str) -> str:
 
 
 def main() -> NoReturn:
-    found = shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")
-    if found is None:
-        fail("this agent lacks pgbouncer. Install it, or leave out PGBOUNCER_MODE")
+    found = pgbouncer()
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     store, leader = Store(), ""

@@ -59,8 +59,9 @@ class Leader(probing.Client):
             "PGOPTIONS": "-c statement_timeout=0 -c client_min_messages=warning",
         }
         options = ("-XqAtw", "--set=ON_ERROR_STOP=1", "--set=FETCH_COUNT=10000")
+        folder = os.environ["POSTGRES_BIN"]
         return subprocess.Popen(
-            (f"{os.environ['POSTGRES_BIN']}/psql", *options),
+            ("psql" if folder == "runtime" else f"{folder}/psql", *options),
             env=variables,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

@@ -1,7 +1,8 @@
 """Chooses the programs of PostgreSQL that fit the data, and refuses those that do not.
 
 With UPGRADE_FROM there are two folders of programs. UPGRADE_TO then has the setting POSTGRES_BIN,
-and the variable POSTGRES_BIN of each process names the folder that it uses.
+and the variable POSTGRES_BIN of each process names the folder that it uses. The settings can
+also name runtimes: importing this module puts the folder into that variable.
 
 It needs Python 3.8 or later and nothing else.
 """
@@ -18,12 +19,25 @@ from typing import Mapping, Optional, Tuple
 from wal_rules import Refused
 
 VERSION = re.compile(rb"postgres \(PostgreSQL\) (\d+)")
+RUNTIME = re.compile(r"(\d+)\.[\d.]+")
+"""The version of a runtime, where a setting or a disruption check could also have a folder."""
+
+
+def _folder_of(setting: str) -> str:
+    if setting == "runtime":
+        setting = os.environ["POSTGRES_VERSION"]
+    is_runtime = RUNTIME.fullmatch(setting)
+    return os.path.abspath(f".runtimes/postgresql-{setting}/bin") if is_runtime else setting
+
+
+if "POSTGRES_VERSION" in os.environ:
+    os.environ["POSTGRES_BIN"] = _folder_of(os.environ["POSTGRES_BIN"])
 
 
 def folders() -> Tuple[str, str]:
-    """Return the settings POSTGRES_BIN and UPGRADE_FROM. The second may be empty."""
+    """Return the folders of the settings POSTGRES_BIN and UPGRADE_FROM. The second may be empty."""
     newest = os.environ.get("UPGRADE_TO") or os.environ["POSTGRES_BIN"]
-    return newest, os.environ.get("UPGRADE_FROM", "")
+    return _folder_of(newest), _folder_of(os.environ.get("UPGRADE_FROM", ""))
 
 
 @lru_cache(maxsize=None)
@@ -41,7 +55,7 @@ def major_of(folder: str) -> int:
 def _lacks(folder: str) -> str:
     return (
         f"the agent {os.environ['MESOS_CONTAINER_IP']} has no programs of PostgreSQL in {folder}."
-        " Install them, or name their folder"
+        " Install the package postgresql there, or name their folder"
     )
 
 
@@ -50,6 +64,8 @@ def _read_major(folder: str) -> Optional[int]:
 
     Anyone can send a disruption check, so the program must not be run.
     """
+    if runtime := RUNTIME.fullmatch(folder):  # the agent gets it with the next launch
+        return int(runtime[1])
     file = Path(folder, "postgres")
     try:
         if file.is_file():
@@ -65,17 +81,22 @@ def of_data(database: Path) -> int:
     return int((database / "PG_VERSION").read_text())
 
 
-def _misfit(data: int, programs: int) -> str:
+def setting_name() -> str:
+    """Return the setting that chooses the programs of this member."""
+    return "POSTGRES_VERSION" if "POSTGRES_VERSION" in os.environ else "POSTGRES_BIN"
+
+
+def _misfit(data: int, programs: int, setting: str) -> str:
     if programs < data:
-        way = f"set POSTGRES_BIN to the programs of {data}"
+        way = f"set {setting} to the programs of {data}"
     elif os.environ.get("CHECK_PORT"):
-        way = f"with STORAGE there is no upgrade, so set POSTGRES_BIN to the programs of {data}"
+        way = f"with STORAGE there is no upgrade, so set {setting} to the programs of {data}"
     else:
         way = (
             f"to upgrade, also set UPGRADE_FROM to the programs of {data}, and then type"
             " `holdfast plan start upgrade`"
         )
-    return f"the data is of PostgreSQL {data}, and POSTGRES_BIN has {programs}: {way}"
+    return f"the data is of PostgreSQL {data}, and {setting} has {programs}: {way}"
 
 
 def folder_for(major: int) -> str:
@@ -87,7 +108,7 @@ def folder_for(major: int) -> str:
                 return folder
     if former:
         major_of(former)  # raises if it is missing
-    raise Refused(_misfit(major, major_of(newest)))
+    raise Refused(_misfit(major, major_of(newest), setting_name()))
 
 
 def use_for(database: Path) -> None:
@@ -102,8 +123,8 @@ def use_for_backup(major: int) -> None:
         here = major_of(folders()[0])
         way = f"Set UPGRADE_FROM to the programs of {major}, or begin" if major < here else "Begin"
         raise Refused(
-            f"the backup is of PostgreSQL {major}, and POSTGRES_BIN has {here}. {way} a new service"
-            f" with it and with POSTGRES_BIN of version {major}"
+            f"the backup is of PostgreSQL {major}, and {setting_name()} has {here}. {way} a new"
+            f" service with it and with {setting_name()} of version {major}"
         )
     os.environ["POSTGRES_BIN"] = installed[major]
 
@@ -119,4 +140,5 @@ def obstacle(query: Mapping[str, str], database: Path) -> str:
         return str(refusal)
     data = of_data(database)
     known = [major for major in majors if major is not None]
-    return "" if known != majors or data in known else _misfit(data, known[0])
+    setting = "POSTGRES_VERSION" if RUNTIME.fullmatch(wanted[0]) else "POSTGRES_BIN"
+    return "" if known != majors or data in known else _misfit(data, known[0], setting)

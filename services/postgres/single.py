@@ -37,7 +37,8 @@ ALONE: Dict[str, Any] = {
 
 def create() -> None:
     member.create()
-    subprocess.run(("sync", "--file-system", "data"), check=True)  # it must survive a failover
+    if subprocess.call(("sync", "--file-system", "data")):  # it must survive a failover
+        wal.sync(NEW.parent)  # coreutils before 8.24 lack that option
 
 
 def drop_foreign_lock(database: Path) -> None:

@@ -15,6 +15,8 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   STORAGE:
     description: A storage class. There is then a single server, on a replicated volume
   FAILOVER_SECS:
@@ -45,11 +47,22 @@ settings:
     default: '[["hostname", "UNIQUE"], ["@zone", "SPREAD"]]'
     description: On which agents members may run
   POSTGRES_BIN:
-    default: /usr/lib/postgresql/15/bin
+    default: '{{#HOLDFAST_RUNTIMES}}runtime{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}/usr/lib/postgresql/15/bin{{/HOLDFAST_RUNTIMES}}'
     stays: pods.postgres.tasks.member.env.POSTGRES_BIN
-    description: The folder of PostgreSQL's programs on the agents
+    former-default: /usr/lib/postgresql/15/bin
+    description: The folder of PostgreSQL's programs on the agents, or runtime for those of POSTGRES_VERSION
+  POSTGRES_VERSION:
+    default: '{{#POSTGRES_BIN=runtime}}18.6{{/POSTGRES_BIN=runtime}}'
+    stays: pods.postgres.tasks.member.env.POSTGRES_VERSION
+    matches: '[0-9]+[.][0-9.]+'
+    description: 'With POSTGRES_BIN=runtime: the version of the runtime postgresql'
+  PATRONI_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}4.1.6{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.postgres.runtimes.patroni
+    former-default: agent
+    description: The version of the runtime patroni, or agent for the agents' own Patroni
   UPGRADE_FROM:
-    description: 'For a major upgrade: the folder of the programs that made the data. POSTGRES_BIN then has the new ones'
+    description: 'For a major upgrade: the programs that made the data, as a folder or as the version of a runtime'
   DECLARED_FILE:
     description: A file with databases, roles, extensions, parameters and rules of pg_hba. Give its whole path
   ROLE_PASSWORDS:
@@ -146,7 +159,7 @@ name: {{{FRAMEWORK_NAME}}}
 data-class: '{{{DATA_CLASS}}}'
 {{/DATA_CLASS}}
 scheduler:
-  # PostgreSQL refuses to run as root: started by root, it runs as the agent's user postgres.
+  # PostgreSQL refuses to run as root: started by root, it runs as the agent's user postgres, or else daemon.
   user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
@@ -163,14 +176,22 @@ pods:
     min-serving-copies: majority
     {{/STORAGE}}
     placement: '{{{PLACEMENT_CONSTRAINT}}}'
+    runtimes:
+      {{#POSTGRES_BIN=runtime}}
+      - postgresql-{{POSTGRES_VERSION}}
+      {{/POSTGRES_BIN=runtime}}
+      {{#UPGRADE_FROM~[0-9]+[.][0-9.]+}}
+      - postgresql-{{UPGRADE_FROM}}
+      {{/UPGRADE_FROM~[0-9]+[.][0-9.]+}}
+      - patroni-{{PATRONI_VERSION}}
     # No update stops a member for programs that cannot read its data.
     disruption-check:
       {{#STORAGE}}
-      url: 'http://${PEER_IP}:${PEER_PORT_CHECK}/may-stop?programs={{{POSTGRES_BIN}}}'
+      url: 'http://${PEER_IP}:${PEER_PORT_CHECK}/may-stop?programs={{#POSTGRES_BIN=runtime}}{{POSTGRES_VERSION}}{{/POSTGRES_BIN=runtime}}{{^POSTGRES_BIN=runtime}}{{{POSTGRES_BIN}}}{{/POSTGRES_BIN=runtime}}'
       {{/STORAGE}}
       {{^STORAGE}}
       # A member is stopped on purpose only while all others follow closely, and one of them can lead.
-      url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${POSTGRES_IPS}&programs={{{POSTGRES_BIN}}}&former={{{UPGRADE_FROM}}}'
+      url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${POSTGRES_IPS}&programs={{#POSTGRES_BIN=runtime}}{{POSTGRES_VERSION}}{{/POSTGRES_BIN=runtime}}{{^POSTGRES_BIN=runtime}}{{{POSTGRES_BIN}}}{{/POSTGRES_BIN=runtime}}&former={{{UPGRADE_FROM}}}'
       {{/STORAGE}}
     secrets:
       superuser:
@@ -219,8 +240,14 @@ pods:
           DISK_MB: {{NODE_DISK}}
           MAX_CONNECTIONS: {{MAX_CONNECTIONS}}
           POSTGRES_BIN: {{{POSTGRES_BIN}}}
+          {{#POSTGRES_BIN=runtime}}
+          POSTGRES_VERSION: '{{POSTGRES_VERSION}}'
+          {{^POSTGRES_VERSION~1[0-6][.].*}}
+          BUILTIN_LOCALE: 'true'
+          {{/POSTGRES_VERSION~1[0-6][.].*}}
+          {{/POSTGRES_BIN=runtime}}
           {{#UPGRADE_FROM}}
-          UPGRADE_FROM: {{{UPGRADE_FROM}}}
+          UPGRADE_FROM: '{{{UPGRADE_FROM}}}'
           UPGRADE_TO: {{{POSTGRES_BIN}}}
           {{#BACKUP_REPOSITORY}}
           HAS_BACKUPS: 'true'
@@ -467,6 +494,7 @@ clients:
       export PGSSLMODE=verify-full PGSSLROOTCERT=member.ca PGSSLCERT=member.crt PGSSLKEY=member.key
       export PGAPPNAME=psql PSQL_HISTORY=/dev/null LANG=C.UTF-8
       case " $* " in *' -U'* | *' --username'*) ;; *) export PGOPTIONS='-c role=postgres' ;; esac
+      [ "$POSTGRES_BIN" != runtime ] || PGCLIENTENCODING=UTF8 exec psql "$@"
       exec "$POSTGRES_BIN/psql" "$@"
   patronictl: {pod: postgres, cmd: 'exec patronictl -c patroni "$@"'}
 endpoints:

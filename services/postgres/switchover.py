@@ -95,7 +95,9 @@ def psql(host: str, sql: str) -> "subprocess.Popen[bytes]":
         " sslmode=verify-ca sslrootcert=member.ca sslcert=member.crt sslkey=member.key"
         " connect_timeout=5"
     )
-    command = (f"{os.environ['POSTGRES_BIN']}/psql", "-Xq", "--set", "ON_ERROR_STOP=1", connection)
+    folder = os.environ["POSTGRES_BIN"]
+    program = "psql" if folder == "runtime" else f"{folder}/psql"
+    command = (program, "-Xq", "--set", "ON_ERROR_STOP=1", connection)
     nowhere = subprocess.DEVNULL
     session = subprocess.Popen(command, 0, stdin=subprocess.PIPE, stdout=nowhere, stderr=nowhere)
     send(session, sql)

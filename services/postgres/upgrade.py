@@ -51,7 +51,9 @@ def versions() -> Upgrade:
     """Return the upgrade that the settings describe. Raises Refused."""
     new, old = map(programs.major_of, programs.folders())
     if old >= new:
-        raise Refused(f"UPGRADE_FROM has PostgreSQL {old}, and POSTGRES_BIN no later one: {new}")
+        raise Refused(
+            f"UPGRADE_FROM has PostgreSQL {old}, and {programs.setting_name()} no later one: {new}"
+        )
     return Upgrade(RUNNING, old=old, new=new)
 
 

@@ -37,9 +37,10 @@ STOP_SECONDS = 280.0  # less than `kill-grace-period`
 def warning(upgrade: Upgrade, running: int, newest: int, has_backups: bool) -> str:
     """Return what the operator has left to do; "" if nothing."""
     if running < newest and upgrade.state != RUNNING:
+        setting = programs.setting_name()
         return (
-            f"it runs PostgreSQL {running}, and POSTGRES_BIN has {newest}. Type `holdfast plan"
-            " start upgrade`, or give POSTGRES_BIN the value of UPGRADE_FROM, and leave that out"
+            f"it runs PostgreSQL {running}, and {setting} has {newest}. Type `holdfast plan"
+            f" start upgrade`, or give {setting} the value of UPGRADE_FROM, and leave that out"
         )
     if upgrade.state == UPGRADED and has_backups and not upgrade.has_backup:
         return (

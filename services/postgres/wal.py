@@ -424,7 +424,9 @@ class Archive(NamedTuple):
     def _ask_store(self, action: str, text: str, seconds: float) -> str:
         barman = shutil.which("barman-cloud-wal-restore")
         if barman is None:
-            raise Unreachable("this agent lacks barman-cli-cloud")
+            raise Unreachable(
+                "this agent has no barman-cloud. Install the package barman-cli-cloud"
+            )
         with open(barman) as script:
             python = script.readline()[len("#!") :].split()
         program = str(Path(__file__).with_name("wal_store.py"))

@@ -156,6 +156,7 @@ def keep_mnesia() -> None:
 
 def server_command(node: str) -> str:
     """Return the command of a node, and set its variables."""
+    instance.require("the package rabbitmq-server", program("rabbitmq-server"))
     keep_mnesia()
     schedulers = max(2, math.ceil(float(os.environ["CPUS"])))
     os.environ.update(

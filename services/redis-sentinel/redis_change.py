@@ -15,6 +15,8 @@ from urllib.parse import urlencode
 import instance
 from redis_client import PROGRAMS, client
 
+LAST_IN_COMMON = "REDIS0011"
+"""The format of Redis 7.2. Valkey reads no later one of Redis."""
 FIRST_OF_VALKEY = 80
 """From this version on, RDB files begin with another word."""
 
@@ -42,8 +44,18 @@ def written_formats() -> List[str]:
     return [f"REDIS{version:04}" if version < FIRST_OF_VALKEY else f"VALKEY{version:03}"]
 
 
+def foreign_to_valkey() -> str:
+    """Return why a runtime, which is not on the agent yet, could not read this server's data."""
+    for written in written_formats():
+        if written.startswith("REDIS") and written > LAST_IN_COMMON:
+            return f"Valkey cannot read the data's format {written}. See 'Valkey' in the README"
+    return ""
+
+
 def obstacle(question: instance.Question) -> str:
     """Return why the instance must not restart with the definition's programs. Raises OSError."""
+    if question.action == "restart" and "valkey" in question.query:
+        return foreign_to_valkey()
     wanted = question.query.get("programs")
     if not wanted or question.action != "restart" or question.pod not in question.hosts:
         return ""

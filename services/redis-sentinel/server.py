@@ -21,6 +21,7 @@ import hashlib
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from contextlib import suppress
@@ -163,6 +164,19 @@ def quoted(text: str) -> str:
 # run, ready ---------------------------------------------------------------------------------
 
 
+def supervise(command: Sequence[str], before_stop: Callable[[], None]) -> NoReturn:
+    """Run a program until it ends. When it is to stop, call `before_stop` first."""
+    child = subprocess.Popen(command, preexec_fn=instance.in_own_group)
+
+    def stop(*_signal: object) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        before_stop()
+        child.terminate()
+
+    signal.signal(signal.SIGTERM, stop)
+    sys.exit(1 if child.wait() else 0)
+
+
 def run() -> NoReturn:
     """Run the server until it ends. If it leads, another one takes over before it stops."""
     if SERVED.exists() and not FILES.is_dir():
@@ -173,7 +187,7 @@ def run() -> NoReturn:
     if why := redis_change.unreadable(PROGRAMS):
         instance.fail(
             f"{why}. Nothing was started, and no data was changed. If you have changed"
-            " REDIS_FLAVOR or REDIS_BIN, update to their former values."
+            " VALKEY_VERSION, REDIS_FLAVOR or REDIS_BIN, update to their former values."
         )
     AT_START.unlink(missing_ok=True)
     # Before Redis starts: it cuts half a command off the end of its files.
@@ -188,7 +202,7 @@ def run() -> NoReturn:
     own = Path("own.conf")
     own.touch(0o600)
     own.write_text("".join(f"{line}\n" for line in lines))
-    instance.supervise([f"{PROGRAMS}-server", "./own.conf"], hand_over)
+    supervise([f"{PROGRAMS}-server", "./own.conf"], hand_over)
 
 
 def leader_to_start_with() -> str:

@@ -13,17 +13,24 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   NODE_COUNT:
     type: integer
     default: 3
     description: The number of servers, at least 3
-  REDIS_FLAVOR:
-    default: redis
-    one-of: [redis, valkey]
-    description: Which server runs. Read "Valkey" in the README before you change it
   REDIS_BIN:
     matches: '/[A-Za-z0-9_./-]*'
-    description: The folder of its programs on the agents. Without it, they are in PATH
+    description: The folder of the server's programs on the agents. Without it, they are in the runtime or in PATH
+  VALKEY_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}{{#REDIS_BIN}}agent{{/REDIS_BIN}}{{^REDIS_BIN}}9.1.0{{/REDIS_BIN}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.redis.runtimes.valkey
+    former-default: agent
+    description: The version of the runtime valkey, or agent for the agents' own server. REDIS_BIN wins over it
+  REDIS_FLAVOR:
+    default: '{{#VALKEY_VERSION=agent}}redis{{/VALKEY_VERSION=agent}}{{^VALKEY_VERSION=agent}}valkey{{/VALKEY_VERSION=agent}}'
+    one-of: [redis, valkey]
+    description: Which server runs. Read "Valkey" in the README before you change it
   NODE_CPUS:
     type: cpus
     default: 0.5
@@ -116,11 +123,12 @@ pods:
   redis:
     count: {{NODE_COUNT}}
     placement: '{{{PLACEMENT_CONSTRAINT}}}'
+    runtimes: ['valkey-{{VALKEY_VERSION}}']
     # Every server has all data, and a new one copies it from the leader.
     min-serving-copies: majority
     # No server is stopped on purpose while another one lacks data, or if it could not read its own.
     disruption-check:
-      url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${REDIS_IPS}&programs={{#REDIS_BIN}}{{{REDIS_BIN}}}/{{/REDIS_BIN}}{{REDIS_FLAVOR}}'
+      url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${REDIS_IPS}&{{#REDIS_BIN}}programs={{{REDIS_BIN}}}/{{REDIS_FLAVOR}}{{/REDIS_BIN}}{{^REDIS_BIN}}{{#REDIS_FLAVOR=redis}}programs=redis{{/REDIS_FLAVOR=redis}}{{^REDIS_FLAVOR=redis}}{{#VALKEY_VERSION=agent}}programs=valkey{{/VALKEY_VERSION=agent}}{{^VALKEY_VERSION=agent}}valkey=runtime{{/VALKEY_VERSION=agent}}{{/REDIS_FLAVOR=redis}}{{/REDIS_BIN}}'
     # A server is ready only when it has all data, so no more patience is needed.
     min-ready-secs: 5
     hooks:

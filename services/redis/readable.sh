@@ -17,7 +17,7 @@ fi
 
 for program in server cli check-rdb; do
     command -v "$programs-$program" >/dev/null && continue
-    echo "its agent has no $programs-$program. Install it, or correct REDIS_FLAVOR and REDIS_BIN"
+    echo "this agent has no program $programs-$program. Install the package ${programs##*/}-server there"
     exit 1
 done
 

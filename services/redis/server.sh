@@ -19,7 +19,7 @@ run() {
         "the volume. Nothing was started. Restore data/appendonlydir from a backup, or replace" \
         "the pod to begin empty."
     why=$(sh readable.sh) || fail "$why. Nothing was started, and no data was changed." \
-        "If you have changed REDIS_FLAVOR or REDIS_BIN, update to their former values."
+        "If you have changed VALKEY_VERSION, REDIS_FLAVOR or REDIS_BIN, update to their former values."
     # xargs splits words as a shell does, and expands nothing.
     settings=$(printf '%s\n' "${SETTINGS:-}" | xargs printf '%s\n') ||
         fail "SETTINGS has a quote that is not closed. Nothing was started. Update with another value."

@@ -2,7 +2,7 @@
 #
 # Without STORAGE there is one copy of the data. While its agent is away Redis waits for it, and `pod replace`
 # begins with an empty volume; the former one is kept. So have backups: `holdfast restore` returns to one.
-# The agents need Redis 7.0 or later, or Valkey. Traffic is not encrypted, and
+# With VALKEY_VERSION=agent the agents need Redis 7.0 or later, or Valkey. Traffic is not encrypted, and
 # without PASSWORD_SECRET whoever reaches the port can read and write.
 settings:
   FRAMEWORK_NAME:
@@ -16,13 +16,20 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
-  REDIS_FLAVOR:
-    default: redis
-    one-of: [redis, valkey]
-    description: Which server runs. Read "Valkey" in the README before you change it
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   REDIS_BIN:
     matches: '/[A-Za-z0-9_./-]*'
-    description: The folder of its programs on the agents. Without it, they are in PATH
+    description: The folder of the server's programs on the agents. Without it, they are in the runtime or in PATH
+  VALKEY_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}{{#REDIS_BIN}}agent{{/REDIS_BIN}}{{^REDIS_BIN}}9.1.0{{/REDIS_BIN}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.redis.runtimes.valkey
+    former-default: agent
+    description: The version of the runtime valkey, or agent for the agents' own server. REDIS_BIN wins over it
+  REDIS_FLAVOR:
+    default: '{{#VALKEY_VERSION=agent}}redis{{/VALKEY_VERSION=agent}}{{^VALKEY_VERSION=agent}}valkey{{/VALKEY_VERSION=agent}}'
+    one-of: [redis, valkey]
+    description: Which server runs. Read "Valkey" in the README before you change it
   NODE_CPUS:
     type: cpus
     default: 0.5
@@ -108,6 +115,7 @@ pods:
   redis:
     count: 1
     placement: '{{{PLACEMENT_CONSTRAINT}}}'
+    runtimes: ['valkey-{{VALKEY_VERSION}}']
     {{#STORAGE}}
     failover:
       after-secs: {{FAILOVER_SECS}}

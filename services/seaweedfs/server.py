@@ -70,6 +70,7 @@ def hook(command: str) -> None:
 
 def etcd() -> None:
     idle_without_master()
+    instance.require("the package etcd-server", "etcd")
     # A connection may come from another address of the machine than the one in the certificate.
     os.environ[any_address_variable(subprocess.check_output(["etcd", "--version"]))] = "true"
     member("run")
@@ -144,6 +145,7 @@ def master() -> None:
 def volume() -> None:
     # SeaweedFS acknowledges objects that are in memory alone. With this, the kernel writes them to
     # the disk first.
+    instance.require("the package e2fsprogs", "chattr")
     subprocess.run(["chattr", "+S", OBJECTS], check=True)
     most = room_mb() // volume_mb()
     place = [f"-dataCenter={os.environ.get('REGION', '')}", f"-rack={os.environ.get('ZONE', '')}"]

@@ -13,6 +13,13 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
+  ETCD_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}3.6.17{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.seaweedfs.runtimes.etcd
+    former-default: agent
+    description: The version of the runtime etcd, or agent for the agents' own etcd
   WEED_URI:
     default: https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz
     description: The archive of a release
@@ -201,6 +208,7 @@ pods:
       secret-key:
         secret: {{{FRAMEWORK_NAME}}}/secret-key
         env-key: AWS_SECRET_ACCESS_KEY
+    runtimes: ['etcd-{{ETCD_VERSION}}']
     uris:
       - uri: {{{WEED_URI}}}
         sha256: '{{{WEED_SHA256}}}'

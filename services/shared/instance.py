@@ -11,7 +11,6 @@ import shutil
 import signal
 import socket
 import ssl
-import subprocess
 import sys
 import time
 import urllib.request
@@ -192,19 +191,6 @@ def watch(
             self.wfile.write(body)
 
     ThreadingHTTPServer((HOST, int(os.environ["WATCH_PORT"])), Handler).serve_forever()
-
-
-def supervise(command: Sequence[str], before_stop: Callable[[], None]) -> NoReturn:
-    """Run a program until it ends. When it is to stop, call `before_stop` first."""
-    child = subprocess.Popen(command, preexec_fn=in_own_group)
-
-    def stop(*_signal: object) -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        before_stop()
-        child.terminate()
-
-    signal.signal(signal.SIGTERM, stop)
-    sys.exit(1 if child.wait() else 0)
 
 
 def in_own_group() -> None:

@@ -176,7 +176,10 @@ def run() -> None:
     try:
         os.execvp(java, command)
     except FileNotFoundError:
-        instance.fail("this agent has no `java`. Install Java, or set JRE_URI to a JRE's archive.")
+        instance.fail(
+            "this agent has no program java. Install the package default-jre-headless there,"
+            " or set JRE_VERSION or JRE_URI"
+        )
 
 
 def ready() -> None:

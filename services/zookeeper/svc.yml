@@ -13,6 +13,8 @@ settings:
   FRAMEWORK_ZOOKEEPER:
     default: master.mesos:2181
     description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HOLDFAST_RUNTIMES:
+    description: Set by a scheduler that has runtimes. Do not set it yourself
   ZOOKEEPER_URI:
     default: https://archive.apache.org/dist/zookeeper/zookeeper-3.9.7/apache-zookeeper-3.9.7-bin.tar.gz
     stays: pods.zookeeper.uris.0
@@ -25,10 +27,15 @@ settings:
   ZOOKEEPER_MIRROR:
     description: Another address of the same file, which is tried first. It needs ZOOKEEPER_SHA512
   JRE_URI:
-    description: The archive of a Java runtime. Without it, the agent's own java
+    description: The archive of a Java runtime. Without it, JRE_VERSION chooses the Java
   JRE_SHA256:
     matches: '[0-9A-Fa-f ]+'
     description: The checksum of JRE_URI
+  JRE_VERSION:
+    default: '{{#HOLDFAST_RUNTIMES}}{{#JRE_URI}}agent{{/JRE_URI}}{{^JRE_URI}}17.0.18{{/JRE_URI}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
+    stays: pods.zookeeper.runtimes.jre
+    former-default: agent
+    description: The version of the runtime jre, or agent for the agents' own Java. JRE_URI wins over it
   NODE_COUNT:
     type: integer
     default: 3
@@ -149,6 +156,7 @@ pods:
       super:
         secret: {{{FRAMEWORK_NAME}}}/super
         env-key: SUPER_PASSWORD
+    runtimes: ['jre-{{JRE_VERSION}}']
     uris:
       - uri: {{{ZOOKEEPER_URI}}}
         sha512: '{{{ZOOKEEPER_SHA512}}}'

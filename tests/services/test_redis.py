@@ -191,7 +191,7 @@ def test_it_changes_to_valkey_with_its_data_and_backups_but_not_back(service: Sc
     of_redis, *_ = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
 
     update(REDIS_FLAVOR="valkey", REDIS_BIN="/none")
-    told = "its agent has no /none/valkey-server"
+    told = "has no program /none/valkey-server"
     wait_until("it says why", lambda: told in holdfast(service.url, "explain"), 90, 1)
     update()
     service.wait_well(120)

@@ -121,9 +121,9 @@ class Servers:
         pages = (f"http://{host}:{self.ports[2]}/leader" for host in self.hosts)
         return [index for index, page in enumerate(pages) if requests.get(page, timeout=10).ok]
 
-    def refusal(self, index, **query):
+    def refusal(self, index, at=2, **query):
         """Return why the disruption check does not let it restart."""
-        url = f"http://{self.hosts[2]}:{self.ports[2]}/may-stop"
+        url = f"http://{self.hosts[at]}:{self.ports[2]}/may-stop"
         query["placed"] = ",".join(self.hosts)
         asked = {"pod": f"redis-{index}", "action": "restart"}
         return requests.post(url, params=query, json=asked, timeout=30).json()["reason"]
@@ -460,8 +460,10 @@ def test_no_server_stops_for_programs_that_cannot_read_its_data(servers):
         )
 
     write(servers, "early", [1, 2])
-    assert "its agent has no /none/valkey-server" in servers.refusal(1, programs="/none/valkey")
+    assert "has no program /none/valkey-server" in servers.refusal(1, programs="/none/valkey")
+    assert servers.refusal(1, valkey="runtime", only="programs") == ""
     change(1, later)
+    assert "format REDIS0012" in servers.refusal(2, at=1, valkey="runtime")
     said = servers.refusal(1, programs=valkey)
     assert "redis-1 would not start: Valkey 9.1.0 cannot read its data" in said
     assert "REDIS0012" in said

@@ -33,12 +33,12 @@ PATTERNS = {
 }
 
 
-def services():
+def services(**variables):
     """Return the settings of each service, each with its default."""
     return {
         file.parent.name: [
             (setting, value.default)
-            for setting, value in present_settings(file.read_text(), {}).listed()
+            for setting, value in present_settings(file.read_text(), variables).listed()
         ]
         for file in sorted(files("services/*/svc.yml", ROOT))
     }
@@ -51,11 +51,14 @@ def _kind(setting):
     return ", ".join(filter(None, (kind, setting.limits)))
 
 
-def readme(name, settings, text):
+def readme(name, settings, with_runtimes, text):
     """Return the README with the table in its section, which is the last one if it is new."""
+    others = {setting.name: default for setting, default in with_runtimes}
 
     def row(setting, default):
         shown = "required" if setting.required else default and f"`{default}`"
+        if (other := others[setting.name]) != default:
+            shown = f"`{other}` with runtimes" + (f", else {shown}" if shown else "")
         cells = (f"`{setting.name}`", _kind(setting), shown, setting.description)
         return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"
 
@@ -142,10 +145,11 @@ def app(known, text):
 
 def outdated():
     """Return what each file should contain that does not."""
-    known = services()
+    plain, known = services(), services(HOLDFAST_RUNTIMES="true")
     made = {CONFIG: config(known, CONFIG.read_text()), APP: app(known, APP.read_text())}
     for file in files("services/*/README.md", ROOT):
-        made[file] = readme(file.parent.name, known[file.parent.name], file.read_text())
+        name = file.parent.name
+        made[file] = readme(name, plain[name], known[name], file.read_text())
     return {file: text for file, text in made.items() if text != file.read_text()}
 
 

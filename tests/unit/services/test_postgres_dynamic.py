@@ -1,11 +1,11 @@
 """A member of PostgreSQL warns of settings of `patronictl edit-config` that do not do their job."""
 
 import json
-import re
 
 import pytest
 import yaml
 
+from holdfast_executor.contract import mustache
 from tests.services.harness import SERVICES
 
 MEMBERS = "hostssl all,replication patroni,replication all cert map=members"
@@ -13,7 +13,8 @@ LONGEST = 300
 
 
 def rendered(name):
-    return re.sub(r"\{\{+\w+\}\}+", "100", (SERVICES / "postgres" / name).read_text())
+    text = (SERVICES / "postgres" / name).read_text()
+    return mustache.render(text, dict.fromkeys(mustache.names(text), "100"))
 
 
 @pytest.fixture

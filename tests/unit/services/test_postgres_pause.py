@@ -14,7 +14,9 @@ def member(program, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "data/postgres").mkdir(parents=True)
     (tmp_path / "patroni").mkdir()
-    return program("postgres", "member")
+    member = program("postgres", "member")
+    monkeypatch.setattr(member, "require_packages", lambda: None)
+    return member
 
 
 @pytest.mark.parametrize("paused", [True, False])

@@ -34,6 +34,10 @@ def programs(program, monkeypatch, tmp_path):
         ({"programs": "18"}, "to upgrade, also set UPGRADE_FROM to the programs of 15"),
         ({"programs": "18", "former": "14"}, "to upgrade, also set UPGRADE_FROM"),
         ({"programs": "14"}, "set POSTGRES_BIN to the programs of 15"),
+        ({"programs": "15.10"}, ""),
+        ({"programs": "18.6", "former": "15"}, ""),
+        ({"programs": "18.6", "former": "15.10"}, ""),
+        ({"programs": "18.6"}, "POSTGRES_VERSION has 18: to upgrade, also set UPGRADE_FROM"),
         ({"programs": "19", "former": "15"}, "no programs of PostgreSQL in 19"),
     ],
 )
@@ -51,6 +55,12 @@ def test_a_backup_gets_the_programs_of_its_version(programs, monkeypatch, tmp_pa
     for major in (14, 18):
         programs.use_for_backup(major)
         assert programs.os.environ["POSTGRES_BIN"] == str(tmp_path / str(major))
+
+
+def test_a_restore_is_refused_where_a_locale_of_the_backup_is_missing(program, monkeypatch):
+    monkeypatch.setenv("RESTORE_NOTES", '{"LOCALES": "C xx_YY.UTF-8"}')
+    with pytest.raises(Refused, match="this agent has no locale xx_YY"):
+        program("postgres", "backups").check("")
 
 
 def test_a_single_server_is_not_upgraded():
