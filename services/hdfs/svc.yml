@@ -174,6 +174,10 @@ settings:
   BACKUP_TIMEOUT:
     type: duration
     description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_CPUS:
+    type: cpus
+    default: 0.1
+    description: CPUs for a backup or a restore. Raise it where agents enforce CPUs
   BACKUP_MEM:
     type: size
     default: 256
@@ -524,6 +528,7 @@ backups:
     # The backup has files, and nothing of the nodes.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    cpus: {{BACKUP_CPUS}}
     memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}

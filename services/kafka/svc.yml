@@ -187,6 +187,10 @@ settings:
   BACKUP_TIMEOUT:
     type: duration
     description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_CPUS:
+    type: cpus
+    default: 0.1
+    description: CPUs for a backup or a restore. Raise it where agents enforce CPUs
   BACKUP_MEM:
     type: size
     default: 1024
@@ -651,6 +655,7 @@ backups:
     verify: {every: 7d}
     {{/KAFKA_MODE=zookeeper}}
     keep: {daily: 14, weekly: 8}
+    cpus: {{BACKUP_CPUS}}
     memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
