@@ -27,6 +27,7 @@ from holdfast_playground import (
     storage,
     zookeeper,
 )
+from holdfast_playground.dcos import flags, root
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import ZOOKEEPER, Layout, agent_name, master_name
 from holdfast_playground.library import library
@@ -96,7 +97,8 @@ class Cluster:
         """Return the environment for schedulers of this cluster, and for `holdfast`."""
         credentials = access.variables(self.layout.access) if self.state.spec.credentials else {}
         trust = {"HOLDFAST_MASTER_CA": str(self.authority)} if self.state.spec.tls else {}
-        return {"FRAMEWORK_ZOOKEEPER": self.zookeeper_address, **credentials, **trust}
+        user = {"FRAMEWORK_USER": root.USER} if self.state.spec.like else {}
+        return {"FRAMEWORK_ZOOKEEPER": self.zookeeper_address, **credentials, **trust, **user}
 
     @property
     def network(self) -> Network:
@@ -190,6 +192,9 @@ class Cluster:
             requirements.check()
             path = library()
             launcher = launchers.choose(self.spec.launcher)
+            if self.spec.like and launcher != "linux":
+                why = launchers.obstacle_to_linux() or "leave out --launcher posix"
+                raise PlaygroundError(f"--like dcos needs the linux launcher: {why}.")
             if self.spec.network_namespaces:
                 network.check()
             self.layout.logs.mkdir(parents=True)
@@ -346,6 +351,9 @@ class Cluster:
         mesos_command.write_launcher_programs(self.layout, state.library)
         mesos_command.write_drill_program(self.layout)
         self.layout.images.mkdir()
+        if state.spec.like:
+            root.prepare_cluster(self.layout)
+            flags.write_seccomp_profile(self.layout)
         if state.spec.network_namespaces:
             self.network.create(state.spec)
         if state.spec.tls:
@@ -383,6 +391,8 @@ class Cluster:
             disks.mount(self.layout.agent_disk(number), state.spec.agent_disk_mb, machine)
         self.layout.agent_cache(number).mkdir(exist_ok=True)
         self.layout.agent_cache(number).chmod(0o1777)
+        if state.spec.like:
+            root.prepare(self.layout, number, state.block.zookeeper)
         command = mesos_command.mesos_command("agent", state)
         if state.spec.network_namespaces:
             command = self.network.within(name, command)
@@ -425,6 +435,7 @@ class Cluster:
             leftovers.remove_mounts(machine)
         leftovers.remove_cgroups(cgroup)
         leftovers.remove_directory(self.layout.agent_runtime(number))
+        leftovers.remove_directory(self.layout.agent_root(number) / "tmp")
         boot_id = self.layout.agent_boot_id(number)
         if boot_id.exists():
             # With a new boot id the agent does not look for processes from before.

@@ -139,6 +139,11 @@ def playground(context: click.Context, directory: Path) -> None:
     is_flag=True,
     help="Require no credentials. Any user of this machine can then run commands as you.",
 )
+@click.option(
+    "--like",
+    type=click.Choice(["dcos"]),
+    help="Be as strict as a stock DC/OS: its flags, no zones, agents without Python. Needs root.",
+)
 @click.pass_obj
 def up(
     directory: Path,
@@ -152,6 +157,7 @@ def up(
     agent_disk: int | None,
     tls: bool,
     no_credentials: bool,
+    like: str | None,
 ) -> None:
     """Start ZooKeeper, masters and agents. The first start downloads Mesos (27 MB)."""
     with _errors_for_people():
@@ -166,7 +172,10 @@ def up(
             agent_disk_mb=agent_disk,
             tls=tls,
             credentials=not no_credentials,
+            like=like,
         )
+        if like and (spec.zones, region) != (ClusterSpec().zones, ClusterSpec().region):
+            raise PlaygroundError("Open DC/OS has no zones. Leave out --zones and --region.")
         if read_state(directory) is not None and Cluster.open(directory).agent_ids():
             raise PlaygroundError(
                 f"A playground already runs in {directory}. To see it, use `status`; to end it, "
@@ -247,7 +256,7 @@ def _facts(cluster: Cluster) -> dict[str, Any]:
             {
                 "name": agent.name,
                 "address": f"{agent.ip}:{agent.port}",
-                "zone": agent.zone,
+                "zone": "" if cluster.spec.like else agent.zone,
                 "pid": agent.pid,
                 "state": agent.state,
                 "registered": agent.number in ids,

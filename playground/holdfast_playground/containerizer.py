@@ -74,5 +74,9 @@ def main(library: str, arguments: Sequence[str]) -> int:
         )
     launch_info = os.environ.get(LAUNCH_INFO)
     if arguments[0] == "launch" and launch_info:
+        if "PLAYGROUND_AGENT_ROOT" in os.environ:
+            from holdfast_playground.dcos.launch import in_root
+
+            launch_info = in_root(launch_info)
         os.environ[LAUNCH_INFO] = without_missing_mounts(launch_info)
     return execute(LibMesos(library), arguments[0], arguments[1:])

@@ -27,6 +27,7 @@ EXECUTABLE: Final = 0o755
 DEFAULT_STALL_SECONDS: Final = 60.0
 NANOSECONDS: Final = 1_000_000_000
 CHUNK: Final = 1 << 20
+HAS_OWN_ROOT: Final = "PLAYGROUND_AGENT_ROOT" in os.environ
 
 
 class FetchError(Exception):
@@ -87,6 +88,10 @@ def download(uri: str, target: str, frameworks_home: str | None, stall_seconds: 
     try:
         source = local_path(uri, frameworks_home)
         if source is not None:
+            if HAS_OWN_ROOT:
+                from holdfast_playground.dcos.launch import outside
+
+                source = outside(source)
             _copy(source, partial)
         elif scheme_of(uri) in NET_SCHEMES:
             _download(uri, partial, stall_seconds)
@@ -306,6 +311,10 @@ def run(info: Mapping[str, Any]) -> None:
     """Fetch every item of a FetcherInfo, in order. Raises FetchError, OSError."""
     items = info.get("items", ())
     make_cache_directory(info)
+    if HAS_OWN_ROOT:
+        from holdfast_playground.dcos.launch import use_hosts_file
+
+        use_hosts_file()
     if info.get("user"):
         prepare_imports(items)
         become(info["user"])

@@ -4,6 +4,8 @@ Use them with `pytest_plugins = ["holdfast_playground.fixtures"]` in a top-level
 them into another one. The logs stay in the test's tmp_path.
 """
 
+import shutil
+import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -25,6 +27,11 @@ def cluster_factory(tmp_path: Path) -> Iterator[ClusterFactory]:
             nonlocal count
             count += 1
             directory = tmp_path / f"cluster-{count}"
+            if spec.like:  # its tasks run as another user, who cannot enter pytest's folders
+                parent = Path(clusters.enter_context(tempfile.TemporaryDirectory()))
+                parent.chmod(0o711)
+                clusters.callback(shutil.copytree, parent, tmp_path, dirs_exist_ok=True)
+                directory = parent / directory.name
             return clusters.enter_context(running(directory, spec, keep_logs=True))
 
         yield start

@@ -151,6 +151,20 @@ class Layout:
         """
         return self.agent(number) / "agents" / "0" / "work"
 
+    def agent_root(self, number: int) -> Path:
+        """Return the folder that an agent's tasks see as `/`, in a cluster like DC/OS."""
+        return self.agent(number) / "root"
+
+    @property
+    def stock_programs(self) -> Path:
+        """The link to the programs of those roots."""
+        return self.launcher / "stock"
+
+    @property
+    def shared(self) -> Path:
+        """A folder that all those roots have under the same path, as with NFS."""
+        return self.directory / "shared"
+
     def agent_cache(self, number: int) -> Path:
         """Return what an agent has in the place of /var/tmp, for the caches of downloads."""
         return self.agent(number) / "cache"
@@ -171,6 +185,7 @@ class Layout:
         """Return every directory that a cluster writes, except the logs."""
         yield from (self.launcher, self.images, self.zookeeper, self.certificates, self.access)
         yield from (self.secrets, self.backups, self.storage, self.ceph)
+        yield from (self.shared,) if spec.like else ()
         yield from (self.master(number) for number in range(1, spec.masters + 1))
         yield from (self.agent(number) for number in range(1, spec.agents + 1))
         yield self.disks

@@ -18,6 +18,13 @@ if TYPE_CHECKING:
 
 STRING: Final = "NSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEE"
 FLAGS_LOAD: Final = f"_ZN5flags9FlagsBase4loadERK6OptionI{STRING}EiPKPKcbb"
+# The isolators for seccomp and capabilities abort on Linux 5.8 and later, which has capabilities
+# that Mesos does not know. This code returns Try(Capabilities(last=37, ambient=true)) instead:
+# it writes 0, 1, 37 and 1 at the offsets 0, 4, 8 and 16 of the result, and returns its address.
+CREATE_CAPABILITIES: Final = "_ZN5mesos8internal12capabilities12Capabilities6createEv"
+KNOWN_CAPABILITIES: Final = bytes.fromhex(
+    "c70700000000 c7470401000000 c7470825000000 c7471001000000 4889f8 c3"
+)
 
 # Bigger than any object placed in it: the largest, local::Flags, has about 3 KB.
 ROOM: Final = 64 * 1024
@@ -43,6 +50,7 @@ class LibMesos:
         self._libc = ctypes.CDLL(None, use_errno=True)
         # C++ keeps the addresses it is given; nothing handed over may be collected.
         self._kept: list[object] = []
+        self._overwrite(CREATE_CAPABILITIES, KNOWN_CAPABILITIES)
 
     @staticmethod
     def _base(path: str) -> int:

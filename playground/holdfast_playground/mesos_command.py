@@ -10,6 +10,7 @@ from typing import Final
 from holdfast_playground import access, storage
 from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT
 from holdfast_playground.certificates import authority, pair
+from holdfast_playground.dcos import flags
 from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION
 from holdfast_playground.layout import Layout
 from holdfast_playground.mesos_process import REMOTE
@@ -65,7 +66,7 @@ def _common_environment(
         "GLOG_logtostderr": "1",
         "LIBPROCESS_IP": ip,
         "LIBPROCESS_PORT": str(port),
-        "MESOS_DOMAIN": json.dumps(domain),
+        **({} if spec.like else {"MESOS_DOMAIN": json.dumps(domain)}),
         "MESOS_HOSTNAME": ip,
         **encryption,
     }
@@ -102,7 +103,7 @@ def master_environment(number: int, state: ClusterState, layout: Layout) -> dict
     common = _common_environment(address, MASTER_PORT, spec.domain(1), spec, layout)
     if spec.credentials:
         settings |= access.master_settings(layout.access)
-    return common | settings | dict(spec.master_settings)
+    return common | settings | (flags.MASTER if spec.like else {}) | dict(spec.master_settings)
 
 
 def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[str, str]:
@@ -147,6 +148,10 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
         encryption = {k: v for k, v in common.items() if k.startswith("LIBPROCESS_SSL_")}
         inherited |= basic_environment() | encryption
         del inherited["LIBPROCESS_SSL_CERT_FILE"], inherited["LIBPROCESS_SSL_KEY_FILE"]
+    if spec.like:
+        settings |= flags.agent(layout, number)
+        inherited = {k: v for k, v in inherited.items() if k.startswith("LIBPROCESS_SSL_")}
+        inherited |= flags.EXECUTOR_VARIABLES
     settings["MESOS_EXECUTOR_ENVIRONMENT_VARIABLES"] = json.dumps(inherited)
     if spec.credentials:
         settings |= access.agent_settings(layout.access)

@@ -23,6 +23,7 @@ from holdfast_playground.state import ClusterState, locked, read_state, write_st
 
 NAME: Final = "scheduler"
 SUPERVISED: Final = "--supervised"
+RUNTIMES: Final = "HOLDFAST_RUNTIMES"
 REPOSITORY: Final = "archive"
 """The name of the backup repository."""
 RESOURCES: Final = f"cpus:4; mem:8192; disk:65536; {PORTS}"
@@ -50,11 +51,13 @@ def spawn(cluster: Cluster, log: Path, *arguments: str, **variables: str) -> Non
     if SUPERVISED in arguments:
         command = python_command("supervisor", "main(sys.argv[1:])", *command)
     environment = basic_environment() | {
-        **cluster.variables,
         "FRAMEWORK_USER": getpass.getuser(),
+        **cluster.variables,
         "HOLDFAST_ALLOW_COMMAND": os.environ.get("HOLDFAST_ALLOW_COMMAND", ""),
         **variables,
     }
+    if runtimes := os.environ.get(RUNTIMES):
+        environment.setdefault(RUNTIMES, os.path.abspath(runtimes))
     with locked(cluster.directory):
         state = cluster.state
         processes.spawn(
@@ -99,6 +102,11 @@ def for_many_services(directory: Path) -> tuple[str, Path]:
     log = cluster.layout.log(NAME)
     record = cluster.state.processes.get(NAME)
     if record is None or not processes.is_alive(record):
+        if cluster.spec.like and not os.environ.get(RUNTIMES):
+            raise PlaygroundError(
+                f"The agents of this playground have no Python and no servers. Set {RUNTIMES} to"
+                " the folder of the runtimes that `./package build` makes: see docs/playground.md."
+            )
         secrets.mkdir(mode=0o700, exist_ok=True)
         # Some services need certificates, whose authority needs the key.
         key = _private(secrets / "state.key", token_hex(32))
@@ -129,7 +137,7 @@ def how_to_log_in(directory: Path) -> str:
 
 def _backups(layout: Layout) -> list[str]:
     """Return the option for a backup repository in the playground, if restic is installed."""
-    if shutil.which("restic", path=basic_environment()["PATH"]) is None:
+    if not (os.environ.get(RUNTIMES) or shutil.which("restic", path=basic_environment()["PATH"])):
         click.echo(
             "Services of this playground cannot be backed up, because restic is not installed. To"
             " change that, type `apt-get install restic`, `holdfast playground down`, which deletes"

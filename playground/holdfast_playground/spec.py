@@ -32,7 +32,9 @@ class ClusterSpec:
     playground's own. `network_namespaces`: each agent has its own network, which can be cut (root
     only). `agent_disk_mb`: each agent has its own file system, which can be filled (root only).
     `tls`: Mesos accepts only TLS, with its own certificates. `credentials`: Mesos requires
-    credentials, which `Cluster.variables` contains. Raises PlaygroundError.
+    credentials, which `Cluster.variables` contains. `like="dcos"`: Mesos has the flags of DC/OS
+    and no zones, and the tasks of each agent have a minimal root of their own (root only).
+    Raises PlaygroundError.
     """
 
     agents: int = 4
@@ -51,6 +53,7 @@ class ClusterSpec:
     agent_disk_mb: int | None = None
     tls: bool = False
     credentials: bool = False
+    like: str | None = None
 
     def __post_init__(self) -> None:
         _check("agents", self.agents, 1 <= self.agents <= MOST_AGENTS, f"1 to {MOST_AGENTS}")
@@ -68,6 +71,7 @@ class ClusterSpec:
             self.launcher in ("auto", "posix", "linux"),
             "auto, posix or linux",
         )
+        _check("like", self.like, self.like in (None, "dcos"), "dcos")
         for name in ("allocation_interval_ms", "ping_timeout_seconds", "max_ping_timeouts"):
             _check(name, getattr(self, name), getattr(self, name) >= 1, "at least 1")
         _check(

@@ -105,7 +105,7 @@ def holds_block(directory: Path, block: Block) -> bool:
 def _plain(state: ClusterState) -> dict[str, Any]:
     return {
         "schema": SCHEMA,
-        "spec": asdict(state.spec),
+        "spec": {key: value for key, value in asdict(state.spec).items() if value is not None},
         "block": str(state.block),
         "launcher": state.launcher,
         "library": state.library,
