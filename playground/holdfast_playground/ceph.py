@@ -65,6 +65,7 @@ osd_data = {folder}/osd-$id
 admin_socket = {folder}/osd-$id.sock
 osd_crush_update_on_start = false
 osd_class_update_on_start = false
+osd_class_dir = {classes}
 osd_op_queue = wpq
 bluestore_block_size = {size}
 bluestore_cache_autotune = false
@@ -227,8 +228,10 @@ class Ceph:
     def _create_monitor(self) -> None:
         folder, fsid = self.directory, uuid.uuid4()
         monitor = f"[v2:{self.ip}:{_free_port(self.ip)},v1:{self.ip}:{_free_port(self.ip)}]"
-        size = self.osd_mb << 20
-        self.conf.write_text(CONF.format(fsid=fsid, monitor=monitor, folder=folder, size=size))
+        # Since Debian 13 the default is relative to /, where systemd starts daemons.
+        classes = self.run("ceph-conf", "--conf=/dev/null", "--show-config-value", "osd_class_dir")
+        of_osds = {"size": self.osd_mb << 20, "classes": Path("/", classes.strip())}
+        self.conf.write_text(CONF.format(fsid=fsid, monitor=monitor, folder=folder, **of_osds))
         keys, everything = folder / "admin.keyring", "allow *"
         self.run("ceph-authtool", "-C", keys, "-g", "-n", "mon.", "--cap", "mon", everything)
         rights = (word for part in ("mon", "osd", "mgr") for word in ("--cap", part, everything))

@@ -261,5 +261,7 @@ def watch() -> None:
 
 
 if __name__ == "__main__":
+    programs = ("ceph-mon", "ceph-mgr", "monmaptool", "rbd")
+    instance.require("the packages ceph-mon, ceph-mgr and ceph-common", *programs)
     commands = (create, join, run, ready, manager, serves, watch)
     instance.run_command("ceph_monitor.py", {each.__name__: each for each in commands})

@@ -180,6 +180,14 @@ def call(*command: str) -> None:
         instance.fail(f"{command[0]} has failed with exit code {code}, and tells why above")
 
 
+def output_of(*command: str) -> str:
+    """Return what a program of Ceph prints. End this one if that fails."""
+    done = subprocess.run(command, env=ceph_keys.without_secrets(), stdout=subprocess.PIPE)
+    if code := done.returncode:
+        instance.fail(f"{command[0]} has failed with exit code {code}, and tells why above")
+    return done.stdout.decode().strip()
+
+
 def become(program: str, id_: str, **options: object) -> NoReturn:
     """Become a daemon, at this instance's address."""
     _verdict_file(program).unlink(missing_ok=True)

@@ -92,7 +92,8 @@ def make_osd(ceph: Cluster) -> str:
     own, size = UUID.read_text(), wanted_size()
     ceph_roster.claim(ceph, own, weight(size))
     if own not in (known := ceph_roster.osds(ceph)):
-        key = json.dumps({"cephx_secret": ceph_keys.encoded(os.urandom(16))})
+        # Ceph chooses the type of the key. Releases with aes256k rate aes as an error for an OSD.
+        key = json.dumps({"cephx_secret": ceph_node.output_of("ceph-authtool", "--gen-print-key")})
         ceph.monitor("osd new", key, uuid=own, id=free_id({each["osd"] for each in known.values()}))
     osd = own_osd(ceph)
     if osd["up_from"]:
@@ -145,6 +146,12 @@ def memory_options() -> Dict[str, object]:
     return {"bluestore_cache_autotune": "false", "bluestore_cache_size": ceph_node.memory(0.25)}
 
 
+def class_folder() -> Path:
+    """Return the folder of the classes that RBD needs. Since Debian 13 it is relative to /."""
+    question = (f"--conf={ceph_node.CONFIG}", "--show-config-value", "osd_class_dir")
+    return Path("/", ceph_node.output_of("ceph-conf", *question))
+
+
 def run() -> None:
     if not all(each.exists() for each in (UUID, SIZE, BLOCK, STORE / "whoami")):
         instance.fail(f"files of the OSD are gone from its volume. Nothing was started. {REPLACE}")
@@ -154,6 +161,7 @@ def run() -> None:
         "ceph-osd",
         (STORE / "whoami").read_text().strip(),
         osd_data=STORE,
+        osd_class_dir=class_folder(),
         keyring=KEYRING,
         admin_socket=SOCKET,
         public_addr=HOST,
@@ -285,5 +293,6 @@ def drain() -> None:
 
 
 if __name__ == "__main__":
+    instance.require("the packages ceph-osd and ceph-common", "ceph-osd", "ceph-conf")
     commands = (create, move, run, ready, watch, refill, drain)
     instance.run_command("ceph_osd.py", {each.__name__: each for each in commands})

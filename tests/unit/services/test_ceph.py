@@ -2,6 +2,9 @@
 
 import errno
 import json
+import os
+import subprocess
+import sys
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -353,3 +356,21 @@ def test_a_pool_that_cannot_be_prepared_is_blamed_on_the_admin(
         "subprocess.run", Mock(side_effect=pool.subprocess.TimeoutExpired("rbd", 1))
     )
     assert pool.why_unusable(ceph).startswith("client.admin cannot prepare")
+
+
+@pytest.mark.parametrize("told", ["lib/rados-classes", "/lib/rados-classes"])
+def test_an_osd_finds_its_classes_from_its_sandbox(osd, told, tmp_path, monkeypatch):
+    (tmp_path / "ceph-conf").write_text(f"#!/bin/sh\necho {told}\n")
+    (tmp_path / "ceph-conf").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert osd.class_folder() == Path("/lib/rados-classes")
+
+
+@pytest.mark.parametrize(("script", "package"), [("osd", "ceph-osd"), ("monitor", "ceph-mon")])
+def test_an_agent_without_ceph_is_told_the_packages(script, package):
+    command = [sys.executable, SVC_YML.with_name(f"ceph_{script}.py"), "create"]
+    variables = {**os.environ, "PATH": "/none", "PYTHONPATH": str(ready_made.SERVICES / "shared")}
+    done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=60)
+    (line,) = done.stderr.splitlines()
+    assert done.returncode == 1
+    assert f"this agent has no program {package}. Install the packages {package}" in line

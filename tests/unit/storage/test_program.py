@@ -93,6 +93,11 @@ def test_the_program_refuses_in_one_line_and_unmounts_what_it_does_not_know(tmp_
     error = error_in((OF_MESOS + done.stderr)[:LONGEST])
     assert (done.returncode, done.stdout, error.fault) == (1, "", Fault.AGENT)
     assert error.text.endswith("Type `holdfast storage install` there")
+    (tmp_path / "KEYS").mkdir()
+    (tmp_path / "KEYS/fast.keyring").write_text("[client.holdfast]\nkey = AQAAAA==\n")
+    without_ceph = error_in((OF_MESOS + call(*done.args[4:]).stderr)[:LONGEST])
+    assert without_ceph.fault is Fault.AGENT
+    assert without_ceph.text.endswith("Install the package ceph-common there")
     assert call("unmount", *ours).returncode == 0
     assert os.listdir(tmp_path / "RUN") == ["driver.log"]
     assert "not the name" in call("unmount", ours[0], "--volumename=../a.1").stderr
