@@ -45,14 +45,15 @@ def built(runtime: str) -> Path:
     return archive.build(runtime, entry, supplied()[runtime] if entry.release else None)
 
 
-def supplied() -> dict[str, Path]:
+def supplied(lock_file: Path = lock.FILE) -> dict[str, Path]:
     """Return what `artifacts.build` takes instead of the makers' archives."""
-    return {runtime: _etcd(runtime.partition("-")[2]) for runtime in locked("etcd")}
+    names = [name for name in lock.read(lock_file) if name.startswith("etcd-")]
+    return {name: _etcd(name.removeprefix("etcd-")) for name in names}
 
 
-def build_options() -> list[str]:
+def build_options(lock_file: Path = lock.FILE) -> list[str]:
     """Return the same as options of `./package build`."""
-    return [f"--archive={runtime}={file}" for runtime, file in supplied().items()]
+    return [f"--archive={runtime}={file}" for runtime, file in supplied(lock_file).items()]
 
 
 def _etcd(version: str) -> Path:

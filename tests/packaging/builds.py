@@ -5,18 +5,15 @@ import os
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
 from holdfast_playground.library import cache_directory
-from tests.releases.install import ROOT, installed
+from tests import runtimes
+from tests.releases.install import installed
 
 FILES = "http://files.example:8000"
 BUILD = f"./package build dist --url {FILES}"
-PACKAGE = ["env", f"PYTHONPATH={ROOT / 'universe-package'}", sys.executable, "-m"]
-PACKAGE += ["holdfast_package"]
-"""What `./package` runs in a checkout that is set up."""
 
 
 def of_release(release):
@@ -29,20 +26,16 @@ def of_release(release):
             with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
                 checkout = shutil.copytree(source, Path(scratch) / "checkout", symlinks=True)
                 environment = {k: v for k, v in os.environ.items() if k != "PYTHONPATH"}
-                subprocess.run(shlex.split(BUILD), cwd=checkout, env=environment, check=True)
+                command = shlex.split(BUILD)
+                if (lock_file := checkout / "universe-package/runtimes.lock.json").exists():
+                    command += runtimes.build_options(lock_file)
+                subprocess.run(command, cwd=checkout, env=environment, check=True)
                 kept = Path(scratch) / "kept"
                 kept.mkdir()
                 for name in ("dist", "deploy", "services", "private"):
                     if (checkout / name).exists():  # 0.1.0 makes no credentials
                         (checkout / name).rename(kept / name)
                 kept.rename(folder)
-    return folder
-
-
-def of_this_code(folder):
-    """Build into `dist` and `private` of the folder, and return it."""
-    words = [*PACKAGE, *shlex.split(BUILD)[1:], "--private", "private"]
-    subprocess.run(words, cwd=folder, check=True)
     return folder
 
 

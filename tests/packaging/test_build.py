@@ -17,8 +17,9 @@ from holdfast import __version__
 from holdfast.ready_made import shipped_version
 from holdfast_package import artifacts
 from holdfast_package.artifacts import Artifact
-from tests import collecting
+from tests import collecting, runtimes
 from tests.packaging.conftest import HERE, Served
+from tests.services import makers
 from tests.web_server import answering
 
 pytestmark = pytest.mark.slow
@@ -58,7 +59,7 @@ def run(
 
 
 def test_the_same_bytes_twice(built: Built, tmp_path: Path) -> None:
-    again = artifacts.build(tmp_path)
+    again = artifacts.build(tmp_path, runtimes.supplied())
     assert {kind: one.sha256 for kind, one in again.items()} == {
         kind: one.sha256 for kind, one in built[1].items()
     }
@@ -76,9 +77,7 @@ def test_nothing_of_this_machine_is_inside(built: Built) -> None:
 
 @pytest.mark.parametrize("version", artifacts.PYTHONS)
 def test_the_scheduler_starts_with_each_python(built: Built, tmp_path: Path, version: str) -> None:
-    interpreter = python(version)
-    if interpreter is None:
-        pytest.skip(f"no Python {version} on this machine")
+    interpreter = python(version) or str(makers.conda(f"python={version}") / "bin/python")
     program = str(built[1]["scheduler"].path)
     done = run([interpreter, "-I", program, "--help"], tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -137,10 +136,17 @@ def unpack(plugin: Path, folder: Path) -> Path:
 
 @pytest.mark.parametrize("version", artifacts.PYTHONS)
 def test_the_plugin_runs_with_each_python(unpacked: Path, tmp_path: Path, version: str) -> None:
-    interpreter = python(version)
-    if interpreter is None:
-        pytest.skip(f"no Python {version} on this machine")
-    plugin = [interpreter, str(unpacked / "bin" / "dcos-holdfast"), "holdfast"]
+    """As on macOS and Windows, where it has no Python of its own."""
+    interpreter = python(version) or str(makers.conda(f"python={version}") / "bin/python")
+    with answering() as router:
+        router.body = b'["db-0"]'
+        command = [interpreter, "-S", str(unpacked / "bin/main.py"), "holdfast", "pod", "list"]
+        done = run(command, tmp_path, DCOS_URL=router.url)
+    assert (done.returncode, done.stdout, done.stderr) == (0, '["db-0"]\n', "")
+
+
+def test_the_plugin_for_linux_is_complete(unpacked: Path, tmp_path: Path) -> None:
+    plugin = [str(unpacked / "bin" / "dcos-holdfast"), "holdfast"]
     done = run([*plugin, "--info"], tmp_path)
     assert (done.returncode, done.stderr, done.stdout.count("\n")) == (0, "", 1)
     definition = str(SERVICES / "etcd" / "svc.yml")
@@ -157,7 +163,7 @@ def test_the_plugin_looks_for_a_python_that_is_new_enough(unpacked: Path, tmp_pa
     old = python("3.9") or python("3.8")
     if old is None:
         pytest.skip("no Python 3.8 or 3.9 on this machine")
-    plugin = [old, str(unpacked / "bin" / "dcos-holdfast"), "holdfast", "--info"]
+    plugin = [old, str(unpacked / "bin" / "main.py"), "holdfast", "--info"]
     done = run(plugin, tmp_path, path=str(tmp_path))
     assert done.returncode == 1
     assert "needs Python 3.11 or later; " in done.stderr
@@ -177,7 +183,7 @@ def test_a_command_finds_all_done_by_the_one_before(unpacked: Path, tmp_path: Pa
         return {path: path.stat().st_mtime_ns for path in unpacked.rglob("*")}
 
     after_first = run_once()
-    assert any(path.suffix == ".pyc" for path in after_first)
+    assert any(path.match("holdfast_cli/*/*.pyc") for path in after_first)
     assert run_once() == after_first
     assert list(tmp_path.iterdir()) == []
 

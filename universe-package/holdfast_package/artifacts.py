@@ -10,6 +10,7 @@ import io
 import shutil
 import tarfile
 import tempfile
+import zipfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,7 +21,7 @@ from holdfast_package import plugin
 from holdfast_package.runtimes import bundle, recipes
 from holdfast_package.tools import LINUX, ROOT, download, run, sha256
 
-PYTHONS = ("3.11", "3.12", "3.13")
+PYTHONS = ("3.11", "3.12", "3.13", "3.14")
 """The Python versions that the programs support; on Linux, x86-64, with glibc 2.17 or later."""
 
 _TESTED = "--constraint=constraints.txt"
@@ -69,7 +70,9 @@ def _scheduler(folder: Path) -> Path:
     """Build the scheduler with its libraries, and the executor that agents fetch from it."""
     requires, wheels, path = _scheduler_requires(), folder / "wheels", folder / "scheduler.pex"
     for version in PYTHONS:
-        download(wheels, version, LINUX, (_TESTED, *requires))
+        if version == "3.14":
+            _add_pure_immutables(wheels)
+        download(wheels, version, LINUX, (_TESTED, f"--find-links={wheels}", *requires))
     # pex follows no links. Without these files the scheduler would take a ready-made definition
     # for the operator's own, and restart the tasks when a release changes it.
     shutil.copytree(
@@ -88,6 +91,19 @@ def _scheduler(folder: Path) -> Path:
         *("--pex-root", str(folder / "pex-root"), "--output-file", str(path)),
     )
     return path
+
+
+def _add_pure_immutables(wheels: Path) -> None:
+    """Make a wheel of `immutables` for Python 3.14, which has none, from its code in Python."""
+    (compiled,) = wheels.glob("immutables-*-cp313-*.whl")
+    release, tag = compiled.name.partition("-cp313")[0], "py314-none-any"
+    with zipfile.ZipFile(compiled) as wheel:
+        names = [name for name in wheel.namelist() if not name.endswith((".so", "/"))]
+        files = {name: wheel.read(name) for name in names}
+    about = f"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: {tag}\n"
+    files[f"{release}.dist-info/WHEEL"] = about.encode()
+    files[f"{release}.dist-info/RECORD"] = "".join(f"{name},,\n" for name in names).encode()
+    (wheels / f"{release}-{tag}.whl").write_bytes(plugin.zipped(files))
 
 
 def _scheduler_requires() -> Sequence[str]:

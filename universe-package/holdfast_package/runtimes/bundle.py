@@ -14,6 +14,9 @@ _OF_THE_SCHEDULER = ("python", "restic")
 def archives(supplied: Mapping[str, Path]) -> list[Path]:
     """Build all locked runtimes. `supplied` has files to take for makers' archives, by runtime."""
     entries = lock.read()
+    for name in _OF_THE_SCHEDULER:
+        if sum(runtime.startswith(f"{name}-") for runtime in entries) != 1:
+            raise BuildError(f"{lock.FILE} must have one {name}. Run `./package lock {name}`.")
     released = [runtime for runtime, entry in entries.items() if entry.release]
     if unknown := supplied.keys() - released:
         raise BuildError(f"--archive takes {', '.join(released)}, but not {min(unknown)}.")

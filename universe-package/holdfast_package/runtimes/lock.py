@@ -4,7 +4,7 @@ import json
 import re
 import tempfile
 from collections.abc import Sequence
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 from typing import Annotated
 
@@ -104,7 +104,7 @@ def _published_digest(url: str) -> str | None:
             if answer.status_code == 404:
                 return None
             answer.raise_for_status()
-            sums = next(answer.iter_content(1 << 16), b"").decode(errors="replace")
+            sums = b"".join(islice(answer.iter_content(1024), 1024)).decode(errors="replace")
     except requests.RequestException as error:
         raise BuildError(
             f"Cannot download {folder}/SHA256SUMS: {error}\nThe lock file is unchanged."

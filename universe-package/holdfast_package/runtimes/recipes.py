@@ -100,7 +100,7 @@ RECIPES = {
     ),
     "postgresql": Recipe(
         ["17", "18"],
-        ["postgresql {}.*"],
+        ["postgresql {}.*", "libuuid"],  # the extension uuid-ossp links it
         [
             *("postgresql:*", "libpq:*", "!include/*", "!*.a", "!*/pgxs/*", "!*/pkgconfig/*"),
             *("!*ecpg*", "!*pgtypes*", "!*plpython*", "!*plperl*", "!share/doc/*", "!share/man/*"),
