@@ -22,7 +22,7 @@ from holdfast_cli.cosmos import Cosmos
 from holdfast_cli.earlier_releases.names import use_exact_keys
 from holdfast_cli.errors import Failure, Unreachable
 from holdfast_cli.exchanges import show_exchanges
-from holdfast_cli.main import PLAYGROUND
+from holdfast_cli.main import DOCTOR, PLAYGROUND
 from holdfast_cli.main import main as holdfast
 from holdfast_cli.terminal import accept_all_characters
 
@@ -122,7 +122,7 @@ def command(noun: str, environment: Mapping[str, str]) -> click.Group:
 
 def _commands() -> dict[str, click.Command]:
     """Return those of `holdfast`, with those of Cosmos in place of `describe` and `update`."""
-    left_out = (PLAYGROUND, "completion")  # `dcos` completes by itself
+    left_out = (PLAYGROUND, DOCTOR, "completion")  # `dcos` completes by itself
     ours = {key: one for key, one in holdfast.commands.items() if key not in left_out}
     return {**ours, "describe": cosmos.describe, "update": cosmos.update}
 

@@ -47,11 +47,11 @@ from holdfast_cli.validate import validate
 from holdfast_cli.version import ARGUMENTS, print_versions, version
 from holdfast_cli.volumes import volumes
 
-PLAYGROUND = "playground"
+PLAYGROUND, DOCTOR = "playground", "doctor"
 
 
 class _Root(click.Group):
-    """Loads the playground only when it is called, not for help."""
+    """Loads the playground and the doctor only when they are called, not for help."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         ctx.meta[ARGUMENTS] = tuple(args)
@@ -67,6 +67,10 @@ class _Root(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         name, command, rest = super().resolve_command(ctx, args)
+        if name == DOCTOR:
+            from holdfast.doctor.command import doctor
+
+            command = doctor
         return name, _playground() if name == PLAYGROUND else command, rest
 
 
@@ -134,7 +138,7 @@ def main(context: click.Context, /, verbose: bool, **_connection: str | None) ->
     accept_closed_input()
     if verbose:
         show_exchanges(paths=context.invoked_subcommand != notify.name)
-    if context.invoked_subcommand != PLAYGROUND:
+    if context.invoked_subcommand not in (PLAYGROUND, DOCTOR):
         context.obj = connection_of(context)
 
 
@@ -155,6 +159,7 @@ main.add_command(settings)
 main.add_command(status)
 main.add_command(conditions_command)
 main.add_command(compliance)
+main.add_command(click.Command(DOCTOR, help="Check a cluster before its first service."))
 main.add_command(
     click.Group(PLAYGROUND, help="Run a real Mesos cluster and ZooKeeper on this machine.")
 )

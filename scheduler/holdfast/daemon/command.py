@@ -84,14 +84,16 @@ ANY_ADDRESS = ("0.0.0.0", "::")
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 
-class _Command(click.Command):
+class SchedulerCommand(click.Command):
+    """Finds the credentials of a playground by itself."""
+
     def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
         os.environ.update(local_clusters.missing(arguments, os.environ))
         return super().parse_args(context, arguments)
 
 
 @click.command(
-    cls=_Command,
+    cls=SchedulerCommand,
     context_settings={"help_option_names": ["-h", "--help"], "auto_envvar_prefix": "HOLDFAST"},
 )
 @click.argument("svc_yml", required=False, type=SvcYml())
@@ -234,8 +236,8 @@ def main(**given: Any) -> None:
     for warning in (*unused, *given_twice(main, sys.argv[1:]), *warnings(given, os.environ)):
         log.warning(warning)
     try:
-        api, secrets = _taken(ApiSettings, given), _taken(SecretSettings, given)
-        mesos, zk = _taken(MesosSettings, given), _taken(ZkSettings, given)
+        api, secrets = taken(ApiSettings, given), taken(SecretSettings, given)
+        mesos, zk = taken(MesosSettings, given), taken(ZkSettings, given)
         _run(
             Options(
                 api=api,
@@ -263,7 +265,7 @@ def _uninstalls(value: str | None) -> bool:
     return value is not None
 
 
-def _taken(settings: type[S], given: dict[str, Any]) -> S:
+def taken(settings: type[S], given: dict[str, Any]) -> S:
     """Return the settings that are among the options, and remove them there."""
     return settings(**{field.name: given.pop(field.name) for field in fields(settings)})
 

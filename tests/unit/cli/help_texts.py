@@ -5,7 +5,8 @@ from pathlib import Path
 
 import click
 
-from holdfast_cli.main import PLAYGROUND, main
+from holdfast.doctor.command import doctor
+from holdfast_cli.main import DOCTOR, PLAYGROUND, main
 
 GOLDEN = Path(__file__).with_name("help.txt")
 
@@ -24,7 +25,7 @@ def _texts(command: click.Command, parent: click.Context | None, name: str) -> I
     if isinstance(command, click.Group):
         for below, one in command.commands.items():
             if below != PLAYGROUND and not one.hidden:
-                yield from _texts(one, context, below)
+                yield from _texts(doctor if below == DOCTOR else one, context, below)
 
 
 if __name__ == "__main__":

@@ -101,7 +101,7 @@ _CSI_VOLUMES = _isolators(
     *("filesystem/linux", "volume/csi"),
     further=" --csi_plugin_config_dir=..., which needs Mesos 1.11 or later",
 )
-_REPLICATED_VOLUMES = _isolators(
+REPLICATED_VOLUMES = _isolators(
     "replicated volumes",
     *("filesystem/linux", "docker/volume"),
     further=" after `holdfast storage install`",
@@ -129,7 +129,7 @@ def _needs(pod: PodSpec) -> Iterator[Need]:
     if any(volume.csi for volume in pod.external_volumes):
         yield _CSI_VOLUMES
     if pod.replicated_volumes:
-        yield _REPLICATED_VOLUMES
+        yield REPLICATED_VOLUMES
     if pod.seccomp != SeccompSpec():
         yield _SECCOMP
     if pod.ipc != (None, None) or any(task.has_own_ipc for task in pod.tasks):

@@ -1,0 +1,1 @@
+"""`holdfast doctor`: checks a cluster before its first service."""

@@ -1,0 +1,142 @@
+"""Judges what was found out about the master and the agents. Pure functions."""
+
+import re
+from collections.abc import Iterator, Sequence
+
+from holdfast.core.events import AgentInspected
+from holdfast.core.offers.agent_features import REPLICATED_VOLUMES, isolators_of
+from holdfast.core.tasks.missing import not_started, with_remedy
+from holdfast.doctor.probe import Facts
+from holdfast.doctor.report import ABILITIES, Finding, Result
+from holdfast.doctor.task import CPUS, MEMORY_MB
+from holdfast.engine.fetch_errors import fetch_error, start_error
+from holdfast.mesos.machines import AgentState, Machine
+from holdfast.mesos.messages import MasterInfo, TaskState, TaskStatus
+from holdfast.mesos.status_signs import Sign
+
+YES = Finding(Result.YES)
+NO_THREADS = (
+    "tasks cannot start threads, so most servers fail. Usually the agent's seccomp profile refuses"
+    " clone3, which glibc 2.34 and later use. Start the agent without --seccomp_profile_name"
+)
+
+
+def of_master(master: MasterInfo) -> Finding:
+    text = f"Mesos {master.version or 'of an unknown version'} leads at {master.url}"
+    if master.version and _version(master.version) < (1, 6):
+        return Finding(Result.NO, f"{text}. Upgrade it to 1.6 or later")
+    return Finding(Result.YES, text)
+
+
+def of_zones(machines: Sequence[Machine]) -> Finding:
+    without = sum(each.free.zone is None for each in machines)
+    zones = sorted({each.free.zone for each in machines if each.free.zone})
+    if without:
+        text = (
+            f"{without} of {len(machines)} agents have no zone, so no placement rule with @zone"
+            " fits them. To get zones, start masters and agents with --domain"
+        )
+        return Finding(Result.WARNING, text)
+    if len(zones) < 3:
+        text = f"only {', '.join(zones)}. A quorum needs three zones to survive the loss of one"
+        return Finding(Result.WARNING, text)
+    return Finding(Result.YES, ", ".join(zones))
+
+
+def not_offered(state: AgentState) -> Finding:
+    """Return why no task was launched on an agent."""
+    if state is not AgentState.ACTIVE:
+        return Finding(Result.UNKNOWN, f"the agent is {state}. Repeat this when it is active")
+    text = (
+        f"the agent did not offer {CPUS} CPUs and {MEMORY_MB} MB of memory in time. Check its free"
+        " resources, its reservations and the quota of the role, or raise --timeout"
+    )
+    return Finding(Result.UNKNOWN, text)
+
+
+def of_failure(host: str, status: TaskStatus | None, stderr: str, unread: str = "") -> Finding:
+    """Return why a task has sent no facts. `unread` says why its `stderr` is unknown."""
+    if status is None:
+        text = "the task did not end in time. Check that the agent reaches --host and --port"
+        return Finding(Result.UNKNOWN, f"{text}, or raise --timeout")
+    if status.state not in (TaskState.FAILED, TaskState.ERROR) and (
+        Sign.UNKNOWN_USER not in status.signs
+    ):
+        return Finding(Result.UNKNOWN, f"the task is {status.state}: {status.message}. Try again")
+    if status.reason == "REASON_TASK_UNAUTHORIZED":
+        text = f"{status.message}. Allow run_tasks for that user in the ACLs, or set --user"
+    elif Sign.FETCH_FAILED in status.signs:
+        text = (
+            f"{fetch_error(stderr) or 'cannot fetch the executor'}. The agent must reach --host"
+            " and --port, and with TLS trust the certificate"
+        )
+    elif Sign.EXECUTOR_TERMINATED in status.signs:
+        usual = f"often it lacks Python 3.8 or later. The cause is unknown: {unread or 'no output'}"
+        text = not_started(host, start_error(stderr) or usual)
+    else:
+        text = with_remedy(status.message, host)
+    return Finding(Result.NO, text)
+
+
+def without_facts(run: Finding) -> dict[str, Finding]:
+    return dict.fromkeys(ABILITIES, Finding(Result.UNKNOWN)) | {"run": run}
+
+
+def of_agent(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
+    """Return the abilities and the warnings of an agent whose task has run."""
+    replicate = _unless(*_against_replicas(facts, agent))
+    return {
+        "run": YES,
+        "move": _unless(*_against_moves(facts)),
+        "encrypt": _unless(facts.encryption_problem),
+        "replicate": replicate if agent.features or replicate != YES else Finding(Result.UNKNOWN),
+        **{name: Finding(Result.WARNING, text) for name, text in _warnings(facts, agent)},
+    }
+
+
+def _unless(*problems: str) -> Finding:
+    return Finding(Result.NO, ". Also, ".join(problems)) if any(problems) else YES
+
+
+def _against_moves(facts: Facts) -> Iterator[str]:
+    if not facts.rsync:
+        yield "rsync is missing. Install it, or serve it with the scheduler's --runtimes"
+    elif _version(facts.rsync) < (3, 1, 2):
+        yield f"rsync {facts.rsync} is too old. Install 3.1.2 or later"
+    if not facts.has_tls_1_3:
+        yield "its Python has no TLS 1.3. Install a Python with OpenSSL 1.1.1 or later"
+    if not facts.has_threads:
+        yield "a move needs threads. See the warning about them"
+
+
+def _against_replicas(facts: Facts, agent: AgentInspected) -> Iterator[str]:
+    if agent.features and not REPLICATED_VOLUMES.met(agent.features):
+        yield f"the agent lacks an isolator: {REPLICATED_VOLUMES.advice}"
+    if not facts.has_ceph:
+        yield "/usr/bin/python3 with Ceph's modules is missing. Install the package ceph-common"
+    if not facts.has_driver:
+        yield "Holdfast's driver dvdcli was not found. Type `holdfast storage install` on the agent"
+
+
+def _warnings(facts: Facts, agent: AgentInspected) -> Iterator[tuple[str, str]]:
+    if agent.features is None:
+        yield "isolators", f"pods that need certain isolators will wait, because {agent.reason}"
+    isolators = isolators_of(agent.features.isolation) if agent.features else frozenset()
+    is_limited = facts.memory_limit is not None and facts.memory_limit <= MEMORY_MB << 20
+    if not (is_limited or isolators & {"cgroups/mem", "cgroups/all"}):
+        remedy = "Start the agent as root with --isolation=cgroups/cpu,cgroups/mem,..."
+        yield "memory", f"`memory` is not enforced, so one task can take all of it. {remedy}"
+    if not facts.has_threads:
+        yield "threads", NO_THREADS
+    if not facts.has_tls_1_3:
+        yield "python", "its Python has no TLS 1.3, so no instance can move to or from this agent"
+    if facts.cache_problem:
+        text = f"{facts.cache} {facts.cache_problem}, so each launch unpacks its runtimes"
+        yield "cache", f"{text}. Set HOLDFAST_FETCH_CACHE_DIR for the agent's executors"
+    if not facts.trusts_scheduler:
+        text = "executors do not trust the API's certificate, so `holdfast exec` fails"
+        yield "certificate", f"{text}. Add its authority to the machine's list"
+
+
+def _version(text: str) -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d{1,9}", text)))
