@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
 """Runs the app of one task as Mesos' command executor does: a shell, TASK_RUNNING, SIGTERM.
 
 Standard library only. TASK_RUNNING is sent when the shell has started, as Marathon expects.
+The health check follows src/checks/health_checker.cpp and checker_process.cpp of Mesos.
 """
 
 import base64
@@ -32,7 +32,7 @@ def post(body: dict[str, Any]) -> http.client.HTTPResponse:
     return connection.getresponse()
 
 
-def update(task_id: dict[str, Any], state: str, message: str = "") -> None:
+def update(task_id: dict[str, Any], state: str, message: str = "", **more: Any) -> None:
     status = {
         "task_id": task_id,
         "executor_id": IDS["executor_id"],
@@ -40,6 +40,7 @@ def update(task_id: dict[str, Any], state: str, message: str = "") -> None:
         "message": message,
         "source": "SOURCE_EXECUTOR",
         "uuid": base64.b64encode(uuid.uuid4().bytes).decode(),
+        **more,
     }
     acknowledged.clear()
     post({"type": "UPDATE", "update": {"status": status}}).read()
@@ -63,6 +64,27 @@ def kill(app: "subprocess.Popen[bytes]") -> None:
         os.killpg(app.pid, signal.SIGKILL)
 
 
+def check_health(task_id, check, app, killed):
+    """Mesos asks 127.0.0.1, whatever the task listens on. A limit of 0 kills at once."""
+    began, initializing, failures = time.monotonic(), True, 0
+    url = "{scheme}://127.0.0.1:{port}{path}".format(**check["http"])
+    curl = ["curl", "-s", "-L", "-k", "-w", "%{http_code}", "-o", "/dev/null", "--noproxy", "*"]
+    curl += ["--max-time", str(check["timeout_seconds"]), url]
+    pause = check["delay_seconds"]
+    while not killed.wait(pause):
+        pause = check["interval_seconds"]
+        if 200 <= int(subprocess.run(curl, stdout=subprocess.PIPE).stdout) < 400:
+            if initializing or failures:
+                update(task_id, "TASK_RUNNING", healthy=True)
+            initializing, failures = False, 0
+        elif not initializing or time.monotonic() - began > check["grace_period_seconds"]:
+            failures += 1
+            update(task_id, "TASK_RUNNING", healthy=False)
+            if failures >= check["consecutive_failures"]:
+                killed.set()
+                kill(app)
+
+
 def main() -> None:
     subscription: dict[str, Any] = {"unacknowledged_tasks": [], "unacknowledged_updates": []}
     events = post({"type": "SUBSCRIBE", "subscribe": subscription})
@@ -75,9 +97,14 @@ def main() -> None:
             task = event["launch"]["task"]
             environment = {k: v for k, v in os.environ.items() if k not in PRIVATE}
             command = base64.b64decode(task["data"]).decode()
-            app = subprocess.Popen(["/bin/sh", "-c", command], env=environment, process_group=0)
+            app = subprocess.Popen(
+                ["/bin/sh", "-c", command], env=environment, start_new_session=True
+            )
             update(task["task_id"], "TASK_RUNNING")
             threading.Thread(target=watch, args=(task["task_id"], app, killed)).start()
+            if "health_check" in task:
+                checked = (task["task_id"], task["health_check"], app, killed)
+                threading.Thread(target=check_health, args=checked).start()
         elif event["type"] == "ACKNOWLEDGED":
             acknowledged.set()
         elif event["type"] in ("KILL", "SHUTDOWN") and app is not None:

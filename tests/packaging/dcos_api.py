@@ -1,154 +1,128 @@
-"""Stands for the HTTP APIs of Marathon and DC/OS, in front of the framework that runs the app.
+"""A master of open DC/OS: nginx as Admin Router, before stand-ins for Marathon and Cosmos."""
 
-Sources: Marathon's AppsResource.scala, AppHelpers.scala and AppConversion.scala; Cosmos 0.6.3,
-ServiceUpdateHandler.scala and ServiceDescribeHandler.scala. That Cosmos is the open edition.
-"""
-
-import base64
-import gzip
 import json
+import os
+import shutil
+import socket
+import subprocess
 import threading
-import time
-import uuid
-from contextlib import contextmanager
-from datetime import UTC, datetime
+from contextlib import ExitStack, contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qs, urlsplit
+from pathlib import Path
+from urllib.parse import urljoin
 
+import pytest
 import requests
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
-from holdfast_cli.dcos_package import merged
-from holdfast_package import render
+from tests.cluster.running_service import wait_until
+from tests.packaging import marathon_api
+from tests.packaging.accounts import Accounts
+from tests.packaging.cosmos import Cosmos, CosmosError
+from tests.packaging.marathon import SECONDS, Marathon
 
-
-def _base64(data):
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+_ERROR_TYPE = "application/vnd.dcos.package.error+json;charset=utf-8;version=v1"
 
 
 class Dcos:
-    """The state of the APIs. `versions` has each version of the one app, the present one last."""
+    """`url` is that of Admin Router. At `backend` Marathon answers without a token."""
 
-    def __init__(self):
-        self.marathon = None
-        self.url = ""
-        self.versions = []
-        self._deploying = False
-        self._key = rsa.generate_private_key(65537, 2048)
-        claims = {"uid": "operator", "exp": int(time.time()) + 3600}
-        parts = ({"alg": "RS256", "typ": "JWT", "kid": "1"}, claims)
-        signed = ".".join(_base64(json.dumps(part).encode()) for part in parts)
-        signature = self._key.sign(signed.encode(), padding.PKCS1v15(), hashes.SHA256())
-        self.token = f"{signed}.{_base64(signature)}"
+    def __init__(self, marathon, url, backend):
+        self.marathon, self.url, self.backend = marathon, url, backend
+        self.accounts = Accounts()
+        self.cosmos = Cosmos(marathon, self.get)
 
-    @property
-    def app(self):
-        return self.versions[-1]
-
-    def deploy(self, app):
-        """Store a version of the app as Marathon completes it, and run it."""
-        artifact = {"extract": True, "executable": False, "cache": False}
-        version = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        completed = {
-            "id": f"/{app['id'].strip('/')}",
-            "fetch": [artifact | item for item in app["fetch"]],
-            "version": version,
-        }
-        self.versions.append(app | completed)
-        self._deploying = True
-        self.marathon.put(self.app)
-        return {"version": version, "deploymentId": str(uuid.uuid4())}
-
-    def answer(self, method, target, headers, body):
-        """Return the status, the content type and the body of an answer."""
-        url = urlsplit(target)
-        if url.path == "/acs/api/v1/auth/jwks":
-            modulus = _base64(self._key.public_key().public_numbers().n.to_bytes(256))
-            return _json(200, {"keys": [{"kty": "RSA", "kid": "1", "n": modulus, "e": "AQAB"}]})
-        if url.path == f"/v2/apps{self.app['id']}":
-            return self._app(method, url, headers, body)
-        if headers["Authorization"] != f"token={self.token}":
-            return 401, "text/html", b"<html>Unauthorized</html>"
-        if url.path == f"/service/marathon/v2/apps{self.app['id']}":
-            return self._app(method, url, headers, body)
-        if url.path == "/cosmos/service/update":
-            return self._update(json.loads(body))
-        if url.path.startswith(prefix := f"/service{self.app['id']}"):
-            return self._forward(method, target.removeprefix(prefix), headers, body)
-        return _json(404, {"message": "not found"})
-
-    def _app(self, method, url, headers, body):
-        if method == "GET":
-            status = {"tasks": [], "tasksRunning": 1, "deployments": [], "versionInfo": {}}
-            return _json(200, {"app": self.app | status})
-        if headers["Content-Type"] != "application/json":
-            return _json(415, {"message": "Unsupported Media Type"})
-        # A deployment is over when the health check has passed.
-        locked = self._deploying and not 200 <= (self.marathon.health() or 0) < 400
-        if locked and parse_qs(url.query).get("force") != ["true"]:
-            return _json(409, {"message": "App is locked by one or more deployments."})
-        update = json.loads(body)
-        if "version" not in update:
-            return _json(200, self.deploy(self.app | update))
-        if update.keys() - {"id", "version"}:
-            return _json(422, {"message": "The 'version' field may only be combined with 'id'"})
-        (former,) = (one for one in self.versions if one["version"] == update["version"])
-        return _json(200, self.deploy(former))
-
-    def _update(self, asked):
-        """Cosmos takes the package from the labels of the app, not from a repository."""
-        labels = self.app["labels"]
-        envelope = json.loads(base64.b64decode(labels["DCOS_PACKAGE_DEFINITION"]))
-        package = json.loads(gzip.decompress(base64.b64decode(envelope["data"])))
-        if asked.get("packageVersion", package["version"]) != package["version"]:
-            message = "Version Upgrades are an Enterprise DC/OS feature only"
-            return _json(400, {"type": "VersionUpgradeNotSupportedInOpen", "message": message})
-        stored = json.loads(base64.b64decode(labels["DCOS_PACKAGE_OPTIONS"]))
-        options = merged({} if asked["replace"] else stored, asked.get("options", {}))
-        done = self.deploy(render.app(package, options, source=labels["DCOS_PACKAGE_SOURCE"]))
-        return _json(200, {"package": package, "marathonDeploymentId": done["deploymentId"]})
-
-    def _forward(self, method, path, headers, body):
-        """Admin Router keeps `Host`, and the user's token."""
-        if self.marathon.health() is None:
-            return 502, "text/html", b"<html>Bad Gateway</html>"
+    def get(self, target):
+        """Send a request with the token of the account."""
         with requests.Session() as session:
             session.trust_env = False
-            sent = {**headers, "Host": "dcos.example"}
-            got = session.request(
-                method, f"{self.marathon.url}{path}", headers=sent, data=body, timeout=60
-            )
-        return got.status_code, got.headers.get("Content-Type", ""), got.content
+            headers = {"Authorization": f"token={self.accounts.token}"}
+            return session.get(urljoin(self.url, target), headers=headers, timeout=60)
+
+    def wait_for_scheduler(self):
+        """Return the status of /v1/health when the app is deployed, and has subscribed."""
+        marathon, known = self.marathon, len(self.marathon.ended)
+        marathon.wait_deployed()
+
+        def health():
+            assert "TASK_FAILED" not in dict(marathon.ended[known:]), marathon.ended
+            status = self.get(f"/service{marathon.app['id']}/v1/health").status_code
+            return status not in (404, 502, 503) and status
+
+        return wait_until("the scheduler answers", health, SECONDS, every=0.5)
+
+    def answer(self, method, target, headers, body):
+        """Return the status, the headers and the body of an answer."""
+        if target.startswith("/resolve/"):
+            if headers["Authorization"] != f"token={self.accounts.token}":
+                return 401, {"WWW-Authenticate": "oauthjwt"}, {}
+            return 200, {"Location": self._upstream(target.removeprefix("/resolve"))}, {}
+        if target == "/acs/api/v1/auth/jwks":
+            return 200, {}, self.accounts.jwks
+        if target.startswith("/v2/apps"):
+            if body and headers["Content-Type"] != "application/json":
+                return 415, {}, {"message": "Unsupported Media Type"}
+            status, said = marathon_api.answer(self.marathon, method, target, body)
+            return status, {}, said
+        endpoint = getattr(self.cosmos, target[1:].replace("/", "_"), None)
+        if endpoint is None:
+            return 404, {"Content-Type": "text/html"}, "Not Found"
+        try:
+            return 200, {"Content-Type": headers["Accept"]}, endpoint(body)
+        except CosmosError as error:
+            said = {"type": error.args[0], "message": error.args[1], "data": {"errors": []}}
+            return 400, {"Content-Type": _ERROR_TYPE}, said
+
+    def _upstream(self, target):
+        app, url = self.marathon.app, self.marathon.url
+        name = app and app["labels"].get("DCOS_SERVICE_NAME")
+        if name and url and target.startswith(f"/service/{name}/"):
+            return url + target.removeprefix(f"/service/{name}")
+        return self.backend + target.removeprefix("/service/marathon")
 
 
-def _json(status, body):
-    return status, "application/json", json.dumps(body).encode()
+class _Handler(BaseHTTPRequestHandler):
+    def answer(self):
+        body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "null")
+        status, headers, said = self.server.dcos.answer(self.command, self.path, self.headers, body)
+        content = json.dumps(said).encode()
+        self.send_response_only(status)
+        usual = {"Content-Type": "application/json", "Content-Length": len(content)}
+        for name, value in (usual | headers).items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(content)
+
+    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = answer  # the names of http.server
 
 
 @contextmanager
-def serving():
-    """Answer on loopback inside the `with` block."""
-    dcos = Dcos()
+def serving(cluster, folder):
+    """Answer inside the `with` block, at the address of the cluster's ZooKeeper."""
+    program = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
+    if program is None or os.geteuid() != 0:
+        pytest.skip("Admin Router needs nginx, and root for port 80")
+    address = cluster.zookeeper_address.split(":")[0]
+    with ExitStack() as stack:
+        marathon = stack.enter_context(Marathon(cluster))
+        server = stack.enter_context(ThreadingHTTPServer((address, 0), _Handler))
+        backend = f"http://{address}:{server.server_port}"
+        server.dcos = dcos = Dcos(marathon, f"http://{address}", backend)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        stack.callback(server.shutdown)
 
-    class Handler(BaseHTTPRequestHandler):
-        def answer(self):
-            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            status, kind, content = dcos.answer(self.command, self.path, self.headers, body)
-            self.send_response(status)
-            self.send_header("Content-Type", kind)
-            self.send_header("Content-Length", str(len(content)))
-            self.end_headers()
-            self.wfile.write(content)
+        text = Path(__file__).with_name("admin_router.conf").read_text()
+        folder.mkdir()
+        config = folder / "nginx.conf"
+        config.write_text(text.replace("@ADDRESS@", address).replace("@BACKEND@", backend))
+        command = [program, "-p", folder, "-c", config, "-e", "error.log"]
+        nginx = stack.enter_context(subprocess.Popen(command))
+        stack.callback(nginx.terminate)
+        stack.callback(dcos.cosmos.ended.set)
 
-        do_GET = do_POST = do_PUT = do_PATCH = answer  # the names of http.server
+        def listens():
+            assert nginx.poll() is None, (folder / "error.log").read_text()
+            with socket.socket() as probe:
+                return probe.connect_ex((address, 80)) == 0
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        dcos.url = f"http://127.0.0.1:{server.server_port}"
-        thread = threading.Thread(target=server.serve_forever, daemon=True)
-        thread.start()
-        try:
-            yield dcos
-        finally:
-            server.shutdown()
-            thread.join()
+        wait_until("nginx listens", listens)
+        yield dcos

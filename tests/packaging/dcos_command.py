@@ -1,56 +1,40 @@
-"""Stands for `dcos`, with the commands that docs/upgrading.md uses. Source: dcos-core-cli 2.2.
+"""Starts Mesosphere's `dcos` 0.6.1, which is installed into the user's cache at the first use.
 
-Usage: dcos_command.py FOLDER ARGUMENTS. The folder has cluster.json, repositories and plugins.
+The libraries that it pins are too old for this Python, so it uses those of the project.
 """
 
-import hashlib
-import io
-import json
-import os
+import collections.abc
+import subprocess
 import sys
-import tomllib
-import zipfile
-from pathlib import Path
-from urllib.request import ProxyHandler, Request, build_opener
+import warnings
+
+PACKAGES = ["dcoscli==0.6.1", "dcos==0.6.1", "docopt==0.6.2", "pager==3.3", "prettytable==0.7.2"]
+PACKAGES += ["toml==0.10.2", "retrying==1.4.2", "six==1.17.0", "pkginfo==2.0", "setuptools==65.5.0"]
 
 
-def main(folder, words):
-    config = json.loads((folder / "cluster.json").read_text())
-    url, token = config["core.dcos_url"], config["core.dcos_acs_token"]
-    headers = {"Authorization": f"token={token}", "Content-Type": "application/json"}
-    apps = f"{url}/service/marathon/v2/apps"
-    get = build_opener(ProxyHandler({})).open
-    match words:
-        case ["config", "show", name]:
-            print(config[name])
-        case ["marathon", "app", "show", app]:
-            print(json.dumps(json.load(get(Request(f"{apps}{app}", headers=headers)))["app"]))
-        case ["marathon", "app", "update", *flags, app] if flags in ([], ["--force"]):
-            target = f"{apps}{app}{'?force=true' if flags else ''}"
-            done = json.load(get(Request(target, sys.stdin.buffer.read(), headers, method="PUT")))
-            print(f"Created deployment {done['deploymentId']}")
-        case ["package", "repo", "remove", name]:
-            (folder / f"{name}.repository").unlink()
-        case ["package", "repo", "add", "--index=0", name, repository]:
-            with (folder / f"{name}.repository").open("xb") as file:
-                file.write(get(repository).read())
-        case ["package", "install", name, "--cli", "--yes"]:
-            (repository,) = folder.glob("*.repository")
-            (package,) = json.loads(repository.read_text())["packages"]
-            binary = package["resource"]["cli"]["binaries"]["linux"]["x86-64"]
-            content = get(binary["url"]).read()
-            assert package["name"] == name
-            assert hashlib.sha256(content).hexdigest() == binary["contentHash"][0]["value"]
-            zipfile.ZipFile(io.BytesIO(content)).extractall(folder / name)
-        case [name, *_] if (folder / name).is_dir():
-            (command,) = tomllib.loads((folder / name / "plugin.toml").read_text())["commands"]
-            program = folder / name / command["path"]
-            program.chmod(0o755)
-            variables = {"DCOS_URL": url, "DCOS_ACS_TOKEN": token, "DCOS_CLI_VERSION": "1.2.0"}
-            os.execve(program, [program, *words], os.environ | variables)
-        case _:
-            sys.exit(f"the stand-in for dcos does not know: {' '.join(words)}")
+def attach(shell, dcos):
+    """Give the shell a `dcos` that is logged in to this cluster, and that reports nothing."""
+    from holdfast.conda.cache import cached
+
+    def install(folder):
+        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", folder]
+        subprocess.run([*pip, *PACKAGES], check=True)
+
+    shell.add_program("dcos", "dcos_command.py", cached("dcos", " ".join(PACKAGES), install))
+    config = shell.checkout.parent / ".dcos" / "clusters" / "playground" / "dcos.toml"
+    config.parent.mkdir(parents=True)
+    config.touch(0o600)
+    config.write_text(
+        f'[core]\nreporting = false\ntimeout = 60\ndcos_url = "{dcos.url}"\n'
+        f'dcos_acs_token = "{dcos.accounts.token}"\n'
+    )
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), sys.argv[2:])
+    sys.path.insert(0, sys.argv.pop(1))
+    warnings.simplefilter("ignore")  # of its age
+    for name in ("Mapping", "MutableMapping", "Sequence", "Iterable"):
+        setattr(collections, name, getattr(collections.abc, name))
+    from dcoscli.main import main
+
+    sys.exit(main())

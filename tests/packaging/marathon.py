@@ -1,209 +1,163 @@
-"""What of Marathon an app needs to run: a framework that starts one task and keeps it running.
+"""Stands for Marathon 1.11 with one app of one instance, whose upgradeStrategy is 0 and 0.
 
-It fetches what the app fetches, sets the variables Marathon sets, picks free ports of an offer,
-asks for the health over HTTP, and starts the task again when it ends by itself. As an app of one
-instance with an upgradeStrategy of 0/0, the old task ends before a new one starts.
+A deployment ends when a task of the new version runs and has passed its health check, if it has one
+(ReadinessBehavior.scala). It kills the former task only while that is healthy, with or without
+`force` (TaskReplaceActor.scala). The TaskInfo follows one that the real Marathon sent.
 """
 
 import base64
 import queue
+import random
+import shutil
+import sys
 import threading
 import time
 import uuid
-from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from types import TracebackType
-from typing import Any, Self
 
-import requests
-
+from holdfast_playground.dcos.root import PYTHON
 from tests.cluster.playground.minimal_framework import ROLE, Framework
 from tests.cluster.running_service import wait_until
 
 EXECUTOR = Path(__file__).with_name("app_executor.py")
 TERMINAL = ("TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_LOST", "TASK_ERROR", "TASK_GONE")
+SECONDS = 180
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass
 class Task:
-    """A task of the app, and where it listens."""
+    """A task, and the version of the app that it was launched with."""
 
     id: str
-    agent_id: str
+    app: dict
     host: str
     port: int
+    running: bool = False
+    healthy: bool = False
+    killed: bool = False
+
+    @property
+    def ready(self):
+        return self.running and (self.healthy or not self.app.get("healthChecks"))
 
 
 class Marathon(Framework):
-    """Runs at most one app. Everything it starts ends with the `with` block."""
+    """Everything it starts ends with the `with` block."""
 
-    def __init__(self, leader: str, private: Path | None) -> None:
-        """`private` has the scheduler's credentials, as `./package build` makes them, and who
-        signed for its API, if it speaks TLS. None is for an API without credentials."""
-        super().__init__(leader)
-        self.session = requests.Session()
-        self.session.trust_env = False  # else REQUESTS_CA_BUNDLE would come before `verify`
-        if private is not None:
-            token = (private / "credentials" / "token").read_text().strip()
-            self.session.headers["Authorization"] = f"Bearer {token}"
-            self.session.verify = str(private / "authority.pem")
-        self.task: Task | None = None
-        self.ended: list[tuple[str, str]] = []
-        self._app: Mapping[str, Any] | None = None
-        self._running = False
-        self._version = ""
-        # An app that is put while offers are turned down: suppressed first, then revived.
+    def __init__(self, cluster):
+        super().__init__(cluster.leader())
+        self._executor = f"exec {sys.executable} -I {EXECUTOR}"
+        if cluster.spec.like:
+            self._executor = f"exec {PYTHON} -I {shutil.copy(EXECUTOR, cluster.layout.shared)}"
+        self.app = self.task = self.deployment = self._failure = None
+        self.versions, self.ended = {}, []
+        self._not_before, self._wants_offers = 0.0, True
         self._deciding = threading.Lock()
         self._stop = threading.Event()
         self._pump = threading.Thread(target=self._handle, daemon=True)
-        self.failure: Exception | None = None
 
-    def __enter__(self) -> Self:
+    def __enter__(self):
         super().__enter__()
         self._pump.start()
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        value: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *error):
         self._stop.set()
         self._pump.join()
-        super().__exit__(kind, value, traceback)
+        super().__exit__(*error)
 
-    # Orders ---------------------------------------------------------------------------------
-
-    def put(self, app: Mapping[str, Any]) -> None:
-        """Start the app, or replace it; returns when the task runs."""
-        self.delete()
+    def deploy(self, app):
+        """Begin the deployment of a new version. None removes the app."""
+        version = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         with self._deciding:
-            self._app = app
-            self._version = datetime.now(UTC).isoformat(timespec="milliseconds")
-            self._revive()
-        self._until("the app runs", lambda: self._running, 120)
+            self.app = self.versions[version] = app and app | {"version": version}
+            self.deployment = str(uuid.uuid4())
+            return {"version": version, "deploymentId": self.deployment}
 
-    def delete(self) -> None:
-        """Stop the app and forget it."""
-        self._app = None
-        if self.task is not None:
-            self.driver.killTask({"value": self.task.id})
-            self._until("the app has ended", lambda: self.task is None)
-
-    def set_env(self, **more: str) -> None:
-        """Start the same app again with more variables, as Cosmos does to uninstall."""
-        assert self._app is not None
-        self.put({**self._app, "env": {**self._app["env"], **more}})
-
-    # Looking --------------------------------------------------------------------------------
+    def kill(self):
+        """Kill the task, and return the list of the killed ones."""
+        task = self.task
+        if task is None:
+            return []
+        task.killed = True
+        self.driver.killTask({"value": task.id})
+        return [{"id": task.id, "host": task.host, "ports": [task.port]}]
 
     @property
-    def url(self) -> str:
-        assert self.task is not None, f"the app does not run; ended: {self.ended}"
-        assert self._app is not None
-        (check,) = self._app["healthChecks"]
-        scheme = {"MESOS_HTTP": "http", "MESOS_HTTPS": "https"}[check["protocol"]]
-        return f"{scheme}://{self.task.host}:{self.task.port}"
-
-    def health(self) -> int | None:
-        """The status of the app's health check; None while nothing answers."""
-        assert self._app is not None
-        (check,) = self._app["healthChecks"]
-        if self.task is None:
+    def url(self):
+        """The address of the running task, as Admin Router makes it (lib/cache.lua), or None."""
+        task = self.task
+        if task is None or not task.running:
             return None
-        try:
-            return self.session.get(f"{self.url}{check['path']}", timeout=10).status_code
-        except (requests.ConnectionError, requests.Timeout):
-            return None
+        return f"{task.app['labels'].get('DCOS_SERVICE_SCHEME', 'http')}://{task.host}:{task.port}"
 
-    def wait_deployed(self, seconds: float = 60.0) -> None:
-        """Return when Marathon's deployment is over: the check has passed once (2xx or 3xx)."""
-        self._until("the app is healthy", lambda: 200 <= (self.health() or 0) < 400, seconds)
+    def wait_deployed(self):
+        wait_until(
+            "Marathon's deployment ends", lambda: self._failure or not self.deployment, SECONDS
+        )
+        if self._failure:
+            raise self._failure
 
-    # Events ---------------------------------------------------------------------------------
-
-    def _until(self, what: str, true: Any, seconds: float = 60.0) -> None:
-        def look() -> Any:
-            if self.failure is not None:
-                raise self.failure
-            return true()
-
-        wait_until(f"{what}; ended: {self.ended}", look, seconds)
-
-    def _revive(self) -> None:
-        self.driver.reviveOffers([ROLE])
-
-    def _handle(self) -> None:
+    def _handle(self):
         try:
             while not self._stop.is_set():
                 try:
                     event = self.events.get(timeout=0.1)
                 except queue.Empty:
-                    continue
-                if event["type"] == "OFFERS":
-                    self._use(event["offers"]["offers"])
-                elif event["type"] == "UPDATE":
-                    self.driver.acknowledgeStatusUpdate(event["update"]["status"])
-                    self._learn(event["update"]["status"])
+                    event = {}
+                with self._deciding:
+                    if "update" in event:
+                        self._learn(event["update"]["status"])
+                    self._advance()
+                    self._use(event.get("offers", {}).get("offers", []))
         except Exception as error:  # noqa: BLE001  # told to whoever waits
-            self.failure = error
+            self._failure = error
 
-    def _learn(self, status: Mapping[str, Any]) -> None:
+    def _learn(self, status):
+        self.driver.acknowledgeStatusUpdate(status)
         if self.task is None or status["task_id"]["value"] != self.task.id:
             return
         if status["state"] == "TASK_RUNNING":
-            self._running = True
+            self.task.running, self.task.healthy = True, status.get("healthy", False)
         elif status["state"] in TERMINAL:
             self.ended.append((status["state"], status.get("message", "")))
-            self.task, self._running = None, False
-            if self._app is not None:
-                time.sleep(self._app["backoffSeconds"])  # that of a first failure
-                self._revive()
+            if not self.task.killed:
+                self._not_before = time.monotonic() + self.task.app["backoffSeconds"]
+            self.task = None
 
-    def _use(self, offers: list[dict[str, Any]]) -> None:
-        with self._deciding:
-            app = self._app
-            if app is not None and self.task is None and offers:
-                self._launch(app, offers.pop(0))
-            if offers:
-                self._decline(offers)
-            if app is None or self.task is not None:
-                self.driver.suppressOffers([ROLE])
+    def _advance(self):
+        app, task = self.app, self.task
+        if task and task.app is not app:
+            if not task.killed and (app is None or task.ready):
+                self.kill()
+        elif app is None or (task and task.ready):
+            self.deployment = None
+        wants = app is not None and task is None and time.monotonic() >= self._not_before
+        if wants != self._wants_offers:
+            (self.driver.reviveOffers if wants else self.driver.suppressOffers)([ROLE])
+            self._wants_offers = wants
 
-    def _launch(self, app: Mapping[str, Any], offer: Mapping[str, Any]) -> None:
-        ports = next(r for r in offer["resources"] if r["name"] == "ports")
-        port = int(ports["ranges"]["range"][0]["begin"])
-        (definition,) = app["portDefinitions"]
-        task = Task(f"app.{uuid.uuid4()}", offer["agent_id"]["value"], offer["hostname"], port)
-        self.task = task
-        variables = {
-            **app["env"],
-            "HOST": offer["hostname"],
-            "PORT0": str(port),
-            "PORTS": str(port),
-            f"PORT_{definition['name'].upper()}": str(port),
-            "MARATHON_APP_ID": app["id"],
-            "MARATHON_APP_VERSION": self._version,
-        }
+    def _use(self, offers):
+        for offer in offers:
+            if self._wants_offers and self.task is None and _fits(self.app, offer):
+                self._launch(self.app, offer)
+            else:
+                self._decline([offer])
+
+    def _launch(self, app, offer):
+        ports = next(r for r in offer["resources"] if r["name"] == "ports")["ranges"]["range"]
+        port = random.randint(int(ports[-1]["begin"]), int(ports[-1]["end"]))
+        self.task = task = Task(f"app.instance-{uuid.uuid4()}._app.1", app, offer["hostname"], port)
         uris = [
-            {
-                "value": item["uri"],
-                "extract": item.get("extract", True),
-                "executable": item.get("executable", False),
-                "cache": item.get("cache", False),
-                **({"output_file": item["destPath"]} if "destPath" in item else {}),
-            }
+            {"value": item["uri"]}
+            | {key: item[key] for key in ("extract", "executable", "cache")}
+            | ({"output_file": item["destPath"]} if "destPath" in item else {})
             for item in app["fetch"]
         ]
-        command = {
-            "value": str(EXECUTOR),
-            "user": app["user"],
-            "uris": uris,
-            "environment": {"variables": [{"name": k, "value": v} for k, v in variables.items()]},
-        }
+        variables = [{"name": name, "value": value} for name, value in _variables(task).items()]
+        command = {"value": self._executor, "user": app["user"], "uris": uris}
         info = {
             "name": app["id"].strip("/"),
             "task_id": {"value": task.id},
@@ -222,18 +176,53 @@ class Marathon(Framework):
                 "type": "CUSTOM",
                 "executor_id": {"value": task.id},
                 "framework_id": self.info["id"],
-                "command": command,
+                "command": command | {"environment": {"variables": variables}},
                 "resources": [_scalar("cpus", 0.1), _scalar("mem", 32)],
             },
             "data": base64.b64encode(app["cmd"].encode()).decode(),
         }
+        if app.get("healthChecks"):
+            info["health_check"] = _health_check(port, *app["healthChecks"])
         self.driver.launchTasks(offer["id"], [info])
 
 
-def _scalar(name: str, value: float) -> dict[str, Any]:
+def _fits(app, offer):
+    free = {each["name"]: each.get("scalar", {}).get("value") for each in offer["resources"]}
+    needed = {"cpus": app["cpus"] + 0.1, "mem": app["mem"] + 32}
+    return "ports" in free and all(free.get(name, 0) >= amount for name, amount in needed.items())
+
+
+def _variables(task):
+    app = task.app
+    (definition,) = app["portDefinitions"]
+    ports = ("PORT", "PORT0", "PORTS", f"PORT_{definition['name'].upper()}")
+    labels = {name: value for name, value in app["labels"].items() if len(value) < 512}
     return {
-        "name": name,
-        "type": "SCALAR",
-        "scalar": {"value": value},
-        "allocation_info": {"role": ROLE},
+        **dict.fromkeys(ports, str(task.port)),
+        **{f"MARATHON_APP_LABEL_{name}": value for name, value in labels.items()},
+        "HOST": task.host,
+        "MARATHON_APP_ID": app["id"],
+        "MARATHON_APP_VERSION": app["version"],
+        "MARATHON_APP_ENFORCE_GROUP_ROLE": "FALSE",
+        "MESOS_TASK_ID": task.id,
+        "MESOS_ALLOCATION_ROLE": "slave_public",  # Mesos adds the role that Marathon has on DC/OS
+        **app["env"],
     }
+
+
+def _health_check(port, check):
+    scheme = {"MESOS_HTTP": "http", "MESOS_HTTPS": "https"}[check["protocol"]]
+    return {
+        "type": "HTTP",
+        "http": {"scheme": scheme, "port": port, "path": check["path"]},
+        "delay_seconds": check.get("delaySeconds", 15),
+        "interval_seconds": check.get("intervalSeconds", 60),
+        "timeout_seconds": check.get("timeoutSeconds", 20),
+        "grace_period_seconds": check.get("gracePeriodSeconds", 300),
+        "consecutive_failures": check.get("maxConsecutiveFailures", 3),
+    }
+
+
+def _scalar(name, value):
+    scalar = {"type": "SCALAR", "scalar": {"value": value}}
+    return {"name": name, **scalar, "allocation_info": {"role": ROLE}}

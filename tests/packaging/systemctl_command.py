@@ -1,10 +1,11 @@
 """Stands for `systemctl`: starts and stops the command of a unit, with its files and variables.
 
-Usage: systemctl_command.py UNIT_FILE start|stop|restart holdfast@NAME
+Usage: systemctl_command.py UNIT_FILE start|stop|restart|enable --now holdfast@NAME
 """
 
 import contextlib
 import os
+import re
 import shutil
 import string
 import subprocess
@@ -32,13 +33,15 @@ def start(unit, name):
     assert not (unit.parent / "pid").exists(), "the unit runs already"
     loaded = unit.parent / "credentials"
     text = unit.read_text().replace("%i", name).replace("%d", str(loaded))
-    keys = _pairs(text.replace("%C", str(unit.parent)))
+    text = text.replace("%C", str(unit.parent))
+    keys = _pairs(text)
     if "LoadCredential" in keys:
         prefix, source = keys["LoadCredential"].split(":")
         loaded.mkdir(exist_ok=True)
         for file in Path(source).iterdir():
             shutil.copy(file, loaded / f"{prefix}_{file.name}")
-    variables = _pairs(keys["Environment"]) | _pairs(Path(keys["EnvironmentFile"]).read_text())
+    variables = _pairs("\n".join(re.findall(r"(?m)^Environment=(.*)", text)))
+    variables |= _pairs(Path(keys["EnvironmentFile"]).read_text())
     words = [string.Template(word).substitute(variables) for word in keys["ExecStart"].split()]
     environment = {"PATH": os.environ["PATH"], **variables}
     with (unit.parent / "log").open("ab") as log:
@@ -51,7 +54,8 @@ def _pairs(text):
 
 
 if __name__ == "__main__":
-    file, verb, instance = sys.argv[1:]
+    file, *words, instance = sys.argv[1:]
+    verb = " ".join(words).replace("enable --now", "start")
     assert verb in ("start", "stop", "restart"), verb
     if verb != "start":
         stop(Path(file).parent)

@@ -1,34 +1,39 @@
 """docs/upgrading.md as pasted: etcd from each release's package goes to this code, back, and on.
 
 Mesos, ZooKeeper, etcd and the packages are real. Only addresses and paths are substituted. The
-page's commands for going back convert the records, so only releases that need that take part.
+releases are those whose records are converted, and the last one that had a health check. They need
+agents with Python and etcd.
 """
 
 import json
 import shutil
 import subprocess
 from contextlib import contextmanager
+from functools import partial
 
 import pytest
 import requests
 
 from holdfast import __version__
-from holdfast_package import credentials, render, server
+from holdfast_package import credentials
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import wait_until
-from tests.packaging import builds, dcos_api
-from tests.packaging.marathon import Marathon
-from tests.packaging.upgrade_page import Shell, blocks
+from tests.packaging import builds
+from tests.packaging.shell import blocks
 from tests.releases.install import PRESENT, installed
-from tests.releases.table import RELEASES
+from tests.releases.table import BY_VERSION, RELEASES
 
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.slow,
     pytest.mark.timeout(1200),
     pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed"),
-    pytest.mark.parametrize("release", [each for each in RELEASES if each.is_converted], ids=str),
 ]
 
+page = partial(blocks, "upgrading")
+INSTALL = blocks("installing", "DC/OS")[0]
+WITH_CHECK = BY_VERSION["0.16.4"]
+CONVERTED = [pytest.param(each, marks=pytest.mark.long) for each in RELEASES if each.is_converted]
+LONG = [*CONVERTED, pytest.param(WITH_CHECK, marks=pytest.mark.long)]
 SECONDS = 180
 ZONES = '[["@zone", "UNIQUE"]]'
 NODES = {"cpus": 0.2, "mem": 128, "disk": 96, "client_port": 12379, "peer_port": 12380}
@@ -38,22 +43,15 @@ SETTINGS |= {"CLIENT_PORT": "12379", "PEER_PORT": "12380", "PLACEMENT_CONSTRAINT
 WAITS = "`holdfast update start etcd`"
 
 
-@pytest.fixture(scope="module")
-def new_build(tmp_path_factory):
-    return builds.of_this_code(tmp_path_factory.mktemp("build"))
-
-
 @pytest.fixture
-def shell(release, new_build, tmp_path):
+def shell(shell, release, built):
     """A checkout of the release with its package, which is served."""
-    shell = Shell(tmp_path, new_build)
     shell.command_line = installed(release)
-    with server.serving(shell.checkout / "dist", "127.0.0.1", 0) as url:
-        shell.addresses[builds.FILES] = url
-        builds.copy(builds.of_release(release), shell.checkout, url)
-        if (token := shell.checkout / "private" / "credentials" / "token").exists():
-            shell.variables["HOLDFAST_TOKEN"] = token.read_text().strip()
-        yield shell
+    shell.move_checkout_to_new_release = partial(shell.check_out, built[1])
+    builds.copy(builds.of_release(release), shell.checkout, shell.addresses[builds.FILES])
+    if (token := shell.checkout / "private" / "credentials" / "token").exists():
+        shell.variables["HOLDFAST_TOKEN"] = token.read_text().strip()
+    return shell
 
 
 @pytest.fixture
@@ -93,7 +91,9 @@ class Etcd:
 
     def wait_healthy(self):
         def healthy():
-            self.shell.variables["HOLDFAST_URL"] = self._url()
+            if (url := self._url()) is None:
+                return False
+            self.shell.variables["HOLDFAST_URL"] = url
             if self.shell.attempt("holdfast health").returncode:
                 return False
             plan = self.shell.attempt("holdfast plan show deploy --json")
@@ -108,7 +108,7 @@ class Etcd:
     @contextmanager
     def upgrading(self):
         """The page's steps around those of the way of installing."""
-        before, after = blocks("Steps")
+        before, after = page("Steps")
         self.shell.run(f"holdfast health\n{before}")
         former = self.shell.command_line
         self.shell.move_checkout_to_new_release()
@@ -124,7 +124,7 @@ class Etcd:
         """The former scheduler would refuse converted records, so its health proves the way."""
         self.shell.command_line = PRESENT
         self.wait_healthy()
-        assert json.loads(self.shell.run("holdfast version --json"))["scheduler"] is None
+        assert json.loads(self.shell.run("holdfast version --json"))["scheduler"] != __version__
         self.shell.command_line = self._former
         self.assert_undisturbed()
 
@@ -142,7 +142,8 @@ class Etcd:
         for name, task in self.tasks().items():
             for key in ("resources", "slave_id"):
                 assert task[key] == self._first[name][key]
-        assert "@zone" in self.shell.run("holdfast describe")
+        described = self.shell.run("holdfast describe")
+        assert ("@zone" in described, "SPREAD" in described) == (True, False)
         assert WAITS not in self.health()
         self._first = self.tasks()
         self.write()
@@ -155,101 +156,125 @@ def _ids(tasks):
     return {task["id"] for task in tasks.values()}
 
 
-@pytest.fixture
-def dcos(shell, cluster):
-    private = shell.checkout / "private"
-    with (
-        Marathon(cluster.leader(), private if private.exists() else None) as marathon,
-        dcos_api.serving() as api,
-    ):
-        api.marathon = marathon
-        yield api
+def url_of(marathon):
+    """Return the address of the scheduler, unless its task is of a former version of the app."""
+    task = marathon.task
+    return marathon.url if task and task.app is marathon.app else None
 
 
-def go_back(shell, marathon, heading):
-    roll_back, former = blocks(heading)
+def go_back(release, shell, marathon, heading):
+    roll_back, former = page(heading)
     known = len(marathon.ended)
-    shell.run(roll_back)
 
     def finished():
         states = [state for state, _ in marathon.ended[known:]]
         assert "TASK_FAILED" not in states
         return states.count("TASK_FINISHED") >= 2  # Marathon repeats it
 
-    wait_until("--roll-back has ended", finished, SECONDS)
+    if release.is_converted:
+        shell.run(roll_back)
+        wait_until("--roll-back has ended", finished, SECONDS)
     shell.run(former)
 
 
+@pytest.mark.parametrize("release", LONG, ids=str)
 def test_marathon(release, shell, cluster, dcos):
-    shell.addresses["http://marathon.example:8080"] = dcos.url
     hosts = "zk1.example:2181,zk2.example:2181,zk3.example:2181"
     folder = "deploy" if release.format == 1 else "private"
     text = (shell.checkout / folder / "marathon.json").read_text()
     text = text.replace(f"zk://{hosts}/mesos", cluster.master_url)
     app = json.loads(text.replace(hosts, cluster.zookeeper_address))
-    dcos.deploy(app | {"env": app["env"] | SETTINGS})
-    etcd = Etcd(shell, cluster, "etcd", lambda: dcos.marathon.url)
-    (upgrade,) = blocks("Marathon")
+    app["env"] |= SETTINGS
+    requests.post(f"{dcos.backend}/v2/apps", json=app, timeout=30).raise_for_status()
+    etcd = Etcd(shell, cluster, "etcd", partial(url_of, dcos.marathon))
+    upgrade = "".join(page("Marathon"))
 
     with etcd.upgrading():
         shell.run(upgrade)
-    go_back(shell, dcos.marathon, "Back under Marathon")
+    go_back(release, shell, dcos.marathon, "Back under Marathon")
     etcd.assert_gone_back()
 
     with etcd.upgrading():
         shell.run(upgrade)
     assert WAITS in etcd.health()
-    etcd.update(blocks("Ready-made services")[0])
+    etcd.update(page("Ready-made services")[0])
 
 
 def install_package(release, shell, cluster, dcos):
     """Install as docs/installing.md of the release says."""
-    folder = shell.checkout.with_name("dcos")
-    folder.mkdir()
-    config = {"core.dcos_url": dcos.url, "core.dcos_acs_token": dcos.token}
-    (folder / "cluster.json").write_text(json.dumps(config))
-    shell.add_program("dcos", "dcos_command.py", folder)
-    source = shell.substituted(f"{builds.FILES}/stub-universe-holdfast.json")
-    shell.run(f"dcos package repo add --index=0 holdfast-local {source}")
     service = {"mesos_master": cluster.master_url, "zookeeper": cluster.zookeeper_address}
     options = {"service": service, "nodes": NODES}
     if release.format > 1:
         private = shell.checkout / "private"
         credentials.make(private, builds.FILES, dcos.url)  # what `--dcos` adds to a build
-        archive = shutil.copy(private / "credentials.tar.gz", folder)
+        archive = shutil.copy(private / "credentials.tar.gz", shell.checkout)
         options["security"] = {"credentials_uri": f"file://{archive}"}
-    package = render.read_package(folder / "holdfast-local.repository")
-    dcos.deploy(render.app(package, options, source=source))
+    (shell.checkout / "options.json").write_text(json.dumps(options))
+    shell.run(f"{INSTALL.rstrip()} --app --options=options.json")
+    # Former releases refuse the tokens of DC/OS, so the operator goes around Admin Router.
+    return Etcd(shell, cluster, "holdfast", partial(url_of, dcos.marathon))
 
 
+@pytest.mark.parametrize("release", [WITH_CHECK], ids=str)
+def test_an_app_whose_deployment_never_ended(release, shell, cluster, dcos):
+    """First by the steps for both editions, then by the package manager with its new defaults."""
+    etcd = install_package(release, shell, cluster, dcos)
+    repository, write, restart, kill, _variables = page("DC/OS")
+    first = dcos.marathon.task
+    assert dcos.get("/service/holdfast/v1/pod").status_code == 401
+
+    with etcd.upgrading():
+        shell.run(repository + write)
+        assert shell.attempt(restart.replace("--force", "")).returncode == 1
+        shell.run(restart)
+        assert (dcos.marathon.task, first.healthy, first.killed) == (first, False, False)
+        shell.run(kill)
+        dcos.wait_for_scheduler()
+    go_back(release, shell, dcos.marathon, "Back on DC/OS")
+    etcd.assert_gone_back()
+
+    dcos.cosmos.changes_versions = True
+    with etcd.upgrading():
+        shell.run(f"dcos holdfast update start --package-version={__version__}\n{kill}")
+        dcos.wait_for_scheduler()
+    shell.run("dcos holdfast status")
+    assert dcos.marathon.app["env"]["PLACEMENT_CONSTRAINT"] == ""
+    etcd.update(page("Ready-made services")[0])
+    assert shell.run("holdfast exec etcd-0 -- etcd --version") == shell.run("etcd --version")
+
+
+@pytest.mark.parametrize("release", CONVERTED, ids=str)
 def test_dcos(release, shell, cluster, dcos):
-    install_package(release, shell, cluster, dcos)
-    repository, write, write_for_first_release, restart, shell.profile = blocks("DC/OS")
-    etcd = Etcd(shell, cluster, "holdfast", lambda: f"{dcos.url}/service/holdfast")
+    etcd = install_package(release, shell, cluster, dcos)
+    repository, write, restart, kill, variables = page("DC/OS")
+    # These agents do not know master.mesos.
+    keys = {"security": {"keys_uri": f"{dcos.url}/acs/api/v1/auth/jwks"}}
+    (shell.checkout / "options.json").write_text(json.dumps(keys))
 
     def upgrade():
         shell.run(repository)
         refused = shell.attempt(f"dcos holdfast update start --package-version={__version__}")
         assert (refused.returncode, "./package upgrade" in refused.stderr) == (5, True)
-        if release.format == 1:
-            assert "security: expected one of" in shell.attempt(write).stderr
-        shell.run(write_for_first_release if release.format == 1 else write)
-        shell.run(restart)
+        shell.run(f"{write.rstrip()} --options options.json\n{restart}{kill}")
+        dcos.wait_for_scheduler()
+        shell.profile = variables
 
     with etcd.upgrading():
         upgrade()
-    go_back(shell, dcos.marathon, "Back on DC/OS")
+    go_back(release, shell, dcos.marathon, "Back on DC/OS")
+    shell.profile = ""
     etcd.assert_gone_back()
 
     with etcd.upgrading():
         upgrade()
     assert WAITS in etcd.health()
-    etcd.update(blocks("Ready-made services")[0])
+    etcd.update(page("Ready-made services")[0])
 
     # The package manager goes on with the new package and the stored options.
     shell.run("""echo '{"service": {"mem": 600}}' | dcos holdfast update start --options -""")
     etcd.wait_healthy()
-    assert (dcos.app["mem"], dcos.app["env"]["PACKAGE_VERSION"]) == (600, __version__)
+    app = dcos.marathon.app
+    assert (app["mem"], app["env"]["PACKAGE_VERSION"]) == (600, __version__)
     assert "differs" not in etcd.health()
     etcd.assert_undisturbed()
 
@@ -260,7 +285,11 @@ def unit(release, shell, cluster, tmp_path):
     etc, programs, systemd = (tmp_path / name for name in ("etc", "programs", "systemd"))
     for folder in (etc, programs, systemd):
         folder.mkdir()
-    shell.addresses |= {"/etc/holdfast": etc, "/usr/local/bin": programs}
+    shell.addresses |= {
+        "/etc/holdfast": etc,
+        "/usr/local/bin": programs,
+        "/usr/local/lib": tmp_path,
+    }
     text = (shell.checkout / "deploy" / "holdfast@.service").read_text()
     (systemd / "holdfast@.service").write_text(shell.substituted(text))
     shell.add_program("systemctl", "systemctl_command.py", systemd / "holdfast@.service")
@@ -281,9 +310,10 @@ def unit(release, shell, cluster, tmp_path):
     shell.run("systemctl stop holdfast@etcd")
 
 
+@pytest.mark.parametrize("release", CONVERTED, ids=str)
 def test_systemd(shell, cluster, unit):
     etcd = Etcd(shell, cluster, "etcd", lambda: unit)
-    (upgrade,), (back,) = blocks("systemd"), blocks("Back under systemd")
+    (upgrade,), (back,) = page("systemd"), page("Back under systemd")
 
     with etcd.upgrading():
         shell.run(upgrade)
@@ -293,7 +323,7 @@ def test_systemd(shell, cluster, unit):
     with etcd.upgrading():
         shell.run(upgrade)
     assert WAITS not in etcd.health()
-    etcd.update(blocks("Ready-made services")[1])
+    etcd.update(page("Ready-made services")[1])
 
     # After the update --roll-back refuses, and the same commands start this release again.
     assert "the service has changed since the upgrade" in shell.attempt(back).stderr

@@ -18,6 +18,7 @@ from holdfast_cli.dcos_package import PackageError
 from holdfast_package import package, render
 from holdfast_package.artifacts import Artifact
 from tests import collecting
+from tests.packaging import cosmos
 
 HERE = Path(__file__).parents[3] / "universe-package"
 URL = "http://10.0.0.9:8000"
@@ -44,7 +45,10 @@ def definition() -> dict[str, Any]:
 def rendered(definition: dict[str, Any], options: dict[str, Any] | None = None) -> dict[str, Any]:
     options = options or {}
     security = options.get("security", {"credentials_uri": ARCHIVE})
-    return render.app(definition, {**options, "security": security}, source=f"{URL}/repo.json")
+    options = {**options, "security": security}
+    app = render.app(definition, options, source=f"{URL}/repo.json")
+    assert app == cosmos.render(f"{URL}/repo.json", definition, options)
+    return app
 
 
 def schemas(folder: str) -> Path:

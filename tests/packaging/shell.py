@@ -1,5 +1,6 @@
-"""An operator's shell, into which the commands of docs/upgrading.md are pasted."""
+"""An operator's shell, into which the commands of the manual are pasted."""
 
+import json
 import os
 import re
 import shlex
@@ -8,16 +9,15 @@ import sys
 import textwrap
 from pathlib import Path
 
+from holdfast import __version__
 from tests import collecting
-from tests.packaging import builds
 from tests.releases.install import PRESENT, ROOT
 
-PAGE = ROOT / "docs" / "upgrading.md"
 
-
-def blocks(heading):
+def blocks(page, heading):
     """Return the blocks of commands between this heading and the next."""
-    (section,) = collecting.matches(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)^#", PAGE.read_text())
+    text = (ROOT / "docs" / f"{page}.md").read_text()
+    (section,) = collecting.matches(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)^#", text)
     found = collecting.matches(r"(?m)(?<=\n\n)(?:^    .*\n)+", f"\n{section}")
     return [textwrap.dedent(block) for block in found]
 
@@ -25,11 +25,10 @@ def blocks(heading):
 class Shell:
     """Runs commands in a checkout. `addresses` has what stands for each address of the page."""
 
-    def __init__(self, folder, new_build):
+    def __init__(self, folder):
         self.checkout, self._bin = folder / "checkout", folder / "bin"
         self.checkout.mkdir()
         self._bin.mkdir()
-        self._new_build = new_build
         self.addresses = {}
         self.variables = {}
         self.profile = ""
@@ -40,21 +39,19 @@ class Shell:
         words = map(str, [sys.executable, "-P", Path(__file__).with_name(script), *arguments])
         _script(self._bin / name, f'exec {shlex.join(words)} "$@"')
 
-    def move_checkout_to_new_release(self):
-        """Its `./package build` copies the one build of this code; all else is real."""
-        url, built = self.addresses[builds.FILES], self.checkout.with_name("built")
-        builds.copy(self._new_build, built, url)
-        _script(
-            self.checkout / "package",
-            f'[ "$*" = "build dist --url {url}" ] || exec {shlex.join(builds.PACKAGE)} "$@"\n'
-            f"cp -r {built}/dist . && {{ [ -d private ] || cp -r {built}/private .; }}",
-        )
-        self.run(f"rm -r services && ln -s {ROOT / 'services'} services")
+    def check_out(self, files, version=__version__):
+        """Move the checkout to this code. Its build has these `files`, named for `version`."""
+        known = {
+            kind: (str(file.path), file.path.name.replace(__version__, version), file.sha256)
+            for kind, file in files.items()
+        }
+        self.add_program("package", "package_command.py", json.dumps(known))
+        _script(self.checkout / "package", f'PYTHONPATH={ROOT}/universe-package exec package "$@"')
+        self.run(f"rm -rf services deploy && ln -s {ROOT}/services {ROOT}/deploy .")
 
     def substituted(self, text):
-        for example, real in self.addresses.items():
-            text = text.replace(example, str(real))
-        return text
+        examples = "|".join(map(re.escape, self.addresses))
+        return re.sub(examples, lambda found: str(self.addresses[found[0]]), text)
 
     def attempt(self, commands):
         """Run the commands until one fails, and return the finished process."""
