@@ -25,6 +25,7 @@ from holdfast.service.load import load
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import task_environment
 from holdfast_executor.output import telling_line
+from tests import runtimes
 from tests.services import looks
 
 SERVICE = Path(__file__).parents[2] / "services/etcd/svc.yml"
@@ -441,6 +442,49 @@ def test_etcdutl_restores_where_etcdctl_cannot(executor: Executor) -> None:
     executor.start(first)
     wait_for(lambda: executor.ready(first), "ready member")
     assert executor.ctl(first, "get", "--print-value-only", "kept") == "yes\n"
+
+
+def test_a_runtime_refuses_the_data_of_an_old_series_and_restores_its_backup(executor, monkeypatch):
+    if "Version: 3.4." not in subprocess.check_output(["etcd", "--version"], text=True):
+        pytest.skip("needs etcd 3.4")
+    of_agent, (name, *_) = os.environ["PATH"], runtimes.locked("etcd")
+
+    def use_runtime(instance):
+        folder = instance.sandbox / ".runtimes" / name
+        folder.mkdir(parents=True)
+        subprocess.run(["tar", "-xf", runtimes.built(name), "-C", folder], check=True)
+        monkeypatch.setenv("PATH", f"{folder}/bin:{of_agent}")
+
+    def refusal(instance):
+        files = [file for file in (instance.sandbox / "data").rglob("*") if file.is_file()]
+        before = [file.stat().st_mtime_ns for file in files]
+        told = executor.run(instance, "sh member.sh run").stderr
+        assert [file.stat().st_mtime_ns for file in files] == before
+        return told
+
+    former, saved = executor.deploy(0, 1), executor.folder / "saved"
+    executor.ctl(former, "put", "kept", "yes")
+    executor.ctl(former, "snapshot", "save", str(saved))
+    executor.stop(former, signal.SIGTERM)
+    use_runtime(former)
+    assert "cannot take over the data of etcd 3.4" in refusal(former)
+    monkeypatch.setenv("PATH", of_agent)
+    executor.start(former)
+    wait_for(lambda: executor.ready(former), "ready member after the roll-back")
+    executor.stop(former)
+
+    first = executor.place(0, 2)
+    use_runtime(first)
+    done = executor.run(first, f"sh member.sh restore <{saved}")
+    assert done.returncode == 0, done.stderr
+    executor.start(first)
+    wait_for(lambda: executor.ready(first), "ready member")
+    second = executor.deploy(1, 3)
+    assert executor.ctl(second, "get", "--print-value-only", "kept") == "yes\n"
+    executor.stop(first, signal.SIGTERM)
+    shutil.rmtree(first.sandbox / ".runtimes")
+    monkeypatch.setenv("PATH", of_agent)
+    assert "etcd 3.4 cannot take over" in refusal(first)
 
 
 def test_restart_on_its_data_at_another_address(executor: Executor) -> None:
