@@ -16,7 +16,7 @@
 # Both hooks may be interrupted and run again at any line.
 
 set -u
-export ETCDCTL_API=3
+unset ETCDCTL_API # 3 is the default, and etcdctl 3.6 warns of the variable
 
 NAME=${POD_INSTANCE:?}
 IP=${MESOS_CONTAINER_IP:?}

@@ -198,7 +198,7 @@ clients:
       *" --user"*) ;;
       *) [ -z "${ROOT_PASSWORD:-}" ] || export ETCDCTL_USER=root ETCDCTL_PASSWORD="$ROOT_PASSWORD" ;;
       esac
-      exec env ETCDCTL_API=3 etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" "$@"
+      exec {{#ETCD_VERSION=agent}}env ETCDCTL_API=3 {{/ETCD_VERSION=agent}}etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" "$@"
 endpoints:
   connect: {template: connect.txt}
   # For `holdfast status`. Clients need not know it: every member passes writes on.
@@ -210,7 +210,7 @@ endpoints:
       # Only the leader takes this order, and etcdctl sends it to no other member.
       # Before 3.4.21 and 3.5.5, `move-leader` refuses variables such as ETCDCTL_ENDPOINTS.
       cmd: |
-        export ETCDCTL_API=3
+        unset ETCDCTL_API
         own="http://$MESOS_CONTAINER_IP:$CLIENT_PORT"
         [ -z "${ROOT_PASSWORD:-}" ] || export ETCDCTL_USER=root ETCDCTL_PASSWORD="$ROOT_PASSWORD"
         members=$(etcdctl --endpoints "$own" member list) || exit

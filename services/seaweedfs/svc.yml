@@ -365,7 +365,7 @@ clients:
   etcdctl:
     pod: seaweedfs
     cmd: |
-      export ETCDCTL_API=3 ETCDCTL_CACERT=server.ca ETCDCTL_CERT=server.crt ETCDCTL_KEY=server.key
+      export ETCDCTL_CACERT=server.ca ETCDCTL_CERT=server.crt ETCDCTL_KEY=server.key
       members=$(python3 -c 'import weed_cluster as c; print(c.etcd_urls())' </dev/null) || exit
       exec etcdctl "--endpoints=$members" "$@"
 endpoints:
