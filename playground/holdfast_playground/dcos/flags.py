@@ -36,8 +36,9 @@ ISOLATORS: Final = (
     "volume/sandbox_path,volume/secret,posix/rlimits,namespaces/pid,namespaces/ipc,"
     "linux/capabilities,linux/seccomp"
 )
-FURTHER_CGROUPS: Final = ("blkio", "cpuset", "devices", "hugetlb", "net_cls", "net_prio", "pids")
-"""DC/OS has `cgroups/all`, which would mount the missing hierarchies on this machine for good."""
+FURTHER_CGROUPS: Final = ("blkio", "devices", "hugetlb", "net_cls", "net_prio", "pids")
+"""DC/OS has `cgroups/all`, which would mount the missing hierarchies on this machine for good.
+`cpuset` fails if several agents create their common parent at the same time."""
 PROFILE: Final = "seccomp.json"
 REFUSED_CALLS: Final = (
     "_sysctl add_key afs_syscall clock_adjtime create_module get_kernel_syms getpmsg keyctl "

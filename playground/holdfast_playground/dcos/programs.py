@@ -1,7 +1,4 @@
-"""Provides the programs of a stock agent from conda-forge, in the user's cache.
-
-`python -m holdfast_playground.dcos.programs` renews the lock file.
-"""
+"""Provides the programs of a stock agent from conda-forge, in the user's cache."""
 
 import re
 from pathlib import Path
@@ -43,7 +40,3 @@ def _fill(folder: Path) -> None:
         for path in re.findall(BUILD_FOLDER + rb"/ssl/cacert\.pem", content):
             content = content.replace(path, AUTHORITIES.encode().rjust(len(path), b"/"))
         file.write_bytes(content)
-
-
-if __name__ == "__main__":
-    packages.renew_lock(LOCK)
