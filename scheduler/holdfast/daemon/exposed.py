@@ -17,7 +17,7 @@ from holdfast.service.redact import shown_pairs
 
 PUBLIC = frozenset(
     {"svc_yml", "api_tls_cert", "master_ca", "tls_ca_certificate"}
-    | {"zookeeper_ca", "zookeeper_certificate"}
+    | {"zookeeper_ca", "zookeeper_certificate", "playground", "runtimes"}
 )
 """Options for files without secrets; all other files should be readable by the scheduler only."""
 
