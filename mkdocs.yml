@@ -60,6 +60,7 @@ nav:
       - Migrating: migrating.md
       - Frameworks for pymesos: pymesos.md
   - Run it:
+      - Checking a cluster: doctor.md
       - Installing: installing.md
       - Runtimes: runtimes.md
       - Production checklist: production-checklist.md
@@ -107,6 +108,7 @@ nav:
       - Benchmarks: benchmarks.md
       - Architecture: architecture.md
       - Testing: testing.md
+      - A playground like DC/OS: playground.md
       - Changelog: changelog.md
   - Decisions:
       - Own wire instead of pymesos: decisions/0001-own-wire-instead-of-pymesos.md

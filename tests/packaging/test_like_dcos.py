@@ -7,6 +7,8 @@ import pytest
 from holdfast_playground import leftovers
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.dcos import root
+from tests import runtimes
+from tests.cluster.image_archive import write_image
 from tests.cluster.playground import traces
 from tests.cluster.playground.minimal_framework import Framework
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
@@ -36,6 +38,11 @@ pods:
         memory: 128
         volume: {path: data, type: ROOT, size: 16}
         readiness-check: {cmd: test -s data/starts, interval: 1, delay: 0, timeout: 10}
+  boxed:
+    count: 1
+    image: busybox
+    tasks:
+      server: {goal: RUNNING, cmd: test ! -e /opt/mesosphere && sleep 1000, cpus: 0.5, memory: 128}
 """
 
 
@@ -65,10 +72,12 @@ def test_tasks_have_only_what_a_stock_agent_has(cluster_factory):
 
 
 def test_a_service_survives_a_power_cut(cluster_factory, tmp_path):
-    cluster = cluster_factory(ClusterSpec(agents=1, like="dcos", agent_disk_mb=256))
-    (cluster.layout.agent_root(1) / "usr/bin/python3").symlink_to(root.PYTHON)
+    served = {"HOLDFAST_RUNTIMES": str(runtimes.folder())}
+    cluster = cluster_factory(ClusterSpec(agents=1, like="dcos", agent_disk_mb=512))
+    write_image(cluster.layout.images / "busybox.tar")
+    variables = {**cluster.variables, **served}
     (tmp_path / "svc.yml").write_text(SERVICE)
-    scheduler = Scheduler(cluster, tmp_path / "svc.yml", tmp_path, environment=cluster.variables)
+    scheduler = Scheduler(cluster, tmp_path / "svc.yml", tmp_path, environment=variables)
 
     def shell(script):
         return holdfast(scheduler.url, "exec", "db-0", "--", "sh", "-c", script).split()
@@ -76,10 +85,11 @@ def test_a_service_survives_a_power_cut(cluster_factory, tmp_path):
     with scheduler.start():
         scheduler.wait_well()
         assert shell("touch /tmp/lost /var/tmp/kept; sync -f /var/tmp; id -un") == ["nobody"]
-        before = scheduler.task_ids()
+        before = scheduler.task_ids().items()
         cluster.agent_cut_power(1)
         cluster.agent_start(1)
-        wait_until("it is started again", lambda: scheduler.task_ids() != before)
+        wait_until("it is started again", lambda: not before & scheduler.task_ids().items())
         scheduler.wait_well()
         found = shell("cat data/starts; find /tmp /var/tmp -maxdepth 1 -name lost -o -name kept")
         assert found == ["start", "start", "/var/tmp/kept"]
+        assert holdfast(scheduler.url, "exec", "boxed-0", "--", "sh", "-c", "echo a") == "a\n"

@@ -70,7 +70,7 @@ _BAD_OPTIONS = (
 )
 @click.option(
     "--timeout",
-    type=Amount(SECONDS, 1),
+    type=Amount(SECONDS),
     default=60.0,
     help="Give up on the remaining agents after so long without progress; default: 60 s.",
 )

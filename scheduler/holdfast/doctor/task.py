@@ -46,7 +46,7 @@ class Probes:
 
     def launch(self, offer: Offer, framework_id: str) -> Json | None:
         """Return the operation, or None if the offer is too small. All ids are the agent's."""
-        shares = _half(offer, "cpus", CPUS, 1.0), _half(offer, "mem", MEMORY_MB, MEMORY_MB)
+        shares = [_half(offer, "cpus", CPUS, 1.0), _half(offer, "mem", MEMORY_MB, MEMORY_MB)]
         if None in shares:
             return None
         token, served = secrets.token_hex(16), self._runtimes.served(self.url)

@@ -1,0 +1,106 @@
+"""How the doctor judges agents, and what it reports."""
+
+import pytest
+
+from holdfast.core.events import AgentInspected
+from holdfast.doctor import permissions, rules
+from holdfast.doctor.probe import Facts
+from holdfast.doctor.report import AgentReport, Report
+from holdfast.doctor.task import Probes
+from holdfast.engine.agent_inspector import features
+from holdfast.mesos import operations
+from holdfast.mesos.machines import AgentState, Machine
+from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus
+from holdfast.mesos.parse import parse_resource, parse_task_status
+from holdfast.runtimes.folder import NO_RUNTIMES
+
+GOOD = Facts("3.11.2", False, "6.1", "3.10.0", True, True, 2**27, None, "/c", "", "", True, True)
+
+
+def judged(isolation="filesystem/linux,docker/volume", **facts):
+    known = isolation and features({"flags": {"isolation": isolation}}, {"version": "1.11.0"})
+    return rules.of_agent(GOOD._replace(**facts), AgentInspected("a", known, "HTTP 401"))
+
+
+def offer(*resources, zone=None):
+    return Offer("o", "a", "h", "h", "r", None, zone, {}, tuple(map(parse_resource, resources)))
+
+
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ({}, {}),
+        ({"rsync": ""}, {"move": "no"}),
+        ({"rsync": "3.0.9"}, {"move": "no"}),
+        ({"has_tls_1_3": False}, {"move": "no", "python": "warning"}),
+        ({"has_threads": False}, {"move": "no", "threads": "warning"}),
+        ({"memory_limit": None}, {"memory": "warning"}),
+        ({"memory_limit": 2**34}, {"memory": "warning"}),
+        ({"memory_limit": None, "isolation": "cgroups"}, {"replicate": "no"}),
+        ({"cache_problem": "is mounted with noexec"}, {"cache": "warning"}),
+        ({"encryption_problem": "xfs"}, {"encrypt": "no"}),
+        ({"has_ceph": False}, {"replicate": "no"}),
+        ({"has_driver": False}, {"replicate": "no"}),
+        ({"trusts_scheduler": False}, {"certificate": "warning"}),
+        ({"isolation": None}, {"replicate": "not checked", "isolators": "warning"}),
+    ],
+)
+def test_an_agent(change, expected):
+    checks = judged(**change)
+    assert {name: each.result for name, each in checks.items() if each.result != "yes"} == expected
+    assert all(each.text for each in checks.values() if each.result in ("no", "warning"))
+
+
+@pytest.mark.parametrize(
+    ("state", "message", "stderr", "result", "words"),
+    [
+        ("FAILED", "Executor terminated", "sh: 1: exec: python3: not found", "no", "Install Pyth"),
+        ("FAILED", "Executor terminated", "", "no", "unknown: HTTP 401"),
+        ("FAILED", "Failed to fetch all URIs", "Failed to fetch 'u': refused", "no", "u: refused"),
+        ("DROPPED", "Offer is no longer valid", "", "not checked", "Try again"),
+    ],
+)
+def test_a_task_without_facts(state, message, stderr, result, words):
+    raw = {"task_id": {"value": "t"}, "state": f"TASK_{state}", "message": message}
+    found = rules.of_failure("h", parse_task_status(raw), stderr, "HTTP 401")
+    assert found.result == result
+    assert words in found.text
+
+
+def test_the_cluster():
+    def of_zones(*zones):
+        return rules.of_zones([Machine(AgentState.ACTIVE, offer(zone=z)) for z in zones]).result
+
+    assert of_zones(*"abc") == "yes"
+    assert of_zones(*"aab") == of_zones(*"abc", None) == "warning"
+    assert rules.of_master(MasterInfo("m", "url", "1.5.3")).result == "no"
+    assert rules.of_master(MasterInfo("m", "url", "1.10.0-dev")).result == "yes"
+    old = OperationStatus("o", "OPERATION_ERROR", message="Operation requested feedback, but")
+    assert permissions.of_trial(old).result == permissions.of_trial(None).result == "not checked"
+
+
+def report(*checks, required=("run",)):
+    agents = [AgentReport("a", f"h{n}", None, each, None) for n, each in enumerate(checks)]
+    return Report(required, {"master": rules.YES}, agents)
+
+
+def test_exit_codes():
+    silent = rules.without_facts(rules.not_offered(AgentState.ACTIVE))
+    assert report(judged(rsync="")).exit_code == 0
+    assert report(judged(memory_limit=None)).exit_code == 11
+    assert report(judged(memory_limit=None), silent).exit_code == 13
+    assert report(judged(rsync=""), silent, required=("run", "move")).exit_code == 6
+
+
+def test_a_remedy_is_printed_once_and_without_control_characters():
+    bad = judged(encryption_problem="xfs\x1b")
+    assert "encrypt: no, on h0, h2\n    xfs\\x1b\n" in "\n".join(report(bad, judged(), bad).lines())
+
+
+def test_the_task_takes_no_reservation_of_a_service():
+    cpus, memory = operations.scalar("cpus", 1), operations.scalar("mem", 512)
+    held = operations.reserved(memory, role="r", principal="p", labels={})
+    probes = Probes(NO_RUNTIMES)
+    assert probes.launch(offer(cpus, held), "f") is None
+    (task,) = probes.launch(offer(cpus, held, memory), "f")["launch"]["task_infos"]
+    assert task["resources"] == [operations.scalar("cpus", 0.5), operations.scalar("mem", 64)]
