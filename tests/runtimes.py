@@ -15,6 +15,7 @@ sys.path.append(str(Path(__file__).parents[1] / "universe-package"))  # for benc
 
 from holdfast.conda.cache import cached
 from holdfast_package.runtimes import archive, bundle, lock
+from tests.services import makers
 
 ETCD_MODULES = [f"go.etcd.io/etcd/{part}/v3" for part in ("server", "etcdctl", "etcdutl")]
 
@@ -60,12 +61,12 @@ def _etcd(version: str) -> Path:
     top = f"etcd-v{version}-linux-amd64"
 
     def compile_into(target: Path) -> None:
-        assert shutil.which("go"), "go is missing: run ./setup --test-all"
+        go = shutil.which("go") or str(makers.conda("go-nocgo") / "bin/go")
         with tempfile.TemporaryDirectory() as scratch:
             for command in (
-                ["go", "mod", "init", "tests"],
-                ["go", "get", *(f"{module}@v{version}" for module in ETCD_MODULES)],
-                ["go", "build", "-trimpath", "-ldflags=-s -w", "-o", f"{top}/", *ETCD_MODULES],
+                [go, "mod", "init", "tests"],
+                [go, "get", *(f"{module}@v{version}" for module in ETCD_MODULES)],
+                [go, "build", "-trimpath", "-ldflags=-s -w", "-o", f"{top}/", *ETCD_MODULES],
                 ["mv", f"{top}/server", f"{top}/etcd"],
                 ["tar", "-czf", f"{target / top}.tar.gz", top],
             ):

@@ -22,7 +22,7 @@ from tests.packaging.conftest import HERE, Served
 from tests.services import makers
 from tests.web_server import answering
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]  # the first build compiles etcd
 
 Built = tuple[Path, Mapping[str, Artifact]]
 SERVICES = HERE.parent / "services"
@@ -87,6 +87,10 @@ def test_the_scheduler_starts_with_each_python(built: Built, tmp_path: Path, ver
     done = run([interpreter, "-I", program, "svc.yml"], tmp_path)
     assert done.returncode == 1
     assert "svc.yml" in done.stderr
+    # It builds the executor, whose byte code differs with each version.
+    code = "from holdfast_executor.archive import Path, build; build(Path())"
+    done = run([interpreter, "-I", program, "-c", code], tmp_path, PEX_INTERPRETER="1")
+    assert (done.returncode, done.stderr) == (0, "")
 
 
 def test_the_scheduler_knows_the_ready_made_services(built: Built, tmp_path: Path) -> None:
