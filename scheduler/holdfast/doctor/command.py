@@ -120,6 +120,7 @@ def _examine(report: Report, name: str, host: str, timeout: float, **given: Any)
     mesos, zk = taken(MesosSettings, given | {"ignore_framework": ()}), taken(ZkSettings, given)
     access, agent_access = mesos.access(principal, os.environ), mesos.agent_access(os.environ)
     records = parse_zk_address(given["zookeeper"])
+    root, auth = service_root(name, records.path), zk.auth() or records.auth
     login = f"{records.auth}@" if records.auth else ""
     detector = detector_for(given["master"] or f"zk://{login}{records.hosts}/mesos", access)
     tls = given["api_tls_cert"], given["api_tls_key"]
@@ -131,8 +132,7 @@ def _examine(report: Report, name: str, host: str, timeout: float, **given: Any)
     try:
         probes.url = f"{'https' if all(tls) else 'http'}://{netloc(host, server.port)}"
         report.cluster["zookeeper"] = permissions.of_zookeeper(
-            *(records.hosts, service_root(name, records.path)),
-            *(zk.auth() or records.auth, zk.tls(), min(timeout, CONNECT_SECONDS)),
+            records.hosts, root, auth, zk.tls(), min(timeout, CONNECT_SECONDS)
         )
         info = framework_info(NAME, roles=[role], user=given["user"], principal=principal)
         framework = Framework(info, detector, access, probes)
