@@ -25,7 +25,7 @@ class Entry(BaseModel, extra="forbid"):
 
     packages: list[Annotated[str, Field(pattern=r"^\S+-\S+-\S+ [0-9a-f]{64} .+$")]] = []
     wheels: list[Annotated[str, Field(pattern=r"^\S+==\S+ --hash=sha256:[0-9a-f]{64}$")]] = []
-    release: str = Field("", pattern="^[0-9a-f]{64}$")
+    release: str = Field(default="", pattern="^[0-9a-f]{64}$")
 
 
 _ENTRIES = TypeAdapter(dict[Annotated[str, Field(pattern=f"^{_NAME}-{_VERSION}$")], Entry])
