@@ -20,7 +20,7 @@ from pathlib import Path
 from types import CodeType
 
 from holdfast_executor.contract import ARCHIVE_NAME
-from holdfast_executor.loader import BYTE_CODE, SOURCES
+from holdfast_executor.loader import ADDED_BYTE_CODE, BYTE_CODE, SOURCES
 
 _TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 _MAIN = "import sys\nfrom holdfast_executor.main import main\nsys.exit(main())\n"
@@ -84,6 +84,15 @@ def pack(files: Mapping[str, bytes], destination: Path) -> Path:
     partial.chmod(0o755)
     partial.replace(path)
     return path
+
+
+def add_byte_code(path: str) -> None:
+    """Add the byte code of this Python to an archive that another Python has built."""
+    code = {name: _byte_code(name, text) for name, text in sorted(sources().items())}
+    del code[_INIT]
+    with zipfile.ZipFile(path, "a") as archive:
+        info = zipfile.ZipInfo(f"holdfast_executor/{ADDED_BYTE_CODE}", _TIMESTAMP)
+        archive.writestr(info, _for_loader(code, is_on_demand))
 
 
 def is_on_demand(module: str) -> bool:

@@ -25,6 +25,8 @@ the contents of the modules. For the name of a module the index has its file nam
 its content from the end, its size, and whether `zlib` has compressed it. The modules of a plain
 start come first.
 """
+ADDED_BYTE_CODE = f"{BYTE_CODE}-{sys.hexversion:x}"
+"""The byte code for this Python in an archive that another Python has built."""
 
 
 class Loader:
@@ -62,10 +64,13 @@ class Loader:
 
 def _install() -> None:
     # `zipimport` takes the byte code of this file only if it is for this Python.
-    code_fits = __file__.endswith(".pyc")
-    path = os.path.join(os.path.dirname(__file__), BYTE_CODE if code_fits else SOURCES)
-    packed = __spec__.loader.get_data(path)  # type: ignore[union-attr]
-    sys.meta_path.insert(0, Loader(packed, code_fits))
+    code = BYTE_CODE if __file__.endswith(".pyc") else ADDED_BYTE_CODE
+    folder, read = os.path.dirname(__file__), __spec__.loader.get_data  # type: ignore[union-attr]
+    try:
+        loader = Loader(read(os.path.join(folder, code)), are_compiled=True)
+    except OSError:  # the archive has no byte code for this Python
+        loader = Loader(read(os.path.join(folder, SOURCES)), are_compiled=False)
+    sys.meta_path.insert(0, loader)
 
 
 if __name__ == "holdfast_executor":

@@ -86,7 +86,7 @@ class Prepared:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
         """
-        content = executor_archive()
+        content = executor_archive(runtimes=runtimes)
         self.executor_sha256 = hashlib.sha256(content).hexdigest()
         # Agents cache the archive by name, so the name contains a hash.
         self.executor = f"holdfast-executor-{self.executor_sha256}.pyz"

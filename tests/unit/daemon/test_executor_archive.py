@@ -1,11 +1,15 @@
 """The archive that a start takes from the former one is the one that it would build."""
 
+import subprocess
 import sys
+import zipfile
+from io import BytesIO
 
 import pytest
 
 from holdfast.daemon.executor_archive import executor_archive
-from holdfast_executor import archive
+from holdfast.runtimes.folder import RuntimeFolder
+from holdfast_executor import archive, loader
 
 
 @pytest.fixture
@@ -38,3 +42,18 @@ def test_other_sources_give_another_one(kept, monkeypatch):
 
 def test_it_need_not_be_kept(kept):
     assert executor_archive(kept / "missing" / "file") == executor_archive(kept)
+
+
+def test_the_python_of_the_runtimes_gets_byte_code_if_it_runs_here(kept, tmp_path):
+    runtimes = RuntimeFolder(tmp_path, {"python-3.99.0": "0" * 64})
+    assert executor_archive(kept, runtimes) == executor_archive(kept)
+    (tmp_path / "python/bin").mkdir(parents=True)
+    (tmp_path / "python/bin/python3").symlink_to(sys.executable)
+    whole = zipfile.ZipFile(BytesIO(executor_archive(kept, runtimes)))
+    with whole, zipfile.ZipFile(tmp_path / "added.pyz", "w") as only_added:
+        for name in whole.namelist():
+            if not name.endswith((".pyc", loader.BYTE_CODE, loader.SOURCES)):
+                only_added.writestr(name, whole.read(name))
+    command = [sys.executable, "-IS", tmp_path / "added.pyz"]
+    done = subprocess.run(command, env={}, cwd=tmp_path, capture_output=True, text=True)
+    assert "MESOS_AGENT_ENDPOINT is not set" in done.stderr
