@@ -33,6 +33,7 @@ BENCHMARKS: Mapping[str, Benchmark] = {
     "validate": Benchmark(5),
     "refusals": Benchmark(5),
     "backups": Benchmark(30),
+    "downtime": Benchmark(20, from_outside=True),
     "moves": Benchmark(45, from_outside=True),
     "replicated": Benchmark(45, from_outside=True),
     "encryption": Benchmark(15),

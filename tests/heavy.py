@@ -154,6 +154,7 @@ GROUPS = (
         2,
         2,
     ),
+    benchmark("downtime", ("benchmarks/downtime.py",), 1),
     benchmark("kubernetes", ("benchmarks/kubernetes/",), 1),
     benchmark(
         "replicated",

@@ -10,7 +10,7 @@ from benchmarks.runner import PRESENT, TINY_MINUTES
 TIMEOUT = pytest.mark.timeout(60 * (TINY_MINUTES + 3))
 """The deadline of the benchmark must come first, because only that ends its processes."""
 
-HEAVY = ("kubernetes", "replicated")
+HEAVY = ("downtime", "kubernetes", "replicated")
 """Each has a file of its own in heavy/, and a group in tests/heavy.py."""
 
 
