@@ -147,7 +147,8 @@ def test_postgres_changes_its_major_version_only_by_an_upgrade(deployed):
 
 @harness.needs("mvn")
 def test_kafka_serves(deployed):
-    with deployed("kafka", ["jre"], **kafka_clients.settings()) as service:
+    single = dict.fromkeys(("NODE_COUNT", "REPLICATION_FACTOR", "MIN_INSYNC_REPLICAS"), "1")
+    with deployed("kafka", ["jre"], **single, **kafka_clients.settings()) as service:
         harness.probe_works(service)
 
 
