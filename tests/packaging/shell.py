@@ -59,13 +59,12 @@ class Shell:
         environment = {"PATH": path, "HOME": str(self.checkout.parent), **self.variables}
         script = self.profile + self.substituted(commands)
         return subprocess.run(
-            ["bash", "-e", "-o", "pipefail", "-c", script],
+            ["timeout", "300", "bash", "-e", "-o", "pipefail", "-c", script],
             cwd=self.checkout,
             env=environment,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=300,
         )
 
     def run(self, commands):

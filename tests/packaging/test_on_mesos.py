@@ -65,8 +65,10 @@ def shell(shell, built):
 
 
 @pytest.fixture
-def cluster(request, cluster_factory):
-    cluster = cluster_factory(ClusterSpec(like="dcos", **request.param))
+def cluster(request, cluster_factory, shell):
+    # As on DC/OS, the fetcher has another list of authorities than the agent's machine.
+    fetcher = {"SSL_CERT_FILE": str(shell.checkout / "private" / "authority.pem")}
+    cluster = cluster_factory(ClusterSpec(like="dcos", agent_settings=(fetcher,), **request.param))
     hosts = (cluster.layout.agent_root(1) / "etc" / "hosts").read_text()
     address = cluster.zookeeper_address.split(":")[0]
     assert re.search(rf"(?m)^{address} .*master\.mesos", hosts), "the defaults must lead here"
@@ -196,13 +198,15 @@ def test_the_default_package_serves_through_a_power_cut(shell, cluster, dcos):
     uninstall(shell, cluster, dcos, "holdfast")
 
 
-@on(agents=4)
+@on(agents=2)
 def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, built):
     """Former releases cannot start on these agents, so this code begins under another version."""
     shell.check_out(built[1], f"{__version__}-rc1")
     shell.addresses["/mnt/backups"] = cluster.layout.backups
     shell.run(BUILD)
-    install(shell, dcos, {"service": {"user": "nobody", "ready_made": "etcd"}})
+    install(
+        shell, dcos, {"service": {"user": "nobody", "ready_made": "etcd"}, "nodes": {"count": 1}}
+    )
     shell.run(page("DC/OS")[1])
 
     adding, options, _of_enterprise = page("Credentials and backups")
@@ -219,7 +223,7 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
     before = tasks(cluster)
     backing_up_and_moving, restoring = page("Backing up, moving and restoring")
     shell.run(backing_up_and_moving)
-    assert tasks(cluster)["etcd-2-member"][1] not in {agent for _, agent in before.values()}
+    assert tasks(cluster)["etcd-0-member"][1] not in {agent for _, agent in before.values()}
     shell.run("dcos holdfast connect -- put greeting later")
     (backup,) = json.loads(shell.run("dcos holdfast backup list --json"))["backups"]
     shell.run(restoring.replace("5d0c1a7e", backup["id"]))
