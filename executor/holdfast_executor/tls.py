@@ -51,6 +51,8 @@ class Tls:
         """As agents trust the scheduler they fetch the executor from: by the machine's own list."""
         tls = Tls.__new__(Tls)
         tls._context = ssl.create_default_context()
+        # From 3.13 on, Python would refuse private authorities that the fetcher accepts.
+        tls._context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         return tls
 
     def wrap(self, connected: _socket.socket, host: str) -> ssl.SSLSocket:
