@@ -18,6 +18,7 @@ from collections.abc import Callable, Mapping
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from types import CodeType
+from typing import Any
 
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.loader import ADDED_BYTE_CODE, BYTE_CODE, SOURCES
@@ -110,12 +111,7 @@ def compiled(name: str, source: bytes) -> bytes:
     """Return byte code in the unchecked hash-based format of PEP 552, which contains no time."""
     flags = (1).to_bytes(4, "little")
     header = importlib.util.MAGIC_NUMBER + flags + importlib.util.source_hash(source)
-    return header + _without_references(name, source)
-
-
-def _without_references(name: str, source: bytes) -> bytes:
-    """Return the code in version 2 of marshal, which does not depend on other objects in memory."""
-    return marshal.dumps(_code(name, source), 2)
+    return header + _byte_code(name, source)
 
 
 def _code(name: str, source: bytes) -> CodeType:
@@ -139,8 +135,20 @@ def _byte_code(name: str, source: bytes) -> bytes:
     That version records which objects are shared, and which strings are interned. So it gets a
     copy, which shares only names and single characters with the process, and all are interned.
     """
-    copy = marshal.loads(_without_references(name, source))
+    unshared = marshal.dumps(_swap_slices(_code(name, source)), 2)
+    copy = _swap_slices(marshal.loads(unshared))
     return marshal.dumps(copy)
+
+
+def _swap_slices(value: Any) -> Any:
+    """Turn constant slices into lists, or back. Python 3.14 has them, and marshal 2 does not."""
+    if isinstance(value, CodeType) and sys.version_info >= (3, 14):
+        return value.replace(co_consts=_swap_slices(value.co_consts))
+    if isinstance(value, tuple):
+        return tuple(map(_swap_slices, value))
+    if isinstance(value, slice):
+        return [value.start, value.stop, value.step]
+    return slice(*value) if isinstance(value, list) else value
 
 
 def _for_loader(contents: Mapping[str, bytes], compresses: Callable[[str], bool]) -> bytes:
