@@ -7,7 +7,8 @@ from pathlib import Path
 
 from holdfast_package import tools
 
-PYTHON = "3.13"
+PYTHON = "3.12"
+"""From 3.13 on, Python refuses many private certificate authorities (VERIFY_X509_STRICT)."""
 
 
 @dataclass(frozen=True)
