@@ -142,9 +142,34 @@ GROUPS = (
             "tests/packaging/test_upgrading_page.py",
         ),
         ("universe-package/", "deploy/", "tests/packaging/", "setup.py", "constraints.txt"),
-        "test_etcd_is_installed_updated_and_outlives_its_scheduler",
-        9,
-        2,
+        "test_the_default_package_serves_through_a_power_cut",
+        20,
+        3,
+    ),
+    Group(
+        "like-dcos",
+        tuple(
+            f"tests/packaging/test_{each}.py"
+            for each in ("doctor", "like_dcos", "runtime_programs")
+        ),
+        (
+            *(
+                "playground/holdfast_playground/dcos/",
+                "universe-package/holdfast_package/runtimes/",
+            ),
+            *("scheduler/holdfast/doctor/", "scheduler/holdfast/conda/"),
+        ),
+        "test_stock_agents",
+        5,
+        1,
+    ),
+    Group(
+        "stock-agents",
+        ("tests/services/test_stock_agents.py",),
+        ("scheduler/holdfast/runtimes/", "universe-package/runtimes.lock.json"),
+        "test_valkey_changes_its_version_and_restores",
+        19,
+        1.2,
     ),
     Group(
         "install",

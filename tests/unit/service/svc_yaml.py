@@ -195,6 +195,7 @@ def _pod(pod: PodSpec) -> Yaml:
         "shutdown-delay": pod.shutdown_delay,
         "allow-decommission": pod.allow_decommission,
         "uris": [_uri(pod, uri) for uri in pod.uris],
+        "runtimes": list(pod.runtimes),
         "rlimits": {r.name: {"soft": r.soft, "hard": r.hard} for r in pod.rlimits},
         "image": pod.image,
         "networks": {
