@@ -36,8 +36,8 @@ CONVERTED = [pytest.param(each, marks=pytest.mark.long) for each in RELEASES if 
 LONG = [*CONVERTED, pytest.param(WITH_CHECK, marks=pytest.mark.long)]
 SECONDS = 180
 ZONES = '[["@zone", "UNIQUE"]]'
-NODES = {"cpus": 0.2, "mem": 128, "disk": 96, "client_port": 12379, "peer_port": 12380}
-SETTINGS = {"NODE_CPUS": "0.2", "NODE_MEM": "128", "NODE_DISK": "96"}
+NODES = {"cpus": 0.2, "mem": 128, "disk": 512, "client_port": 12379, "peer_port": 12380}
+SETTINGS = {"NODE_CPUS": "0.2", "NODE_MEM": "128", "NODE_DISK": "512"}
 SETTINGS |= {"CLIENT_PORT": "12379", "PEER_PORT": "12380", "PLACEMENT_CONSTRAINT": ZONES}
 """None of them is a default of this release."""
 WAITS = "`holdfast update start etcd`"
@@ -94,7 +94,9 @@ class Etcd:
             if (url := self._url()) is None:
                 return False
             self.shell.variables["HOLDFAST_URL"] = url
-            if self.shell.attempt("holdfast health").returncode:
+            health = self.shell.attempt("holdfast health")
+            if health.returncode:
+                print(health.stdout, health.stderr)
                 return False
             plan = self.shell.attempt("holdfast plan show deploy --json")
             return plan.returncode == 0 and json.loads(plan.stdout)["status"] == "COMPLETE"
