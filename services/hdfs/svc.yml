@@ -36,6 +36,7 @@ settings:
     default: '{{#HOLDFAST_RUNTIMES}}{{#JRE_URI}}agent{{/JRE_URI}}{{^JRE_URI}}17.0.18{{/JRE_URI}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
     stays: pods.journal.runtimes.jre
     former-default: agent
+    matches: 'agent|[0-9]\S*'
     description: The version of the runtime jre, or agent for the agents' own Java. JRE_URI wins over it
   HDFS_ZOOKEEPER:
     default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'

@@ -60,6 +60,7 @@ settings:
     default: '{{#HOLDFAST_RUNTIMES}}4.1.6{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
     stays: pods.postgres.runtimes.patroni
     former-default: agent
+    matches: 'agent|[0-9]\S*'
     description: The version of the runtime patroni, or agent for the agents' own Patroni
   UPGRADE_FROM:
     description: 'For a major upgrade: the programs that made the data, as a folder or as the version of a runtime'
@@ -418,12 +419,13 @@ pods:
             dest: bootstrap.yml
         # Alive is Patroni, which looks after PostgreSQL: without ZooKeeper it must be left running.
         # It also prints the warnings that survey.py has found.
+        # Without NSS_SDB_USE_CACHE, the curl of CentOS 7 leaks memory of the kernel.
         health-check:
           cmd: |
             {{#UPGRADE_FROM}}
             [ ! -e upgrading ] || exit 0
             {{/UPGRADE_FROM}}
-            curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/liveness" || {
+            NSS_SDB_USE_CACHE=no curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/liveness" || {
               echo "Patroni has not started, or hangs (code $?)"
               exit 1
             }

@@ -17,7 +17,7 @@ fi
 
 for program in server cli check-rdb; do
     command -v "$programs-$program" >/dev/null && continue
-    echo "this agent has no program $programs-$program. Install the package ${programs##*/}-server there"
+    echo "this agent has no program $programs-$program. Install the package ${programs##*/}-server there, or set VALKEY_VERSION to the version of a runtime"
     exit 1
 done
 

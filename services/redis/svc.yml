@@ -25,6 +25,7 @@ settings:
     default: '{{#HOLDFAST_RUNTIMES}}{{#REDIS_BIN}}agent{{/REDIS_BIN}}{{^REDIS_BIN}}9.1.0{{/REDIS_BIN}}{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
     stays: pods.redis.runtimes.valkey
     former-default: agent
+    matches: 'agent|[0-9]\S*'
     description: The version of the runtime valkey, or agent for the agents' own server. REDIS_BIN wins over it
   REDIS_FLAVOR:
     default: '{{#VALKEY_VERSION=agent}}redis{{/VALKEY_VERSION=agent}}{{^VALKEY_VERSION=agent}}valkey{{/VALKEY_VERSION=agent}}'

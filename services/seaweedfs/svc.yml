@@ -19,6 +19,7 @@ settings:
     default: '{{#HOLDFAST_RUNTIMES}}3.6.17{{/HOLDFAST_RUNTIMES}}{{^HOLDFAST_RUNTIMES}}agent{{/HOLDFAST_RUNTIMES}}'
     stays: pods.seaweedfs.runtimes.etcd
     former-default: agent
+    matches: 'agent|[0-9]\S*'
     description: The version of the runtime etcd, or agent for the agents' own etcd
   WEED_URI:
     default: https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz

@@ -44,7 +44,7 @@ def test_it_finds_what_is_wrong_and_leaves_nothing(cluster_factory, tmp_path):
         "zones": "warning",
     }, checks
     assert good["checks"]["run"] == good["checks"]["move"] == {"result": "yes", "text": ""}
-    assert f"as python3 on agent {cluster.agents[1].ip}" in bad["checks"]["run"]["text"]
+    assert "as python3 on the agent" in bad["checks"]["run"]["text"]
     assert list(results(bad["checks"]).values()) == ["no", *["not checked"] * 3]
     assert leftovers(cluster) == []
 

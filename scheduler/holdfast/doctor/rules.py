@@ -54,8 +54,11 @@ def not_offered(state: AgentState) -> Finding:
     return Finding(Result.UNKNOWN, text)
 
 
-def of_failure(host: str, status: TaskStatus | None, stderr: str, unread: str = "") -> Finding:
-    """Return why a task has sent no facts. `unread` says why its `stderr` is unknown."""
+def of_failure(status: TaskStatus | None, stderr: str, unread: str = "") -> Finding:
+    """Return why a task has sent no facts. `unread` says why its `stderr` is unknown.
+
+    The text names no agent, so that the report lists those with one cause together.
+    """
     if status is None:
         text = "the task did not end in time. Check that the agent reaches --host and --port"
         return Finding(Result.UNKNOWN, f"{text}, or raise --timeout")
@@ -72,9 +75,9 @@ def of_failure(host: str, status: TaskStatus | None, stderr: str, unread: str = 
         )
     elif Sign.EXECUTOR_TERMINATED in status.signs:
         usual = f"often it lacks Python 3.8 or later. The cause is unknown: {unread or 'no output'}"
-        text = not_started(host, start_error(stderr) or usual)
+        text = not_started("", start_error(stderr) or usual)
     else:
-        text = with_remedy(status.message, host)
+        text = with_remedy(status.message.partition(" (/")[0], "")  # without the sandbox's path
     return Finding(Result.NO, text)
 
 

@@ -73,5 +73,5 @@ def _agent(framework: Framework, access: Access, scheme: str, machine: Machine) 
             output = read_output(lambda _: AgentApi(session, url).call, wanted).text, ""
     except NoAnswer as problem:
         output = "", str(problem)
-    failure = rules.of_failure(host, framework.ended.get(id_), *output)
+    failure = rules.of_failure(framework.ended.get(id_), *output)
     return report(rules.without_facts(failure), None)

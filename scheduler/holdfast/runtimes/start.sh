@@ -114,7 +114,8 @@ holdfast_install() (
 
 # The files are on the disk before the folder gets its name, so a power cut leaves no empty ones.
 holdfast_unpack() {
-    mkdir "$2/new" && cd "$2/new" && tar -xzvf "$1" --no-same-owner --no-same-permissions >../names &&
+    mkdir "$2/new" && cd "$2/new" &&
+        TAR_OPTIONS=--warning=no-timestamp tar -xzvf "$1" --no-same-owner --no-same-permissions >../names &&
         while IFS= read -r file; do
             [ ! -f "$file" ] || printf '%s\n' "$file"
         done <../names >.files &&

@@ -62,7 +62,7 @@ def test_an_agent(change, expected):
 )
 def test_a_task_without_facts(state, message, stderr, result, words):
     raw = {"task_id": {"value": "t"}, "state": f"TASK_{state}", "message": message}
-    found = rules.of_failure("h", parse_task_status(raw), stderr, "HTTP 401")
+    found = rules.of_failure(parse_task_status(raw), stderr, "HTTP 401")
     assert found.result == result
     assert words in found.text
 
