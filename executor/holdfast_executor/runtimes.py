@@ -13,7 +13,7 @@ from collections.abc import Callable
 from holdfast_executor.reactor import Reactor
 
 FIRST_SECONDS = 60.0
-RENEW_SECONDS = 6 * 3600.0
+RENEW_SECONDS = 3600.0
 UNUSED_SECONDS = 30 * 86400.0
 _STORE = "holdfast-runtimes-"
 _PART = ".part-"
@@ -38,14 +38,11 @@ def keep(reactor: Reactor, runtime_path: str, log: Callable[[str], None]) -> Non
 
 
 def renew(folder: str) -> None:
-    """Mark a runtime as used, also for systemd-tmpfiles, which removes old files of /var/tmp."""
-    with open(os.path.join(folder, ".used"), "w"):
-        now = time.time_ns()
+    """Mark a runtime as used, also for programs that remove the old files of /var/tmp."""
+    os.utime(folder)
     for parent, folders, files in os.walk(folder):
         for name in (*folders, *files):
-            path = os.path.join(parent, name)
-            # The time of modification stays, because byte code is valid only with it.
-            os.utime(path, ns=(now, os.lstat(path).st_mtime_ns), follow_symlinks=False)
+            os.utime(os.path.join(parent, name), follow_symlinks=False)
 
 
 def remove_unused(store: str, now: float) -> None:

@@ -107,6 +107,7 @@ holdfast_install() (
     trap 'rm -rf "$part" "$archive"' EXIT
     said=$(holdfast_unpack "$archive" "$part" 2>&1) ||
         fail "cannot unpack the runtime $name in $holdfast_store: $(echo "$said" | head -n 2)"
+    [ -d "$part/new/bin" ] || fail "the runtime $name has no folder bin at its top. Pack it again"
     [ ! -e "$folder" ] || holdfast_is_whole "$folder" || mv -T "$folder" "$part/damaged"
     said=$(mv -T "$part/new" "$folder" 2>&1) || holdfast_is_whole "$folder" ||
         fail "cannot install the runtime $name: $said"
@@ -115,7 +116,7 @@ holdfast_install() (
 # The files are on the disk before the folder gets its name, so a power cut leaves no empty ones.
 holdfast_unpack() {
     mkdir "$2/new" && cd "$2/new" &&
-        TAR_OPTIONS=--warning=no-timestamp tar -xzvf "$1" --no-same-owner --no-same-permissions >../names &&
+        TAR_OPTIONS=--warning=no-timestamp tar -xzmvf "$1" --no-same-owner --no-same-permissions >../names &&
         while IFS= read -r file; do
             [ ! -f "$file" ] || printf '%s\n' "$file"
         done <../names >.files &&

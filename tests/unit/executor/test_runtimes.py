@@ -13,7 +13,7 @@ from holdfast.engine.fetch_errors import start_error
 from holdfast.runtimes.folder import START_SCRIPT, read_runtimes
 from holdfast_executor import runtimes
 from holdfast_executor.contract.start_command import SCRIPT, python_command
-from tests.file_server import FileServer
+from tests.file_server import FileServer, sha256
 from tests.small_runtimes import PYTHON, bare_path, write_runtimes
 
 SHOW = "import os; os.system('db; rsync; echo ${SHIPPED-own}; echo $name $folder $file')"
@@ -128,6 +128,7 @@ def test_a_store_that_somebody_else_may_have_made_is_not_used(agent, tmp_path):
 
 def test_only_runtimes_that_are_long_unused_are_removed(agent):
     agent.launch()
+    assert (agent.db / "bin/db").stat().st_mtime > 1, "a cleaner would take it for old"
     (agent.store / "db-1.part-x").mkdir()
     for path in agent.store.rglob("*"):
         os.utime(path, (1, 1))
@@ -135,5 +136,11 @@ def test_only_runtimes_that_are_long_unused_are_removed(agent):
     runtimes.renew(str(agent.db))
     runtimes.remove_unused(str(agent.store), time.time())
     assert set(os.listdir(agent.store)) == {".probe", agent.db.name, "db-2.part-y"}
-    program = (agent.db / "bin/db").stat()
-    assert program.st_atime > program.st_mtime == 1
+    assert all(path.stat().st_mtime > 1 for path in agent.db.rglob("*"))
+
+
+def test_an_archive_without_bin_is_named(agent):
+    content = subprocess.check_output(["tar", "-cz", "runtimes/SHA256SUMS"], cwd=agent.top)
+    agent.served.digests["db-1"] = sha256(content)
+    agent.server.files[f"/{agent.served.archive('db-1')}"] = content
+    assert "db-1 has no folder bin" in start_error(agent.launch()[1])
