@@ -54,3 +54,19 @@ def test_from_a_bare_agent_to_a_version_that_is_rolled_back(tmp_path):
             update(version)
             wait_until(expected, lambda expected=expected: starts.read_text() == expected)
             service.wait_well()
+
+
+@pytest.mark.slow
+def test_a_scheduler_that_has_lost_its_python_says_so(tmp_path):
+    folder = write_runtimes(tmp_path / "runtimes", {"python-3": PYTHON})
+    text = DATABASE.replace("cmd: db", "cmd: echo")
+    with (
+        running(tmp_path / "cluster", ClusterSpec(agents=1)) as cluster,
+        start(cluster, tmp_path, text, VERSION="agent", HOLDFAST_RUNTIMES=str(folder)) as service,
+    ):
+        service.wait_well()
+        assert "runtime-missing" not in str(service.get("conditions"))
+        service.end()
+        service.set_environment(HOLDFAST_RUNTIMES=None)
+        service.start().wait_well()
+        assert "runtime-missing" in str(service.get("conditions"))

@@ -30,6 +30,8 @@ def read_services(
     """
     try:
         folders = sorted(p for p in folder.iterdir() if p.is_dir() and not p.name.startswith("."))
+        # The ready-made services take templates from `shared`, which is no service.
+        folders = [p for p in folders if p.name != "shared" or (p / SVC_YML).exists()]
         if (folder / SVC_YML).exists():
             raise _bad(folder, f"expected a folder for each service, found {SVC_YML} itself")
         services = {each: _service(each, framework, warn) for each in folders}

@@ -59,7 +59,10 @@ NO_RUNTIMES = RuntimeFolder()
 
 
 def read_runtimes(folder: Path | None) -> RuntimeFolder:
-    """Return the runtimes in the folder. Agents verify the digests. Raises InputError."""
+    """Return the runtimes in the folder. Raises InputError.
+
+    Agents verify the digests, too, but only after an update has stopped the server.
+    """
     if folder is None:
         return NO_RUNTIMES
     sums = folder / SUMS
@@ -81,6 +84,10 @@ def read_runtimes(folder: Path | None) -> RuntimeFolder:
             raise InputError(str(sums), number, text)
         if digests.setdefault(name, digest) != digest:
             raise InputError(str(sums), number, f"{archive.name} has two digests. {_REMEDY}")
+        with archive.open("rb") as content:
+            if hashlib.file_digest(content, "sha256").hexdigest() != digest:
+                text = f"{archive.name} is damaged: it has another SHA-256. Copy it again"
+                raise InputError(str(sums), number, text)
     if not digests:
         raise InputError(str(sums), 0, f"lists no archive. {_REMEDY}")
     return RuntimeFolder(folder.resolve(), digests)

@@ -1,5 +1,6 @@
 """Settings that stay: in updates, and when a scheduler starts."""
 
+import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from holdfast.daemon.own_definition import OwnDefinition
 from holdfast.daemon.service_folders import read_services
 from holdfast.daemon.settings import read_settings
 from holdfast.engine.exit import Fatal
+from holdfast.ready_made import SERVICES
 from holdfast.service.problems import ServiceError
 from holdfast.state.memory import MemoryStore
 from tests.unit.cli.test_cli_settings import MANY, OURS, served  # noqa: F401
@@ -207,3 +209,14 @@ def test_a_rebuild_does_not_guess(tmp_path):
 def test_a_setting_that_would_not_stay_is_refused(right, wrong, why):
     with pytest.raises(ServiceError, match=why):
         read(NEW.replace(right, wrong, 1))
+
+
+def test_a_rebuild_reads_a_ready_made_service_with_the_version_that_it_runs(tmp_path):
+    for name in ("etcd", "shared"):
+        shutil.copytree(SERVICES / name, tmp_path / name)
+    framework = Framework("data", "root", "data-principal", "zk:2181", runtimes=("etcd-3.6.1",))
+    with pytest.raises(Fatal, match=r"ETCD_VERSION .* depends on runtimes"):
+        read_services(tmp_path, framework, print)
+    (tmp_path / "etcd/service.env").write_text("ETCD_VERSION=3.6.1")
+    ((_, service),) = read_services(tmp_path, framework, print)
+    assert service.pods[0].runtimes == ("etcd-3.6.1",)

@@ -57,6 +57,13 @@ def test_a_missing_runtime_is_named_with_those_that_are_there():
         require_runtimes(read(), [])
 
 
+def test_a_truncated_archive_is_found_before_any_server_stops(tmp_path):
+    folder = write_runtimes(tmp_path / "r", {"db-1": ""})
+    (folder / "db-1.tar.gz").write_bytes(b"\x1f\x8b")
+    with pytest.raises(InputError, match="is damaged"):
+        read_runtimes(folder)
+
+
 def test_the_executor_gets_the_newest_python(tmp_path):
     folder = write_runtimes(tmp_path / "r", {"python-3.13.1": "", "python-3.9.20": ""})
     assert read_runtimes(folder).served("").for_executor([]) == ("python-3.13.1", "")

@@ -14,6 +14,7 @@ from holdfast.core.conditions.condition import (
 )
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.records.fetched import was_offered_runtimes
 from holdfast.core.view import View
 from holdfast.service.model import Goal, PodSpec
 
@@ -33,6 +34,7 @@ def of_certificates(view: View) -> Iterator[Condition]:
             code = Code.SECRET_MISSING if has_runtimes else Code.RUNTIME_MISSING
             since = view.short_since or view.begun
             yield condition(code, subject, since, text, "holdfast explain", severity)
+    yield from _without_python(view)
     pods = (spec for service in view.configs.values() for spec in service.pods)
     if not any(task.transport_encryption for spec in pods for task in spec.tasks):
         return
@@ -64,6 +66,22 @@ def of_certificates(view: View) -> Iterator[Condition]:
             f"holdfast pod restart {name}",
             _severity(left),
         )
+
+
+def _without_python(view: View) -> Iterator[Condition]:
+    """Only an agent knows whether it has its own Python, so this warning holds up no restart."""
+    if view.shortage.runtimes:
+        return
+    types = {pod.type for pod in view.pods.values() if was_offered_runtimes(pod)}
+    for spec in view.service.pods:
+        if spec.type in types and not view.shortage.of(spec, ()):
+            text = (
+                f"instances of {spec.type} were started with runtimes, but this scheduler has none."
+                " They cannot start again on an agent without Python. Start it with --runtimes"
+            )
+            yield condition(
+                Code.RUNTIME_MISSING, Subject(About.POD, spec.type), view.begun, text, ""
+            )
 
 
 def _none_serves(view: View, spec: PodSpec) -> bool:

@@ -54,9 +54,10 @@ def undecided(text: str, environment: Mapping[str, str]) -> list[str]:
 def why_undecided(names: list[str]) -> str:
     """Return what to do about the result of `undecided`."""
     return (
-        f"the default of {', '.join(names)} has changed between releases, and without the records"
-        " it is not known which value the service has. Set the variable to the value that the"
-        " service runs with; the README of a ready-made service has both defaults"
+        f"the default of {', '.join(names)} has changed between releases or depends on runtimes,"
+        " and without the records it is not known which value the service has. Set the variable to"
+        " the value that the service runs with; the README of a ready-made service has"
+        " both defaults"
     )
 
 
