@@ -419,13 +419,15 @@ pods:
             dest: bootstrap.yml
         # Alive is Patroni, which looks after PostgreSQL: without ZooKeeper it must be left running.
         # It also prints the warnings that survey.py has found.
-        # Without NSS_SDB_USE_CACHE, the curl of CentOS 7 leaks memory of the kernel.
         health-check:
           cmd: |
             {{#UPGRADE_FROM}}
             [ ! -e upgrading ] || exit 0
             {{/UPGRADE_FROM}}
-            NSS_SDB_USE_CACHE=no curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/liveness" || {
+            {{#POSTGRES_BIN=runtime}}
+            export NSS_SDB_USE_CACHE=no # or the curl of CentOS 7 fills the kernel's memory
+            {{/POSTGRES_BIN=runtime}}
+            curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/liveness" || {
               echo "Patroni has not started, or hangs (code $?)"
               exit 1
             }

@@ -212,11 +212,12 @@ def test_a_setting_that_would_not_stay_is_refused(right, wrong, why):
 
 
 def test_a_rebuild_reads_a_ready_made_service_with_the_version_that_it_runs(tmp_path):
+    folder = tmp_path / "services"
     for name in ("etcd", "shared"):
-        shutil.copytree(SERVICES / name, tmp_path / name)
+        shutil.copytree(SERVICES / name, folder / name)
     framework = Framework("data", "root", "data-principal", "zk:2181", runtimes=("etcd-3.6.1",))
     with pytest.raises(Fatal, match=r"ETCD_VERSION .* depends on runtimes"):
-        read_services(tmp_path, framework, print)
-    (tmp_path / "etcd/service.env").write_text("ETCD_VERSION=3.6.1")
-    ((_, service),) = read_services(tmp_path, framework, print)
+        read_services(folder, framework, print)
+    (folder / "etcd/service.env").write_text("ETCD_VERSION=3.6.1")
+    ((_, service),) = read_services(folder, framework, print)
     assert service.pods[0].runtimes == ("etcd-3.6.1",)

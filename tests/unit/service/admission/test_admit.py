@@ -199,9 +199,13 @@ def test_every_key_that_reaches_a_command_is_listed():
     # The second starts Holdfast's own program for Ceph, and nothing that svc.yml names.
     # A drill's commands run in a keeper, which outlives the scheduler that has asked the policy.
     of_drills = {"drills/faults.py", "drills/keeper.py"}
-    assert starters == {"engine/command.py", "storage/requests.py", *of_drills}, (
-        "use engine.command.run"
-    )
+    without_definitions = {"daemon/executor_archive.py", "doctor/probe.py"}
+    assert starters == {
+        "engine/command.py",
+        "storage/requests.py",
+        *of_drills,
+        *without_definitions,
+    }, "use engine.command.run"
     used = [
         ast.unparse(call.args[0])
         for file, function, call in found
