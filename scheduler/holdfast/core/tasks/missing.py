@@ -30,8 +30,10 @@ def with_remedy(text: str, host: str, *, image: bool = False) -> str:
         program = found[1] or found[2]
         if image:
             return f"{text}. The image has no program {program} in its PATH"
-        wanted = "Python 3.8 or later as python3" if program == "python3" else program
-        return f"{text}. Install {wanted} on {agent}, or serve it with the scheduler's --runtimes"
+        if program == "python3":
+            other_way = "start the scheduler with --runtimes"
+            return f"{text}. Install Python 3.8 or later as python3 on {agent}, or {other_way}"
+        return f"{text}. Install {program} on {agent}, or add it to the pod's `runtimes`"
     if Sign.UNKNOWN_USER in signs_in(text) and text.startswith("Failed to "):
         return f"{text}. Create that user on {agent}"
     return text
