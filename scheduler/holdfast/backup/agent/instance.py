@@ -41,10 +41,11 @@ from holdfast.backup.agent.commands import (
 from holdfast.backup.agent.container import CONTAINER, SANDBOX
 from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import isolated, stand_in
+from holdfast.backup.agent.lending import read_block
 from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.progress import ProgressFile
 from holdfast.backup.agent.replicated import must_hold, offered_snapshot
-from holdfast.backup.agent.restic_call import BLOCK, LOOK_SECONDS, widen
+from holdfast.backup.agent.restic_call import LOOK_SECONDS, widen
 from holdfast.backup.agent.target import Volumes
 from holdfast.core.repository.caveats import Caveat, Noticed
 from holdfast.core.repository.ports import Repository, Target
@@ -287,7 +288,7 @@ def _written_by(process: subprocess.Popen[bytes], name: str, told: Output) -> It
     ready.register(pipe, select.POLLIN)
     while True:
         if ready.poll(LOOK_SECONDS * 1000):
-            if not (block := os.read(pipe, BLOCK)):
+            if not (block := read_block(pipe)):
                 break
             yield block
         elif process.poll() == 0:  # what it has left running may still write data

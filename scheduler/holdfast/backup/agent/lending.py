@@ -25,6 +25,20 @@ LEAST_BYTES = 1 << 16
 """A smaller block is copied: lent, it would take whole pages of the pipe."""
 
 
+def unread(pipe: int) -> int:
+    """Return how many bytes are in the pipe."""
+    return int.from_bytes(fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)), sys.byteorder)
+
+
+def read_block(pipe: int) -> bytes:
+    """Return all that a readable pipe has; b"" at its end.
+
+    If it asked for more, Python would shrink each block. That fragments the heap of glibc, which
+    then grows by hundreds of MB in a long stream.
+    """
+    return os.read(pipe, unread(pipe) or 1)
+
+
 class _Span(ctypes.Structure):
     _fields_ = (("base", ctypes.c_void_p), ("length", ctypes.c_size_t))
 
@@ -40,8 +54,7 @@ class Lender:
 
     def write(self, block: bytes, begin: int) -> int:
         """Write some of the block from that byte on, and return how many bytes that were."""
-        unread = fcntl.ioctl(self._pipe, termios.FIONREAD, bytes(4))
-        read = self._written - int.from_bytes(unread, sys.byteorder)
+        read = self._written - unread(self._pipe)
         while self._lent and self._lent[0][0] <= read:
             self._lent.popleft()
         taken = -1

@@ -19,7 +19,7 @@ from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
 from holdfast.backup.agent import ending, processes
 from holdfast.backup.agent.commands import die_with_parent
-from holdfast.backup.agent.lending import Lender
+from holdfast.backup.agent.lending import Lender, read_block
 
 BLOCK = 1 << 20
 F_SETPIPE_SZ = 1031
@@ -177,7 +177,7 @@ class Call:
         with suppress(Broke):
             while True:
                 self._wait_for(self._output.fileno(), select.POLLIN)
-                if not (block := os.read(self._output.fileno(), BLOCK)):
+                if not (block := read_block(self._output.fileno())):
                     return
                 yield block
 

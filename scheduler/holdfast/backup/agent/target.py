@@ -5,13 +5,10 @@ Part of the program on agents: Python 3.8 and the standard library are all it ha
 
 from __future__ import annotations
 
-import fcntl
 import os
 import select
 import signal
 import subprocess
-import sys
-import termios
 from contextlib import contextmanager
 from typing import Callable, Iterator, Mapping, Sequence
 
@@ -19,6 +16,7 @@ from holdfast.backup.agent import files
 from holdfast.backup.agent.commands import NO_IMAGE, failed_with, running
 from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import NOT_ISOLATED
+from holdfast.backup.agent.lending import unread
 from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.read_only import ReadOnlyFiles
 from holdfast.backup.agent.restic_call import LOOK_SECONDS, widen
@@ -69,8 +67,7 @@ class Volumes:
                 written = _feed(process, writing, blocks)
                 pipe.close()
                 self._must_succeed("`restore`" if key else "tar", process.wait())
-            left = fcntl.ioctl(reading, termios.FIONREAD, bytes(4))
-        return written - int.from_bytes(left, sys.byteorder)
+            return written - unread(reading)
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         with self._running(key, command, {**self._environment, **variables}) as process:
