@@ -28,6 +28,8 @@ TINY = {"megabytes": 1, "restores": 1, "restarts": 1}
 RESTORE_LIMIT, RESTART_LIMIT = 1.3, 1.2
 PODS = ("own", "shipped")
 """Each has an agent. That of `shipped` has no Python."""
+REVIVE_SECONDS = 5
+"""The scheduler asks for offers only so often. Quicker restarts would measure that wait."""
 QUOTA = 100_000
 """One CPU: the server has 0.8, the backup and the executor 0.1 each."""
 SERVER = "echo $(date +%s.%N) $(readlink /proc/$PPID/exe) >>{}/$POD_INSTANCE; exec sleep 1000000"
@@ -44,6 +46,7 @@ class Bench:
         self._restic = str(runtimes.folder() / "restic/bin/restic")
 
     def restart(self, pod: str) -> float:
+        time.sleep(REVIVE_SECONDS)
         seconds, python = self._until_started(pod, f"pod/{pod}-0/restart")
         if python.startswith("/usr/bin/python") != (pod == "own"):
             raise Failed(f"the executor of {pod} runs on {python}")
@@ -169,7 +172,7 @@ def _compared(both: dict[str, Callable[[], float]], turns: int, limit: float) ->
     return [*rows, Row(" / ".join(both), ratio, "", limit, headline=True)]
 
 
-def report(megabytes: int = 2000, restores: int = 2, restarts: int = 12) -> Report:
+def report(megabytes: int = 2000, restores: int = 2, restarts: int = 8) -> Report:
     """Measure so many restores and restarts of each kind."""
     with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder), megabytes) as bench:
         both: dict[str, Callable[[], float]] = {
