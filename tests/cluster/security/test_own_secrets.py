@@ -19,9 +19,9 @@ GIVEN |= {"state_key_file", "env_file", "notify", "backup_repositories"}
 """Options that the scheduler here is given with a secret."""
 
 ONLY_READ = {"agent_auth_file", "api_tls_key", "zookeeper_key", "tls_ca_key", "zookeeper_auth_file"}
-ONLY_READ |= {"storage"}
+ONLY_READ |= {"storage", "service_account_file"}
 """Options that name a file whose content goes to TLS, to ZooKeeper as a login in an address, or to
-Ceph's library."""
+Ceph's library, or only signs logins."""
 
 NO_SECRET = {
     *("allow_command", "policy", "volume_keys_dir"),  # that folder has its keys only sealed
@@ -46,7 +46,7 @@ NO_SECRET = {
         "from_time",
     ),
     *("zookeeper_certificate", "secret_references", "tls_ca_certificate", "renew_certificates"),
-    *("playground", "supervised"),
+    *("playground", "supervised", "runtimes"),
 }
 
 
