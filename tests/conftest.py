@@ -4,12 +4,18 @@ import gc
 import signal
 
 from hypothesis import HealthCheck, settings
-
-from tests import heavy, in_turn
+from hypothesis.internal.conjecture import providers
 
 # How long an example takes says more about what else the machine does; pytest ends what hangs.
-settings.register_profile("holdfast", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("holdfast")
+_patient = settings(
+    settings.get_profile("default"), deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
+settings.register_profile("random", _patient)
+settings.register_profile("fixed", _patient, derandomize=True, database=None)
+settings.load_profile("fixed")
+# Hypothesis would parse each imported module for constants to try. That takes seconds, and a test's
+# examples would depend on which other tests were collected. No setting turns it off.
+providers._get_local_constants = providers.Constants
 
 # A shell that starts pytest in the background has it, and all that it starts, ignore this one.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -20,19 +26,3 @@ gc.set_threshold(20_000)
 
 def pytest_collection_finish():
     gc.freeze()
-
-
-def pytest_addoption(parser):
-    parser.addoption("--in-turn", action="store_true", help="of slow tests, run those that are due")
-
-
-def pytest_collection_modifyitems(config, items):
-    if not config.getoption("--in-turn"):
-        return
-    changed, turn = heavy.changed_and_turn()
-    due, waiting = [], []
-    for item in items:
-        is_due = in_turn.is_due(item.nodeid.partition("::")[0], changed, turn)
-        (due if is_due or not item.get_closest_marker("slow") else waiting).append(item)
-    config.hook.pytest_deselected(items=waiting)
-    items[:] = due

@@ -6,7 +6,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.heavy import GROUPS, ROOT
+from tests.runner import ROOT
+from tests.runner.tiers import HEAVY_FOLDERS, group_of
 
 SEEDS = {
     "basic": 20_000,
@@ -30,21 +31,22 @@ LIGHT = {
 
 
 def files_of_parts():
-    """Return the tests of each part. A file that no other part has is in `other-heavy`."""
-    named = LIGHT | {group.name: group.files for group in GROUPS}
-    taken = [ROOT / path for paths in named.values() for path in paths]
-    found = sorted((ROOT / "tests").rglob("test_*.py"))
-    others = (file for file in found if not any(map(file.is_relative_to, taken)))
-    return named | {"other-heavy": tuple(str(file.relative_to(ROOT)) for file in others)}
+    """Return the tests of each part. Each group of heavy tests is a part."""
+    heavy = {}
+    for folder in HEAVY_FOLDERS:
+        for path in sorted((ROOT / folder).rglob("test_*.py")):
+            file = str(path.relative_to(ROOT))
+            heavy.setdefault(group_of(file).name, []).append(file)
+    return LIGHT | heavy
 
 
 def parts(day, folder):
     """Return the module and the arguments of each part. Each day of the year has other seeds."""
-    found = {}
+    found = {"checks": ["tests.runner", "--checks"]}
     for name, paths in files_of_parts().items():
         # Beside other clusters on two cores, the checks of a ready-made service time out.
         workers = ["-n", "3", "--dist", "loadfile"] if name in LIGHT else []
-        found[name] = ["pytest", "--timeout", "1800", *workers, *paths]
+        found[name] = ["pytest", "--timeout=1800", "--hypothesis-profile=random", *workers, *paths]
     for name, count in SEEDS.items():
         service = [] if name == "basic" else ["--service", name]
         seeds = ["--seeds", str(count), "--start", f"{day}00000"]

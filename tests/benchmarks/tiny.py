@@ -11,7 +11,7 @@ TIMEOUT = pytest.mark.timeout(60 * (TINY_MINUTES + 3))
 """The deadline of the benchmark must come first, because only that ends its processes."""
 
 HEAVY = ("downtime", "kubernetes", "replicated")
-"""Each has a file of its own in heavy/, and a group in tests/heavy.py."""
+"""Each has a file of its own in heavy/, and a group in tests/runner/groups.toml."""
 
 
 def check(name):

@@ -20,7 +20,7 @@ from holdfast.core.storage.faults import Fault, StorageError, error_in
 from holdfast.storage.program import PYTHON
 from holdfast_playground import processes
 from tests.cluster.running_service import wait_until
-from tests.heavy import ROOT
+from tests.runner import ROOT
 from tests.storage.agents import CLASS, SERVICE, next_launch, write
 
 pytestmark = pytest.mark.slow

@@ -17,7 +17,7 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.program import PYTHON
 from holdfast_playground.ceph import GROUPS, NAME
 from tests.cluster.running_service import wait_until
-from tests.heavy import ROOT
+from tests.runner import ROOT
 from tests.storage.agents import SERVICE, SIZE_MB, Pool, next_launch, write
 
 pytestmark = pytest.mark.slow
