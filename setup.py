@@ -90,7 +90,7 @@ setup(
             "cloudevents",
             "greenlet",  # suspends the steps of backups in the simulation
             "grpcio",  # a CSI plugin
-            "httpx",
+            "httpx2",
             "hypothesis",
             "import-linter",
             "kafka-python",  # the clients of services/kafka
