@@ -12,7 +12,8 @@ _patient = settings(
 )
 settings.register_profile("random", _patient)
 settings.register_profile("fixed", _patient, derandomize=True, database=None)
-settings.load_profile("fixed")
+settings.register_profile("quick", settings.get_profile("fixed"), max_examples=20)
+settings.load_profile("quick")
 # Hypothesis would parse each imported module for constants to try. That takes seconds, and a test's
 # examples would depend on which other tests were collected. No setting turns it off.
 providers._get_local_constants = providers.Constants

@@ -71,13 +71,14 @@ def main(arguments):
     counts = Counter(failed=failed)
     whole = ("quick", "always") if options.all else ("quick",)
     light = stages.mixed([test for test in tiers if tiers[test] in whole or test in slow])
+    examples = ("--hypothesis-profile=fixed",) if options.all else ()
     for name, tests, how in (
         ("tests", light, stages.SIDE_BY_SIDE),
         ("heavy tests", heavy, stages.ONE_BY_ONE),
     ):
         if tests:
             print(f"== {len(tests)} {name}", flush=True)
-            counts += stages.run(tests, how)
+            counts += stages.run(tests, how + examples)
 
     if options.all:
         print(left_out(tiers, {*slow, *heavy}))

@@ -27,6 +27,7 @@ def test_long(): pass
 def project(tmp_path, monkeypatch):
     for name, text in {
         "pytest.ini": "[pytest]\nmarkers =\n slow\n long",
+        "conftest.py": "def pytest_addoption(parser): parser.addoption('--hypothesis-profile')",
         "tests/unit/test_units.py": UNITS,
         "tests/services/test_kafka.py": "def test_no_loss(): pass\ndef test_no_gap(): pass",
     }.items():
