@@ -1,13 +1,25 @@
 """Tests here run against real clusters."""
 
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from holdfast_executor import archive
 from holdfast_playground.fixtures import cluster, cluster_factory
+from holdfast_playground.library import library
 
 __all__ = ["cluster", "cluster_factory"]
+
+_checked_library = cache(library)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _library_is_checked_once():
+    """Otherwise each start of a cluster computes the digest of Mesos' 120 MB."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("holdfast_playground.cluster.library", _checked_library)
+        yield
 
 
 @pytest.fixture(scope="session")

@@ -13,8 +13,8 @@ import requests
 
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.network import client_name
-from tests.cluster import invariants
-from tests.cluster.preloaded import MAIN, Preloaded
+from tests.cluster import invariants, preloaded
+from tests.cluster.preloaded import CLI, MAIN, Preloaded
 
 DEADLINE_SECONDS = 60.0
 EXIT_LEADERSHIP_LOST = 8
@@ -47,11 +47,15 @@ def holdfast(
 ) -> str:
     """Type a command for the service at the URL, with these variables and this input; return what
     it prints, with its standard error if it is to fail or to warn."""
-    command = [sys.executable, "-m", "holdfast_cli.main", "--url", url, *words]
+    arguments = ["--url", url, *words]
     environment = {**os.environ, **(variables or {})}
-    done = subprocess.run(
-        command, input=given, capture_output=True, text=True, timeout=seconds, env=environment
-    )
+    if preloaded.is_wanted():
+        done = preloaded.run_cli(arguments, environment, given, seconds)
+    else:
+        command = [sys.executable, "-m", CLI, *arguments]
+        done = subprocess.run(
+            command, input=given, capture_output=True, text=True, timeout=seconds, env=environment
+        )
     assert bool(done.returncode) is fails, done.stdout + done.stderr
     return done.stdout + done.stderr if fails or warns else done.stdout
 
@@ -127,9 +131,9 @@ class Scheduler:
             *(*self._what, "--host", self.host, "--port", str(self.port)),
             *("--session-timeout", str(SESSION_SECONDS), *self._options),
         ]
-        # Benchmarks, which run without pytest, measure the whole start.
-        if self.program == (MAIN,) and self._client is None and "PYTEST_VERSION" in os.environ:
-            self._process = Preloaded(arguments, self._environment, self.log_file)
+        if self.program == (MAIN,) and self._client is None and preloaded.is_wanted():
+            files = (os.devnull, self.log_file, self.log_file)
+            self._process = Preloaded(MAIN, arguments, self._environment, files)
             return self
         command = [sys.executable, "-m", "tests.cluster.at_once", *self.program, *arguments]
         if self._client is not None:

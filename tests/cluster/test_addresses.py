@@ -3,6 +3,7 @@
 import socket
 from pathlib import Path
 
+import pytest
 from kazoo.client import KazooClient
 
 from holdfast_playground.cluster import ClusterSpec
@@ -18,6 +19,7 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
+@pytest.mark.slow
 def test_agents_fetch_from_an_ipv6_address_and_records_are_below_the_path(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

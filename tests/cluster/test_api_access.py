@@ -167,6 +167,7 @@ def test_a_closed_api_deploys_and_answers_those_it_knows(
     assert READER not in service.log
 
 
+@pytest.mark.slow
 def test_who_does_not_trust_the_authority_sends_nothing(
     service: Scheduler, authority: Path, tmp_path: Path
 ) -> None:

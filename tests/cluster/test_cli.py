@@ -11,6 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import pytest
 import requests
 
 from holdfast_playground.cluster import ClusterSpec
@@ -86,6 +87,7 @@ def all_new(before: dict[str, str], now: dict[str, str]) -> bool:
     return not set(before.values()) & set(now.values())
 
 
+@pytest.mark.slow
 def test_the_main_commands_as_dcos_runs_them(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
+import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -136,6 +137,7 @@ def update(service: Scheduler, client: Client, **variables: str) -> tuple[Any, A
     return before[0], client.get("configurations/target")
 
 
+@pytest.mark.slow
 def test_a_client_of_dcos_commons(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
     cluster = cluster_factory(ClusterSpec(agents=2))
     svc_yml = tmp_path / "svc.yml"

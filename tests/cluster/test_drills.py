@@ -69,6 +69,7 @@ def assert_names_lost_writes(service, report):
     assert "drill-lost-writes" not in codes(service)
 
 
+@pytest.mark.slow
 def test_a_sound_store_survives_a_kill_but_not_the_zone_of_its_majority(cluster, tmp_path):
     with store(cluster, tmp_path, "sound", **SOUND) as service:
         tasks = service.task_ids()

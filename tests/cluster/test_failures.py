@@ -61,6 +61,7 @@ def starts(cluster: Cluster, agent: int, volume: str) -> int:
     return len(file.read_text().splitlines())
 
 
+@pytest.mark.slow
 def test_an_instance_is_replaced_once_the_timeout_is_over(service: Scheduler) -> None:
     cluster = service.cluster
     agent, volume = agent_of(service, "node-0"), volume_of(service, "node-0")
@@ -85,6 +86,7 @@ def volume_of_new(service: Scheduler, name: str, old: str) -> bool:
     return bool(held) and held[0]["id"] != old
 
 
+@pytest.mark.slow
 def test_an_agent_marked_gone_is_given_up_at_once(service: Scheduler) -> None:
     cluster = service.cluster
     agent, volume = agent_of(service, "node-1"), volume_of(service, "node-1")
@@ -103,6 +105,7 @@ def test_an_agent_marked_gone_is_given_up_at_once(service: Scheduler) -> None:
     assert "marked gone in Mesos" in volumes(service)[volume]["reason"]
 
 
+@pytest.mark.slow
 def test_an_agent_under_another_id_has_its_instances_again(service: Scheduler) -> None:
     cluster = service.cluster
     agent, volume = agent_of(service, "node-2"), volume_of(service, "node-2")

@@ -60,6 +60,7 @@ def service(leader: Scheduler) -> Iterator[Scheduler]:
     yield from kept_well(leader)
 
 
+@pytest.mark.slow
 def test_a_cut_shorter_than_mesos_patience_changes_nothing(service: Scheduler) -> None:
     before = places(service)
     agent = before["node-0"].agent
@@ -71,6 +72,7 @@ def test_a_cut_shorter_than_mesos_patience_changes_nothing(service: Scheduler) -
     assert places(service) == before
 
 
+@pytest.mark.slow
 def test_an_agent_cut_off_for_longer_is_waited_for(service: Scheduler) -> None:
     """Its task runs on all the while, and is taken back as it is."""
     cluster, before = service.cluster, place(service, "node-0")
@@ -135,6 +137,7 @@ def test_an_order_given_while_the_master_is_out_of_reach(service: Scheduler) -> 
     assert (after.volume, after.starts) == (before.volume, [before.task_id, after.task_id])
 
 
+@pytest.mark.slow
 def test_a_standby_takes_over_from_a_leader_without_zookeeper(
     service: Scheduler, svc_yml: Path
 ) -> None:

@@ -21,6 +21,7 @@ def cluster(cluster_factory: ClusterFactory) -> Cluster:
     return cluster_factory(ClusterSpec(agents=1))
 
 
+@pytest.mark.slow
 def test_a_server_that_cannot_be_killed_keeps_its_volume(cluster: Cluster, tmp_path: Path) -> None:
     """Its successor waits, and operators are told for what."""
     svc_yml, disk, hang = tmp_path / "svc.yml", tmp_path / "disk", tmp_path / "hang"

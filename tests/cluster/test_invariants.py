@@ -36,6 +36,7 @@ def volume(service: Scheduler, name: str) -> Path:
     return found
 
 
+@pytest.mark.slow
 def test_nothing_is_violated_where_nothing_happened(service: Scheduler) -> None:
     held = invariants.holders(service.cluster)
     assert set(held) == {volume(service, f"app-{n}").name for n in range(2)}
@@ -43,6 +44,7 @@ def test_nothing_is_violated_where_nothing_happened(service: Scheduler) -> None:
     wait_until("all is explained", lambda: invariants.look(service, service.volumes) == [])
 
 
+@pytest.mark.slow
 def test_two_that_have_one_volume_are_found(service: Scheduler, tmp_path: Path) -> None:
     """A process that says it is another executor's, in a sandbox with the volume of app-0."""
     shared = volume(service, "app-0")
@@ -68,6 +70,7 @@ def test_two_that_have_one_volume_are_found(service: Scheduler, tmp_path: Path) 
     assert invariants.twice_owned(service.cluster) == []
 
 
+@pytest.mark.slow
 def test_a_volume_that_goes_without_an_order_is_found(service: Scheduler) -> None:
     data = volume(service, "app-1")
     data.rename(data.with_name("aside"))
@@ -85,6 +88,7 @@ def test_a_volume_that_goes_without_an_order_is_found(service: Scheduler) -> Non
     invariants.check(service, service.volumes)
 
 
+@pytest.mark.slow
 def test_an_operation_that_an_agent_has_not_carried_out_is_found(service: Scheduler) -> None:
     """As Mesos tells of it; that it is found of the service's own, made-up answers show."""
     cluster = service.cluster
@@ -108,6 +112,7 @@ def test_an_operation_that_an_agent_has_not_carried_out_is_found(service: Schedu
         framework.close()
 
 
+@pytest.mark.slow
 def test_a_scheduler_that_goes_on_asking_for_offers_is_found(service: Scheduler) -> None:
     with pytest.raises(AssertionError, match="I10: nothing is to be done, and offers come"):
         invariants.idle(service, 0)

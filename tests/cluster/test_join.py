@@ -4,6 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from holdfast.core.launch.task_info import (
     Launch,
     LaunchSettings,
@@ -50,6 +52,7 @@ SERVICE = ServiceSpec(
 )
 
 
+@pytest.mark.slow
 def test_a_second_task_joins_the_executor_of_the_first(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

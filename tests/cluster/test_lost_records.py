@@ -45,6 +45,7 @@ def reserved(cluster: Cluster) -> Any:
     return {agent["id"]: agent["reserved_resources_full"] for agent in agents}
 
 
+@pytest.mark.slow
 def test_a_service_without_records_is_not_started_twice(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

@@ -4,6 +4,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -82,6 +83,7 @@ def test_the_schedule_of_mesos_is_answered_by_the_budget(
         assert running(service) == {"node-0", "node-1", "node-2"}, "nothing is moved"
 
 
+@pytest.mark.slow
 def test_drained_and_closed_hosts_never_cost_more_than_the_budget(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

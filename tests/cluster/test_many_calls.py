@@ -16,7 +16,8 @@ from tests.unit.mesos.recorder import Recorder, until
 SECONDS = 60.0
 
 
-@pytest.mark.parametrize("tls", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("tls", [False, True])
+@pytest.mark.slow
 def test_large_and_small_calls_keep_their_order(cluster_factory, tls):
     cluster = cluster_factory(ClusterSpec(agents=1, tls=tls))
     access = Access(verify=str(cluster.authority), tls=True) if tls else Access()

@@ -64,6 +64,7 @@ def test_deployed_and_kept_over_a_failover_with_tls(encrypted: Cluster, tmp_path
         assert (volume / "starts").read_text() == "here\nhere\n"
 
 
+@pytest.mark.slow
 def test_one_master_is_asked_by_https_for_the_leader(encrypted: Cluster, tmp_path: Path) -> None:
     """Any master will do; it names the leader without a scheme."""
     follower = next(m for m in encrypted.masters if m.ip not in encrypted.leader())

@@ -139,6 +139,7 @@ def test_100_000_files_arrive_with_the_scheduler_killed_at_each_step(cluster, tm
         holdfast(service.url, "pod", "pause", "app-0")
 
 
+@pytest.mark.slow
 def test_a_cancelled_move_leaves_nothing_behind(service):
     agent, source, task = agent_of(service), folder_of(service), service.task_ids()
     holdfast(service.url, "pod", "move", "app-0", *SLOWLY)

@@ -86,7 +86,6 @@ def back_up(url: str, name: str) -> str:
     return str(json.loads(holdfast(url, "backup", "list", "--json"))["backups"][0]["id"])
 
 
-@pytest.mark.slow
 def test_data_returns_to_a_point_in_time(cluster: Cluster, folder: Path) -> None:
     journal = folder / "journal"
     with scheduler(cluster, folder, CLOCK_YML, JOURNAL=str(journal)).start() as service:

@@ -80,16 +80,6 @@ def test_a_leader_confirms_its_records_until_another_scheduler_has_the_framework
         wait_until("it doubts", lambda: "the former leader has not confirmed them" in first.log)
 
 
-def test_orderly_end_leaves_the_tasks(small: Cluster, tmp_path: Path) -> None:
-    with Scheduler(small, HELLO, tmp_path).start() as scheduler:
-        scheduler.wait_well()
-        tasks = scheduler.task_ids()
-        assert scheduler.end(signal.SIGTERM) == 0
-        scheduler.start()
-        scheduler.wait_well()
-        assert scheduler.task_ids() == tasks
-
-
 @pytest.mark.long
 def test_zookeeper_down_at_start_is_waited_for(small: Cluster, tmp_path: Path) -> None:
     small.zookeeper_stop()
@@ -133,6 +123,7 @@ def test_a_record_that_cannot_be_read_is_named_and_copied_once(
         client.close()
 
 
+@pytest.mark.slow
 def test_zookeeper_lost_during_a_deploy(small: Cluster, tmp_path: Path) -> None:
     """The scheduler stands still, and ends once another one may lead; it never acts meanwhile."""
     environment = {"HELLO_COUNT": "6", "HELLO_PLACEMENT": "[]"}

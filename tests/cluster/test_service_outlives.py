@@ -6,6 +6,7 @@ The tests share one cluster and run in the order of the file; each leaves the se
 import os
 import signal
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -44,7 +45,8 @@ pods:
 @pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     folder = tmp_path_factory.mktemp("cluster")
-    with running(folder / "cluster", ClusterSpec(agents=4, masters=2)) as cluster:
+    spec = ClusterSpec(agents=4, masters=2, ping_timeout_seconds=2)
+    with running(folder / "cluster", spec) as cluster:
         yield cluster
 
 
@@ -118,9 +120,10 @@ def test_restarted_agent_process_keeps_its_tasks(service: Scheduler) -> None:
     assert psutil.pid_exists(pids[-1]) or service.cluster.spec.launcher != "posix"
 
 
-def test_killed_scheduler_finds_everything_again(service: Scheduler) -> None:
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGKILL, -9), (signal.SIGTERM, 0)])
+def test_killed_scheduler_finds_everything_again(service: Scheduler, number, code) -> None:
     tasks, framework = service.task_ids(), service.get("state/frameworkId")
-    service.end(signal.SIGKILL)
+    assert service.end(number) == code
     service.start()
     service.wait_well()
     assert service.task_ids() == tasks
@@ -139,11 +142,11 @@ def _kill_task(folder: Path) -> None:
     """kill -9 the task's process, found by the open volume: it may be in a namespace of its own."""
     for process in psutil.process_iter(["name", "cmdline"]):
         if process.info["cmdline"] == ["sleep", "100000"]:
-            cwd = os.readlink(f"/proc/{process.pid}/cwd")
-            root = Path(f"/proc/{process.pid}/root{cwd}/data")
-            if os.path.samefile(root, folder):
-                process.kill()
-                return
+            with suppress(FileNotFoundError, ProcessLookupError):  # a task of another test
+                cwd = os.readlink(f"/proc/{process.pid}/cwd")
+                if os.path.samefile(f"/proc/{process.pid}/root{cwd}/data", folder):
+                    process.kill()
+                    return
     raise AssertionError(f"no process of the task has {folder}")
 
 
@@ -160,11 +163,12 @@ def test_restart_is_in_place(service: Scheduler) -> None:
 def test_master_restart_and_failover_restart_no_task(service: Scheduler) -> None:
     tasks, framework = service.task_ids(), service.get("state/frameworkId")
     pids = {name: starts(service, name) for name in service.instances()}
+    before = service.log.count("subscribed to")
     killed = service.cluster.master_kill()
     service.cluster.wait_for_leader()
     wait_until(
         "subscribed to the other master",
-        lambda: service.get("health")["connected"] and service.log.count("subscribed to") >= 3,
+        lambda: service.get("health")["connected"] and service.log.count("subscribed to") > before,
     )
     service.cluster.master_start(killed)
     service.cluster.wait_for_agents([1, 2, 3, 4])

@@ -129,6 +129,7 @@ plans:
 """
 
 
+@pytest.mark.slow
 def test_phases_and_readiness(one_agent: Cluster, tmp_path: Path) -> None:
     gate = tmp_path / "gate"
     with start(one_agent, tmp_path, TWO_PHASES, GATE=str(gate)) as service:
@@ -161,6 +162,7 @@ pods:
 """
 
 
+@pytest.mark.slow
 def test_crash_loop_slows_down_and_is_told(one_agent: Cluster, tmp_path: Path) -> None:
     with start(one_agent, tmp_path, CRASHING) as service:
         wait_until("the API answers", service.answers)

@@ -4,6 +4,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pytest
 import requests
 
 from holdfast_playground import faults
@@ -15,6 +16,7 @@ from tests.cluster.running_service import Scheduler, wait_until
 from tests.cluster.small_service import small_service
 
 
+@pytest.mark.slow
 def test_a_quota_below_what_is_used_keeps_nothing_down(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:
@@ -46,6 +48,7 @@ def waits(scheduler: Scheduler) -> bool:
     return bool(scheduler.told("plans/deploy")["status"] != "COMPLETE")
 
 
+@pytest.mark.slow
 def test_offers_that_are_rescinded_all_the_time_delay_a_deployment_only(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

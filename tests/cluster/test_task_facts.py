@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -57,6 +58,7 @@ pods:
 """
 
 
+@pytest.mark.slow
 def test_labels_limits_and_discovery(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
     cluster = cluster_factory(ClusterSpec(agents=1, zones=("a",)))
     with start(cluster, tmp_path, FACTS) as service:

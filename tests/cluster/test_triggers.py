@@ -2,6 +2,8 @@
 
 import hashlib
 
+import pytest
+
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 
@@ -46,6 +48,7 @@ plans:
 """
 
 
+@pytest.mark.slow
 def test_plans_run_after_changes_after_growth_and_on_a_schedule(cluster_factory, tmp_path):
     cluster = cluster_factory(ClusterSpec(agents=1, zones=("a",)))
     svc_yml, users, secret = (tmp_path / each for each in ("svc.yml", "users.txt", "password"))

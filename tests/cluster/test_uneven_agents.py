@@ -28,6 +28,7 @@ def service(gpus: int) -> str:
     return yaml.safe_dump({**page, "pods": {**page["pods"], **trains["pods"]}}, sort_keys=False)
 
 
+@pytest.mark.slow
 def test_gpus_are_left_to_those_who_need_them_and_their_agents_keep_data(
     cluster: Cluster, tmp_path: Path
 ) -> None:

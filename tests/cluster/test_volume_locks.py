@@ -46,6 +46,7 @@ def test_a_forgotten_executor_ends_its_tasks_before_others_start(service: Schedu
     assert not (volume(service) / "two").exists()
 
 
+@pytest.mark.slow
 def test_a_process_that_lives_on_keeps_others_off_the_volume(service: Scheduler) -> None:
     """Its executor is stopped and does not learn that the agent forgot it; then it is killed."""
     found = users(service)

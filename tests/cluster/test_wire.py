@@ -351,6 +351,7 @@ def test_stale_and_unknown_subscriptions_are_recognised(
     channel.close()
 
 
+@pytest.mark.slow
 def test_another_master_takes_over(cluster_factory: ClusterFactory, role: str) -> None:
     cluster = cluster_factory(ClusterSpec(agents=1, masters=2))
     framework = Framework(cluster.master_url, role).start().subscribed()
@@ -370,6 +371,7 @@ def test_another_master_takes_over(cluster_factory: ClusterFactory, role: str) -
         framework.close()
 
 
+@pytest.mark.slow
 def test_the_master_is_restarted(cluster_factory: ClusterFactory, role: str) -> None:
     cluster = cluster_factory(ClusterSpec(agents=1))
     framework = Framework(cluster.leader(), role).start().subscribed()

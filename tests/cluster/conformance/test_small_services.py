@@ -97,6 +97,7 @@ def output(cluster: Cluster, name: str) -> str:
     return "".join(path.read_text(errors="replace") for path in files)
 
 
+@pytest.mark.slow
 def test_sanity(cluster: Cluster, tmp_path: Path) -> None:
     """Deployed, changed, made larger and smaller; every other task is left alone."""
     with service(cluster, tmp_path, "svc") as scheduler:

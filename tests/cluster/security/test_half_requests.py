@@ -5,6 +5,8 @@ import resource
 import socket
 from pathlib import Path
 
+import pytest
+
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from tests.cluster.running_service import Scheduler
@@ -15,6 +17,7 @@ FILES = 256
 """The usual soft limit is 1024; with less, fewer connections do."""
 
 
+@pytest.mark.slow
 def test_half_sent_requests_take_nothing_from_the_scheduler(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

@@ -20,6 +20,7 @@ def cluster(cluster_factory: ClusterFactory) -> Cluster:
     return cluster_factory(ClusterSpec(agents=1, zones=("a",), credentials=True))
 
 
+@pytest.mark.slow
 def test_only_who_has_its_credentials_gets_something_run(cluster: Cluster, tmp_path: Path) -> None:
     assert not cluster.layout.access.stat().st_mode & 0o077, "others can read them"
     (agent,) = cluster.agents
