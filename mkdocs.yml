@@ -31,6 +31,7 @@ nav:
       - Glossary: glossary.md
       - Limits: limits.md
   - Ready-made services:
+      - Running a ready-made service: services.md
       - High availability: availability.md
       - Cassandra: services/cassandra.md
       - Ceph: services/ceph.md
@@ -45,6 +46,7 @@ nav:
       - Redis with Sentinel: services/redis-sentinel.md
       - SeaweedFS: services/seaweedfs.md
       - ZooKeeper: services/zookeeper.md
+      - Compared with Kubernetes operators: operator-comparison.md
   - Describe a service:
       - svc.yml: svc-yml.md
       - Service and pods: svc-yml/pods.md
