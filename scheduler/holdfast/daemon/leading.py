@@ -432,6 +432,7 @@ class Leader:
             ignored=options.mesos.ignore_framework,
             suppressed_roles=lambda: core.suppressed_roles,
             pings=True,
+            leads=lambda: self.store.connected,
             give_way=lambda: engine.precedence.give_way(),
             access=self.access,
         )

@@ -97,10 +97,12 @@ class SchedulerConnection:
         steady_after: float = 15.0,
         give_way: Callable[[], object] | None = None,
         pings: bool = False,
+        leads: Callable[[], bool] = lambda: True,
     ) -> None:
         """With `give_way`, very many offers reach the listener as an iterator, which calls it every
-        few milliseconds. Only with `pings` does it send calls of its own, or hold any back."""
-        self._give_way, self._pings = give_way, pings
+        few milliseconds. Only with `pings` does it send calls of its own, or hold any back. It
+        subscribes only while `leads` is true, because a subscription would end a new leader."""
+        self._give_way, self._pings, self._leads = give_way, pings, leads
         self._info = info
         self._detector = detector
         self._listener = listener
@@ -316,6 +318,8 @@ class SchedulerConnection:
             stream = self._stream = EventStream(self._access)
             if self._stopped.is_set():
                 raise StreamEnded("the scheduler is stopping")
+            if not self._leads():
+                raise StreamEnded("ZooKeeper is unavailable, so another scheduler may lead")
             # No shorter: an abandoned request that arrives late ends the next subscription.
             answer = stream.open(
                 url + SCHEDULER_PATH, message, MISSED_HEARTBEATS * MASTER_HEARTBEAT_SECONDS

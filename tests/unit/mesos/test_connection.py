@@ -116,6 +116,15 @@ class TestSubscribing:
         ]  # fmt: skip
         assert "mesos-stream-id" not in master.requests[0].headers
 
+    def test_it_waits_while_another_scheduler_may_lead(self, master, heard, connect):
+        leads = threading.Event()
+        connection = connect(leads=leads.is_set, backoff=quick())
+        until(lambda: heard.told)
+        assert "another scheduler may lead" in str(heard.told[0])
+        assert not master.subscriptions
+        leads.set()
+        until(lambda: connection.connected)
+
     def test_known_framework(self, master: FakeMaster, connect: Connect) -> None:
         connect(framework_id="f-7")
         until(lambda: master.subscriptions)
