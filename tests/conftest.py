@@ -3,6 +3,7 @@
 import gc
 import signal
 
+import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
@@ -17,6 +18,9 @@ settings.load_profile("quick")
 # Hypothesis would parse each imported module for constants to try. That takes seconds, and a test's
 # examples would depend on which other tests were collected. No setting turns it off.
 providers._get_local_constants = providers.Constants
+
+# As in the scheduler's own log. By default `rich` draws each traceback, which takes a second.
+structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.plain_traceback
 
 # A shell that starts pytest in the background has it, and all that it starts, ignore this one.
 signal.signal(signal.SIGINT, signal.default_int_handler)

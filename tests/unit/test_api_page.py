@@ -2,20 +2,25 @@
 
 from types import SimpleNamespace
 
+import pytest
+
 from docs_site import api_routes, hooks
 
-PAGE = hooks.on_page_markdown("", SimpleNamespace(file=SimpleNamespace(src_uri="api.md")))
+
+@pytest.fixture(scope="module")
+def page():
+    return hooks.on_page_markdown("", SimpleNamespace(file=SimpleNamespace(src_uri="api.md")))
 
 
-def test_every_route_is_on_it() -> None:
+def test_every_route_is_on_it(page) -> None:
     for document in (api_routes.document(), api_routes.document(many=True)):
         for path, methods in document["paths"].items():
             for method in methods:
-                assert f"\n### {method.upper()} {path}\n" in PAGE
+                assert f"\n### {method.upper()} {path}\n" in page
 
 
-def test_a_route_is_told_with_its_role_a_request_and_an_answer() -> None:
-    told = PAGE.split("### POST /v1/pod/{name}/pause\n")[1].split("\n### ")[0]
+def test_a_route_is_told_with_its_role_a_request_and_an_answer(page) -> None:
+    told = page.split("### POST /v1/pod/{name}/pause\n")[1].split("\n### ")[0]
     assert "Role: operator." in told
     assert "| `name` | path | A pod instance. |" in told
     assert "| 409 | Not possible now; nothing was changed |" in told

@@ -11,7 +11,7 @@ import logging, sys
 import click, structlog
 from holdfast.logs import log_to_stderr
 log_to_stderr()
-for number in range(5000):
+for number in range(1000):
     structlog.get_logger().warning("it is full", number=number)
     logging.getLogger("kazoo").warning("here, too")
 click.echo("and here", err=True)

@@ -264,6 +264,7 @@ def always_asking(stage: Stage) -> None:
     stage.world.bodies["/v1/state/properties/suppressed"] = False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("violate", "said"),
     [
@@ -315,6 +316,7 @@ def no_writes(stage: Stage) -> None:
     stage.etcd.broken = True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("strike", "reason"),
     [

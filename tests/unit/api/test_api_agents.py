@@ -151,8 +151,9 @@ def test_explain_names_agents_that_make_no_offers_to_an_instance_without_a_place
         ({}, {"now": NOW, "behind_since": NOW - 4}, "the scheduler is behind"),
     ],
 )
-def test_nothing_is_safe_while_the_scheduler_learns_nothing(changes, vitals, code):
+def test_nothing_is_safe_while_the_scheduler_learns_nothing(changes, vitals, code, monkeypatch):
     """The list of members showed the former state without a warning (patroni 1199)."""
+    monkeypatch.setattr("holdfast.api.routes.hosts.CATCH_UP_SECONDS", 0.05)
     assert client(well()).get("/v1/maintenance/check?hosts=host-1").json()["safe"]
     http = client(replace(well(), **changes), vitals=lambda: Vitals(**vitals))
     body = http.get("/v1/maintenance/check?hosts=host-1").json()

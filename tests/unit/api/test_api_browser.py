@@ -151,6 +151,7 @@ def test_pages_of_other_sites_give_no_orders(
     assert source.commands == []
 
 
+@pytest.mark.slow
 def test_a_remembered_password_gives_no_orders_to_other_sites(
     closed_api: Api, site: WebServer, source: Source, tmp_path: Path
 ) -> None:
@@ -166,6 +167,7 @@ def test_a_remembered_password_gives_no_orders_to_other_sites(
     assert [given.target for given in source.commands] == ["etcd-0"]
 
 
+@pytest.mark.slow
 def test_a_name_that_is_turned_to_this_machine_reads_nothing(
     api: Api, source: Source, tmp_path: Path
 ) -> None:
@@ -183,6 +185,7 @@ def test_a_name_that_is_turned_to_this_machine_reads_nothing(
     assert source.commands == []
 
 
+@pytest.mark.slow
 def test_a_text_is_no_script_of_other_sites(
     api: Api, site: WebServer, source: Source, tmp_path: Path
 ) -> None:
@@ -198,6 +201,7 @@ def test_a_text_is_no_script_of_other_sites(
     assert "/seen?undefined" in [one.path for one in site.asked]
 
 
+@pytest.mark.slow
 def test_a_page_of_the_api_gives_orders(api: Api, source: Source, tmp_path: Path) -> None:
     api.pages["/page/own"] = form("/v1/pod/etcd-0/restart")
     with browsing(f"{api.url}/page/own", tmp_path):

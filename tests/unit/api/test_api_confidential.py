@@ -23,6 +23,7 @@ from holdfast.logs import log_to_stderr
 from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.launch import TaskLaunch
+from tests.unit.api.documents import ONE, document_of
 from tests.unit.core.test_plan_engine import sidecar
 from tests.unit.core.world import World
 
@@ -86,13 +87,13 @@ def engine(world: World, link: Link, log: io.StringIO) -> Iterator[Engine]:
         thread.join(10)
 
 
-def paths(client: TestClient) -> Iterator[str]:
+def paths() -> Iterator[str]:
     """Every path that can be read, with names that are there."""
     names = {
         **{"plan": "backup", "pod": "db-0", "name": "db-0", "key": "suppressed"},
         **{"id": "config", "task": "db-0-backup"},
     }
-    for path, methods in client.get("/openapi.json").json()["paths"].items():
+    for path, methods in document_of(ONE)["paths"].items():
         if "get" in methods and not path.endswith("/stream"):
             yield re.sub(r"{(\w+)(:path)?}", lambda found: names.get(found[1], "db-0"), path)
 
@@ -129,7 +130,7 @@ def test_a_secret_given_to_a_plan_is_told_by_nobody(
     engine.post(ev.StatusReceived(lost))
     assert client.post("/v1/plans/backup/interrupt").status_code in (200, 208)
 
-    read = list(paths(client))
+    read = list(paths())
     assert {"/v1/plans/backup", "/v1/pod/db-0/info", "/v1/debug/plans", "/v1/events"} <= set(read)
     for path in read:
         answer = client.get(path)

@@ -1,36 +1,32 @@
-"""The OpenAPI document against the routes: requests made up from it, each answer held to it.
+"""Sends requests for each operation of the OpenAPI document, and checks the answers against it.
 
-The engine behind them answers orders with every code an engine answers with.
+The engine behind the routes answers commands with each of its codes in turn.
 """
 
-from collections.abc import Iterator
-from concurrent.futures import Future
 from itertools import cycle
-from typing import Any
 
 import pytest
-import schemathesis
+from fastapi.testclient import TestClient
 from hypothesis import HealthCheck, settings
-from schemathesis import Case, GenerationMode, checks
-from schemathesis.config import GenerationConfig, ProjectConfig, ProjectsConfig, SchemathesisConfig
-from schemathesis.schemas import BaseSchema
-from schemathesis.specs.openapi.checks import (
-    content_type_conformance,
-    response_schema_conformance,
-    status_code_conformance,
-)
 
-from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
+from tests.collecting import some
 from tests.unit.api.agents import ListedAgents, listed
+from tests.unit.api.documents import (
+    FRAMEWORK,
+    ONE,
+    ONE_OF_MANY,
+    document_of,
+    operations_of,
+    validate,
+)
 from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import Source, answered
 from tests.unit.api.serving import multi_app, single_app
 
-EXAMPLES = 12
-"""Requests for each of the operations, of which there are more than 30."""
+ENDLESS = "/v1/events/stream"
 
 KNOWN = {
     "plan": ["deploy", "backup"],
@@ -52,86 +48,94 @@ KNOWN = {
 }
 """Names that mean something, by the parameter they are given in."""
 
-_codes: dict[bool, Iterator[int]] = {}
-"""What the engine answers next, to orders for plans and to others."""
+
+def each_code_in_turn():
+    of_plans, of_others = cycle((200, 208, 400, 404, 409)), cycle((200, 404, 409))
+
+    def reply(given):
+        more = {"drill": "5b1f0c6e8a9d"} if isinstance(given, ev.RunDrill) else {}
+        codes = of_plans if given.verb.startswith("plan ") else of_others
+        return answered(next(codes), **more)(given)
+
+    return reply
 
 
-@pytest.fixture(autouse=True)
-def _from_the_first_code() -> None:
-    """Each operation gets all codes, whichever operations were tried before."""
-    _codes[True] = cycle((200, 208, 400, 404, 409))
-    _codes[False] = cycle((200, 404, 409))
-
-
-def _each_code_in_turn(given: ev.Command) -> "Future[ef.Reply]":
-    more = {"drill": "5b1f0c6e8a9d"} if isinstance(given, ev.RunDrill) else {}
-    return answered(next(_codes[given.verb.startswith("plan ")]), **more)(given)
-
-
-def _nothing(roles: object) -> Inventory:
-    return Inventory((), (), frozenset(), (), Room())
-
-
-def _schema(path: str, app: Any) -> BaseSchema:
-    generation = GenerationConfig(
-        modes=[GenerationMode.POSITIVE, GenerationMode.NEGATIVE], deterministic=True
-    )
-    projects = ProjectsConfig(default=ProjectConfig(generation=generation))
-    return schemathesis.openapi.from_asgi(
-        path, app, config=SchemathesisConfig(projects=projects)
-    ).exclude(path="/v1/events/stream")  # it does not end
-
-
-ONE = _schema(
-    "/openapi.json",
-    single_app(
-        Source(reply=_each_code_in_turn),
+def served(kind):
+    """Return the engine, the application, and the path below which it serves this kind of API."""
+    source, make = Source(), single_app if kind == ONE else multi_app
+    app = make(
+        source if kind == ONE else ManySource(lambda given: source.reply(given)),
         artifacts={"executor.pyz": b"zip"},
-        ask_master=_nothing,
+        ask_master=lambda roles: Inventory((), (), frozenset(), (), Room()),
         agents=ListedAgents(listed(1), listed(2)),
         names=["testserver"],
-    ),
+    )
+    return source, app, PATH if kind == ONE_OF_MANY else ""
+
+
+@pytest.mark.parametrize("kind", [ONE, FRAMEWORK, ONE_OF_MANY])
+def test_the_answer_to_a_plain_request_is_as_documented(kind):
+    source, app, below = served(kind)
+    document = document_of(kind)
+    with TestClient(app) as client:
+        for name, operation in operations_of(document).items():
+            method, path = name.split()
+            if path == ENDLESS:
+                continue
+            source.reply = each_code_in_turn()
+            url = below + path.format(**required(operation, "path"))
+            body = operation.get("requestBody", {}).get("content", {}).get("application/json", {})
+            query = required(operation, "query")
+            answer = client.request(method, url, params=query, json=body.get("example"))
+            assert answer.status_code < 500, name
+            responses = {"404": operation["responses"]["default"], **operation["responses"]}
+            assert str(answer.status_code) in responses, (name, answer.text)
+            content = responses[str(answer.status_code)]["content"]
+            media = answer.headers["content-type"].partition(";")[0]
+            assert media in [each.partition(";")[0] for each in content], name
+            if media == "application/json":
+                validate(answer.json(), content[media]["schema"], document, name)
+
+
+def required(operation, place):
+    """Return a value for each required parameter in that place: a known name, if there is one."""
+    parameters = operation.get("parameters", ())
+    names = [each["name"] for each in parameters if each["in"] == place and each.get("required")]
+    return {name: KNOWN.get(name, ["1"])[0] for name in names}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "kind", [ONE, FRAMEWORK, pytest.param(ONE_OF_MANY, marks=pytest.mark.long)]
 )
-_many = multi_app(
-    ManySource(reply=_each_code_in_turn),
-    artifacts={"executor.pyz": b"zip"},
-    ask_master=_nothing,
-    agents=ListedAgents(listed(1), listed(2)),
-    names=["testserver"],
-)
-MANY = _schema("/openapi.json", _many)
-ONE_OF_MANY = _schema(f"{PATH}/openapi.json", _many)
+def test_the_answers_to_generated_requests_are_as_documented(kind):
+    # Its plugin for pytest would prepare all operations in each process that collects tests.
+    import schemathesis
+    from schemathesis.pytest.lazy import get_all_tests
 
-made_up = settings(
-    max_examples=EXAMPLES,
-    deadline=None,
-    derandomize=True,
-    database=None,
-    suppress_health_check=list(HealthCheck),
-)
-
-
-@ONE.parametrize()
-@made_up
-def test_answers_are_as_the_openapi_document_says(case: Case[Any]) -> None:
-    hold_to_the_document(case)
-
-
-@MANY.parametrize()
-@made_up
-def test_answers_about_a_framework_are_as_the_openapi_document_says(case: Case[Any]) -> None:
-    hold_to_the_document(case)
+    source, app, below = served(kind)
+    checks = ["not_a_server_error", "status_code_conformance"]
+    checks += ["content_type_conformance", "response_schema_conformance"]
+    config = schemathesis.Config.from_dict(
+        {
+            "generation": {"mode": "all", "deterministic": True},
+            "checks": {"enabled": False, **{name: {"enabled": True} for name in checks}},
+        }
+    )
+    schema = schemathesis.openapi.from_asgi(f"{below}/openapi.json", app, config=config)
+    tests = get_all_tests(
+        schema=schema.exclude(path=ENDLESS),
+        test_func=hold_to_the_document,
+        settings=settings(max_examples=12, suppress_health_check=list(HealthCheck)),
+        given_kwargs={},
+    )
+    for result in some(tests, "operations"):
+        _, test = result.ok()
+        source.reply = each_code_in_turn()
+        test()
 
 
-@ONE_OF_MANY.parametrize()
-@settings(made_up, max_examples=2)
-def test_answers_about_one_of_many_services_are_as_the_openapi_document_says(
-    case: Case[Any],
-) -> None:
-    hold_to_the_document(case)
-
-
-def hold_to_the_document(case: Case[Any]) -> None:
+def hold_to_the_document(case):
     """Make the request, with every other name one that is there, and hold the answer to it."""
     for place in (case.path_parameters, case.query):
         for parameter, value in (place or {}).items():
@@ -140,14 +144,7 @@ def hold_to_the_document(case: Case[Any]) -> None:
                 place[parameter] = known[len(str(value)) // 2 % len(known)]
     if case.formatted_path in case.operation.schema.raw_schema["paths"].keys() - {case.path}:
         return  # the name made up is the path of another operation
-    response = case.call_and_validate(
-        checks=[
-            checks.not_a_server_error,
-            status_code_conformance,
-            content_type_conformance,
-            response_schema_conformance,
-        ]
-    )
+    response = case.call_and_validate()
     # `default` covers the rest for programs; a made-up path may be that of nothing at all.
     documented = case.operation.definition.raw["responses"]
     assert str(response.status_code) in documented or response.status_code in (404, 405)

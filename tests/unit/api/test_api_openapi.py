@@ -1,133 +1,111 @@
 """The OpenAPI document: every route is told of in full, with an example of each answer."""
 
-from typing import Any
-
-import jsonschema_rs
 import pytest
 from fastapi.testclient import TestClient
 
-from tests.unit.api.many import PATH, ManySource
-from tests.unit.api.pictures import Source
-from tests.unit.api.serving import multi_app, single_app
-
-DOCUMENT: dict[str, Any] = single_app(Source()).openapi()
-MANY = TestClient(multi_app(ManySource(), names=["testserver"]))
-FRAMEWORK_DOCUMENT: dict[str, Any] = MANY.get("/openapi.json").json()
-
-
-def operations_of(document: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    return {
-        f"{method.upper()} {path}": operation
-        for path, methods in document["paths"].items()
-        for method, operation in methods.items()
-    }
-
-
-OPERATIONS = operations_of(DOCUMENT)
-OF_FRAMEWORK = operations_of(FRAMEWORK_DOCUMENT)
-each_operation = pytest.mark.parametrize(
-    ("name", "operation", "document"),
-    [
-        pytest.param(name, operation, document, id=f"{kind} {name}")
-        for kind, document in (("one", DOCUMENT), ("many", FRAMEWORK_DOCUMENT))
-        for name, operation in operations_of(document).items()
-    ],
+from tests.collecting import some
+from tests.unit.api.documents import (
+    FRAMEWORK,
+    ONE,
+    ONE_OF_MANY,
+    document_of,
+    operations_of,
+    validate,
 )
+from tests.unit.api.many import PATH, ManySource
+from tests.unit.api.serving import multi_app
+
+
+@pytest.fixture(params=[ONE, FRAMEWORK])
+def document(request):
+    return document_of(request.param)
+
+
+@pytest.fixture
+def operations(document):
+    return some(operations_of(document).items(), "operations")
+
+
+def of_service():
+    return operations_of(document_of(ONE))
 
 
 def codes(name: str) -> set[str]:
-    return set(OPERATIONS[name]["responses"])
+    return set(of_service()[name]["responses"])
 
 
-def validator(schema: dict[str, Any], document: dict[str, Any]) -> Any:
-    return jsonschema_rs.validator_for({**schema, "components": document["components"]})
+def test_it_is_openapi_3_1(document):
+    assert document["openapi"].startswith("3.1.")
 
 
-def test_it_is_openapi_3_1() -> None:
-    assert DOCUMENT["openapi"].startswith("3.1.")
+def test_a_route_has_a_summary_a_description_and_a_group(operations):
+    for name, operation in operations:
+        assert operation["summary"], name
+        assert operation["description"].endswith((".", "`")), name
+        assert len(operation["tags"]) == 1, name
+        assert operation["operationId"], name
 
 
-@each_operation
-def test_a_route_has_a_summary_a_description_and_a_group(
-    name: str, operation: dict[str, Any], document: dict[str, Any]
-) -> None:
-    assert operation["summary"]
-    assert operation["description"].endswith((".", "`"))
-    assert len(operation["tags"]) == 1
-    assert operation["operationId"]
+def test_every_answer_has_a_description(operations):
+    for name, operation in operations:
+        assert any(code.startswith("2") for code in operation["responses"]), name
+        assert all(response["description"] for response in operation["responses"].values()), name
 
 
-@each_operation
-def test_every_answer_has_a_description_and_an_example(
-    name: str, operation: dict[str, Any], document: dict[str, Any]
-) -> None:
-    assert any(code.startswith("2") for code in operation["responses"])
-    for code, response in operation["responses"].items():
-        assert response["description"], code
-        if code != "default":
-            for kind, content in response["content"].items():
-                assert "example" in content, (code, kind)
-                if kind == "application/json":
-                    validator(content["schema"], document).validate(content["example"])
+def test_every_body_of_a_request_or_an_answer_has_a_valid_example(operations, document):
+    for name, operation in operations:
+        bodies = [body for code, body in operation["responses"].items() if code != "default"]
+        bodies += [operation["requestBody"]] if "requestBody" in operation else []
+        for kind, content in (pair for body in bodies for pair in body["content"].items()):
+            assert "example" in content, (name, kind)
+            if kind == "application/json":
+                validate(content["example"], content["schema"], document, name)
 
 
-@each_operation
-def test_every_error_has_one_shape(
-    name: str, operation: dict[str, Any], document: dict[str, Any]
-) -> None:
-    assert {"500", "default"} <= set(operation["responses"])
-    for code, response in operation["responses"].items():
-        if (code.startswith(("4", "5")) or code == "default") and code != "417":
-            if (name, code) in {("GET /v1/health", "500"), ("GET /v1/health", "503")}:
-                continue  # its states are told by codes
-            schema = response["content"]["application/json"]["schema"]
-            assert schema == {"$ref": "#/components/schemas/MessageBody"}, code
+def test_every_error_has_one_shape(operations):
+    for name, operation in operations:
+        assert {"500", "default"} <= set(operation["responses"]), name
+        for code, response in operation["responses"].items():
+            if (code.startswith(("4", "5")) or code == "default") and code != "417":
+                if (name, code) in {("GET /v1/health", "500"), ("GET /v1/health", "503")}:
+                    continue  # its states are told by codes
+                schema = response["content"]["application/json"]["schema"]
+                assert schema == {"$ref": "#/components/schemas/MessageBody"}, (name, code)
 
 
-@each_operation
-def test_bodies_have_an_example(
-    name: str, operation: dict[str, Any], document: dict[str, Any]
-) -> None:
-    for kind, content in operation.get("requestBody", {}).get("content", {}).items():
-        if kind == "application/json":
-            validator(content["schema"], document).validate(content["example"])
-        assert "example" in content
+def test_parameters_are_described(operations):
+    for name, operation in operations:
+        assert "422" not in operation["responses"], name
+        for each in operation.get("parameters", []):
+            assert each.get("description"), (name, each["name"])
+            assert each["in"] != "path" or each["schema"].get("examples"), (name, each["name"])
 
 
-@each_operation
-def test_parameters_are_described(
-    name: str, operation: dict[str, Any], document: dict[str, Any]
-) -> None:
-    assert not any("422" in response for response in operation["responses"])
-    for parameter in operation.get("parameters", []):
-        assert parameter["description"], parameter["name"]
-        assert parameter["in"] != "path" or parameter["schema"]["examples"], parameter["name"]
-
-
-@each_operation
-def test_the_role_is_told(name: str, operation: dict[str, Any], document: dict[str, Any]) -> None:
-    reads = name.startswith("GET ") and not name.endswith("/logs")
-    open_to_all = name == "GET /v1/health" or name == "GET /v1/artifacts/{name}"
-    assert operation["x-role"] == ("none" if open_to_all else "read-only" if reads else "operator")
-    assert bool(operation["security"]) == (not open_to_all)
+def test_the_role_is_told(operations):
+    for name, operation in operations:
+        reads = name.startswith("GET ") and not name.endswith("/logs")
+        open_to_all = name in ("GET /v1/health", "GET /v1/artifacts/{name}")
+        role = "none" if open_to_all else "read-only" if reads else "operator"
+        assert (operation["x-role"], bool(operation["security"])) == (role, not open_to_all), name
 
 
 def test_one_of_many_services_tells_where_its_own_paths_are() -> None:
-    document = MANY.get(f"{PATH}/openapi.json").json()
+    document = document_of(ONE_OF_MANY)
     assert document["servers"] == [{"url": PATH}]
     of_it = operations_of(document)
-    assert of_it.keys() == OPERATIONS.keys()
+    assert of_it.keys() == of_service().keys()
     assert of_it["GET /v1/health"]["x-role"] == "read-only"
-    assert MANY.get(f"{PATH}/v1/health").status_code == 202
+    client = TestClient(multi_app(ManySource(), names=["testserver"]))
+    assert client.get(f"{PATH}/v1/health").status_code == 202
 
 
 def test_operation_ids_are_unique() -> None:
-    ids = [operation["operationId"] for operation in OPERATIONS.values()]
+    ids = [operation["operationId"] for operation in of_service().values()]
     assert len(set(ids)) == len(ids)
 
 
 def test_the_paths_of_a_framework_are_there() -> None:
-    assert OF_FRAMEWORK.keys() >= {
+    assert operations_of(document_of(FRAMEWORK)).keys() >= {
         "GET /v1/multi",
         "GET /v1/multi/{name}",
         "POST /v1/multi/{name}",
@@ -150,7 +128,7 @@ def test_a_plan_tells_its_state_by_code() -> None:
 
 def test_the_paths_of_dcos_commons_are_there() -> None:
     """dcos-commons 0.57, the classes under sdk/scheduler http/endpoints."""
-    assert OPERATIONS.keys() >= {
+    assert of_service().keys() >= {
         "GET /v1/artifacts/template/{configuration}/{pod}/{task}/{name}",
         "GET /v1/configurations",
         "GET /v1/configurations/target",
@@ -199,7 +177,7 @@ def test_the_paths_of_dcos_commons_are_there() -> None:
 
 
 def test_the_paths_of_old_are_marked() -> None:
-    old = {name for name, operation in OPERATIONS.items() if operation.get("deprecated")}
-    assert old == {name for name in OPERATIONS if name.split()[1].startswith("/v1/plan/")} | {
+    old = {name for name, operation in of_service().items() if operation.get("deprecated")}
+    assert old == {name for name in of_service() if name.split()[1].startswith("/v1/plan/")} | {
         "GET /v1/plan"
     }

@@ -20,8 +20,8 @@ RELEASED = "\n".join(frozen()["0.4.0"])
 OLD = set(re.findall(r"^route single GET /v1/([\w-]+) ", RELEASED, re.MULTILINE))
 OLD.add("login")  # 0.4.0 has it, but not in its OpenAPI document
 ROUTES = [route for router in app.OF_SERVICE for route in router.routes]
-PATHS = [route.path for route in ROUTES if "GET" in getattr(route, "methods", ())]
-NEW = sorted({path[4:] for path in PATHS if re.fullmatch(r"/v1/[A-Za-z0-9][\w.-]*", path)} - OLD)
+SHORT = [route for route in ROUTES if re.fullmatch(r"/v1/[A-Za-z0-9][\w.-]*", route.path)]
+NEW = sorted({route.path[4:] for route in SHORT if "GET" in getattr(route, "methods", ())} - OLD)
 
 
 def with_endpoints(*names):

@@ -206,13 +206,12 @@ def test_an_ipv6_client_has_a_whole_network() -> None:
 
 def test_an_answer_that_nobody_reads_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connections, "READ_SECONDS", 1.0)
-    server = ApiServer(app_of(Source()), "127.0.0.1", 0)
+    server = ApiServer(single_app(Source(), artifacts={"large": bytes(500_000)}), "127.0.0.1", 0)
     server.start()
-    requests.get(url(server, "/openapi.json"), timeout=30)  # the first time it has to be made
     with socket.socket() as client:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         client.connect(("127.0.0.1", server.port))
-        client.sendall(b"GET /openapi.json HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+        client.sendall(b"GET /v1/artifacts/large HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
         ours = f":{server.port:04X} 0100007F:{client.getsockname()[1]:04X} {ESTABLISHED}"
         assert ours in Path("/proc/net/tcp").read_text()
         deadline = time.monotonic() + 4  # before that of the next request

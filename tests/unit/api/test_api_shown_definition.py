@@ -11,6 +11,7 @@ from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.service.hosted import Hosted
 from holdfast.service.redact import NOT_SHOWN
 from holdfast.service.shown_definition import shown_definition
+from tests.unit.api.documents import ONE_OF_MANY, document_of
 from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import SERVICE
 from tests.unit.api.serving import multi_app
@@ -71,7 +72,7 @@ def test_readers_get_no_secret_and_operators_their_text(tmp_path):
 
     whole = PATH.replace("service", "multi")
     assert get(whole, "operator").json()["yaml"] == text
-    plain = get(f"{PATH}/openapi.json", "read-only").json()["paths"]
+    plain = document_of(ONE_OF_MANY)["paths"]
     paths = [whole, *(PATH + path for path in plain if "{" not in path and "stream" not in path)]
     secret = hosted.environment["PLAIN"]  # the stacks of threads have these lines
     assert len([path for path in paths if secret in get(path, "operator").text]) == 2

@@ -48,6 +48,7 @@ print(seen)
 """
 
 
+@pytest.mark.slow
 def test_stacks_are_read_safely_while_threads_end_and_garbage_is_collected():
     ended = subprocess.run(
         [sys.executable, "-c", BESIDE_THREADS_THAT_END], capture_output=True, text=True

@@ -29,6 +29,8 @@ from tests.unit.api.serving import multi_app, serving, single_app
 from tests.unit.api.test_api_access import KEY, document, pem, write
 from tests.unit.api.test_api_paging import REFUSALS, many
 
+pytestmark = pytest.mark.slow
+
 PLACES = ("", "instance/etcd-4", "machines", "volumes", "backups", "plans", "endpoints", "events")
 
 
@@ -142,7 +144,6 @@ def test_a_refused_order_says_why_and_can_be_forced(page: Page, source: Source) 
     assert [given.force for given in source.commands] == [False, True]
 
 
-@pytest.mark.slow
 def test_a_deployment_is_watched_until_its_cause_is_told(page: Page, source: Source) -> None:
     """Without loading the page anew, and without moving what the reader looks at."""
     source.view = replace(all_well(), plans=(canary(0, 1, 2),))
@@ -164,7 +165,6 @@ def test_a_deployment_is_watched_until_its_cause_is_told(page: Page, source: Sou
     assert page.browser.switch_to.active_element == field
 
 
-@pytest.mark.slow
 def test_a_scheduler_that_is_away_leaves_its_last_picture(browser: Chrome, source: Source) -> None:
     with serving(single_app(source)) as url:
         page = Page(browser, url)
@@ -174,7 +174,6 @@ def test_a_scheduler_that_is_away_leaves_its_last_picture(browser: Chrome, sourc
     assert browser.title.startswith("unknown"), "the last verdict proves nothing"
 
 
-@pytest.mark.slow
 def test_the_output_says_what_is_skipped_and_stays_after_an_error(browser, source) -> None:
     answers = [Output("1", "first\n", 1, gaps=("9 bytes are skipped",)), Output("1", "", 2, left=9)]
     answers.append(Output("1", "newest\n", 3))
@@ -215,7 +214,6 @@ def test_a_reader_sees_no_buttons_and_no_output(
     assert source.by == ["ann"]
 
 
-@pytest.mark.slow
 def test_each_of_many_services_has_its_page(browser: Chrome) -> None:
     source = ManySource()
     with serving(multi_app(source)) as url:
@@ -242,7 +240,6 @@ def rows(page: Page) -> int:
     return len(page.browser.find_elements(By.CSS_SELECTOR, "tbody tr"))
 
 
-@pytest.mark.slow
 def test_a_thousand_instances_are_shown_in_pages(browser: Chrome) -> None:
     source = Source(large())
     with serving(single_app(source)) as url:
@@ -272,7 +269,6 @@ def test_a_thousand_instances_are_shown_in_pages(browser: Chrome) -> None:
             page.see(*texts)
 
 
-@pytest.mark.slow
 def test_conditions_and_agents_that_are_not_listed_are_counted(browser: Chrome) -> None:
     view = large(400)
     why = Explanation("it waits until an offer fits", REFUSALS)
@@ -289,7 +285,6 @@ def test_conditions_and_agents_that_are_not_listed_are_counted(browser: Chrome) 
         page.see("etcd-399 has not started", "hostname:UNIQUE (200), cpus (1)")
 
 
-@pytest.mark.slow
 def test_many_services_are_shown_in_pages(browser: Chrome) -> None:
     with serving(multi_app(ManySource(view=many(120, {117})))) as url:
         page = Page(browser, url)
@@ -299,7 +294,6 @@ def test_many_services_are_shown_in_pages(browser: Chrome) -> None:
         page.see("101 to 120 of 120", "db119")
 
 
-@pytest.mark.slow
 def test_what_is_well_is_calm(page: Page, source: Source) -> None:
     source.view = healthy()
     page.open()
@@ -315,7 +309,6 @@ def test_what_is_well_is_calm(page: Page, source: Source) -> None:
     page.see("Older executor until the next restart, in 1 instance: etcd-1 (0.1.0).")
 
 
-@pytest.mark.slow
 def test_a_canary_is_found_and_let_go(page: Page, source: Source) -> None:
     source.view = replace(well(), plans=(canary(),))
     page.open()

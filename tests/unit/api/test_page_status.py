@@ -244,7 +244,9 @@ VIEWS = {
 }
 
 
-@pytest.mark.parametrize(("make", "scheme"), [(troubled, "dark"), (filling, "light")])
+@pytest.mark.parametrize(
+    ("make", "scheme"), [(troubled, "dark"), pytest.param(filling, "light", marks=pytest.mark.long)]
+)
 def test_every_view_fits_a_phone_and_is_accessible(make, scheme):
     view = make()
     app = single_app(

@@ -1,6 +1,5 @@
 """A real API server on a free port of this machine, and the command line pointed at it."""
 
-import sys
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -14,11 +13,11 @@ from tests.unit.api.serving import app_of, serving
 Run = Callable[..., Result]
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture(scope="module", autouse=True)
 def server_log_apart():
     """The API runs in this process: by default it would log into the output of the command."""
     before = structlog.get_config()
-    structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.__stderr__))
+    structlog.configure(logger_factory=structlog.stdlib.LoggerFactory())
     yield
     structlog.configure(**before)
 

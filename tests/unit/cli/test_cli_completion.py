@@ -1,18 +1,17 @@
 """Completion: scripts for the shells, and the names a scheduler knows."""
 
 import json
-import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from click.testing import Result
+from click.testing import CliRunner, Result
 
 from holdfast.api.auth.credentials import digest_of
 from holdfast.api.auth.credentials_file import CredentialsFile
+from holdfast_cli.main import main
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, serving
 
@@ -20,21 +19,14 @@ Run = Callable[..., Result]
 
 
 def completed(url: str, *words: str, **variables: str) -> list[str]:
-    """What fish would offer for the last of the words."""
-    done = subprocess.run(
-        [sys.executable, "-c", "from holdfast_cli.main import main; main(prog_name='holdfast')"],
-        env={
-            **os.environ,
-            "HOLDFAST_URL": url,
-            "_HOLDFAST_COMPLETE": "bash_complete",
-            "COMP_WORDS": " ".join(["holdfast", *words]),
-            "COMP_CWORD": str(len(words)),
-            **variables,
-        },
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    """Return what bash would offer for the last of the words."""
+    variables |= {
+        "HOLDFAST_URL": url,
+        "_HOLDFAST_COMPLETE": "bash_complete",
+        "COMP_WORDS": " ".join(["holdfast", *words]),
+        "COMP_CWORD": str(len(words)),
+    }
+    done = CliRunner().invoke(main, env=variables, prog_name="holdfast", catch_exceptions=False)
     assert done.stderr == ""
     return [line.partition(",")[2] for line in done.stdout.splitlines() if line]
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.cli.test_cli_dcos import plugin
+from tests.unit.cli.dcos_plugin import plugin, plugin_process
 from tests.web_server import WebServer, answering
 
 DESCRIBED = {
@@ -161,7 +161,7 @@ def test_without_cosmos() -> None:
 
 def test_verbosity_of_dcos_tells_exchanges_without_the_token(packages: WebServer) -> None:
     packages.body = json.dumps(DESCRIBED).encode()
-    done = plugin(
+    done = plugin_process(
         "holdfast", "describe", DCOS_URL=packages.url, DCOS_ACS_TOKEN="t0ken", DCOS_LOG_LEVEL="info"
     )
     assert "POST /cosmos/service/describe" in done.stderr

@@ -1,11 +1,9 @@
 """The plugin, run as the DC/OS command line runs it: arguments, variables, exit codes."""
 
 import json
-import os
 import shutil
 import ssl
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,6 +11,7 @@ import pytest
 
 from holdfast_cli import dcos
 from holdfast_cli.dcos_commons import hoisted
+from tests.unit.cli.dcos_plugin import plugin, plugin_process
 from tests.web_server import WebServer, answering
 
 HELLO_WORLD = Path(__file__).parents[3] / "services" / "hello-world" / "svc.yml"
@@ -30,18 +29,6 @@ def router() -> Iterator[WebServer]:
 def asked(router: WebServer) -> list[tuple[str, str | None]]:
     """Path and credentials of each request."""
     return [(one.path, one.headers.get("Authorization")) for one in router.asked]
-
-
-def plugin(*argv: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    """What `dcos` runs: the plugin with its own name first, and variables of the cluster."""
-    ours = {key: value for key, value in os.environ.items() if not key.startswith("DCOS_")}
-    return subprocess.run(
-        [sys.executable, "-m", "holdfast_cli.dcos", *argv],
-        env={**ours, "DCOS_CLI_VERSION": "1.2.0", **variables},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
 
 
 def test_info_is_one_line() -> None:
@@ -158,7 +145,7 @@ def test_a_cluster_that_redirects_is_told_with_the_address_it_has(router: WebSer
 def test_programs_get_utf_8_whatever_the_encoding_of_terminals_is(router: WebServer) -> None:
     """Python on Windows would write another one, and fail where it lacks a character."""
     router.body = '["prüfen ✓"]'.encode()
-    done = plugin("holdfast", "endpoints", DCOS_URL=router.url, PYTHONIOENCODING="cp850")
+    done = plugin_process("holdfast", "endpoints", DCOS_URL=router.url, PYTHONIOENCODING="cp850")
     assert (done.stderr, done.stdout) == ("", '["prüfen ✓"]\n')
 
 
@@ -218,8 +205,6 @@ def test_certificates_of_the_cluster(certificate: Path) -> None:
             "holdfast", "endpoints", DCOS_URL=router.url, DCOS_TLS_CA_PATH=str(certificate)
         )
         assert (known.returncode, known.stderr) == (0, "")
-        insecure = plugin("holdfast", "endpoints", DCOS_URL=router.url, DCOS_TLS_INSECURE="1")
-        assert (insecure.returncode, insecure.stderr) == (0, "")
         router.body = b"{}"
         for command in (("endpoints",), ("describe",)):
             unknown = plugin("holdfast", *command, DCOS_URL=router.url)
@@ -237,4 +222,5 @@ def test_certificates_of_the_cluster(certificate: Path) -> None:
             trusted = plugin("holdfast", *command, DCOS_URL=router.url, CURL_CA_BUNDLE="", **system)
             assert (trusted.returncode, trusted.stderr) == (0, "")
             careless = {"DCOS_URL": router.url, "DCOS_TLS_INSECURE": "1"}
-            assert plugin("holdfast", *command, **careless).stderr == ""
+            insecure = plugin_process("holdfast", *command, **careless)
+            assert (insecure.returncode, insecure.stderr) == (0, "")

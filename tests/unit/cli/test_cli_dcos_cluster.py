@@ -8,7 +8,7 @@ from holdfast.ready_made import names
 from holdfast_cli import dcos
 from holdfast_cli.dcos_cluster import settings
 from holdfast_cli.errors import Failure
-from tests.unit.cli.test_cli_dcos import plugin
+from tests.unit.cli.dcos_plugin import plugin
 from tests.web_server import answering
 
 SERVICE = "DCOS_HOLDFAST_SERVICE_NAME"

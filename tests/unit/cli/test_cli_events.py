@@ -85,13 +85,15 @@ def test_events_are_followed_as_lines_of_json(url: str, source: Source) -> None:
         assert followed.text() == "just now"
 
 
-def test_following_goes_on_after_a_restart_where_it_was() -> None:
+def test_following_goes_on_after_a_restart_where_it_was(monkeypatch) -> None:
+    monkeypatch.setattr("holdfast.api.server.server.STOP_SECONDS", 0)  # the stream never ends
     source = Source()
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
     app = app_of(source)
-    with ExitStack() as first, Followed("--url", f"http://127.0.0.1:{port}", "events") as followed:
-        first.enter_context(serving(app, port=port))
+    with ExitStack() as first, ExitStack() as following:
+        url = first.enter_context(serving(app, port=port))
+        followed = following.enter_context(Followed("--url", url, "events"))
         followed.text()
         source.events.append(Kind.DECISION, time.time(), "before")
         assert followed.text() == "before"

@@ -24,6 +24,7 @@ from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast.state.memory import MemoryStore
 from holdfast_cli.main import main
+from tests.unit.api.documents import ONE_OF_MANY, document_of
 from tests.unit.api.serving import multi_app, serving
 
 SVC_YML = """
@@ -274,7 +275,7 @@ def test_all_that_can_be_seen_of_a_single_service_is_below_its_path(run: Run, ur
 
     assert run("service", "add", "svc.yml").exit_code == 0
     base = f"{url}/v1/service/team__web"
-    document = requests.get(f"{base}/openapi.json", timeout=60).json()  # it is built now
+    document = document_of(ONE_OF_MANY)
     paths = [
         path
         for path, operations in document["paths"].items()

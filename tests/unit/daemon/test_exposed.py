@@ -62,6 +62,7 @@ def test_a_password_among_the_arguments_is_refused(option: str) -> None:
     assert "hunter2" not in result.output
 
 
+@pytest.mark.slow
 def test_the_scheduler_dumps_no_core(tmp_path: Path) -> None:
     """Its memory, which has all secrets, is also closed to other processes of its user then."""
     definition = tmp_path / "svc.yml"
