@@ -154,7 +154,7 @@ def _without_defect(stage, command):
     return mend
 
 
-@STATES.row(Code.BACKUP_LATE)
+@STATES.row(Code.BACKUP_LATE, slow=True)
 def the_schedule_is_left_stopped_for_two_runs(stage):
     stage.install_with_backups(SCHEDULED)
     stage.type(f"holdfast plan stop {BACK_UP}")
@@ -195,7 +195,7 @@ def a_line_of_the_dump_fails_and_the_rest_succeeds(stage):
     return _without_defect(stage, f"holdfast plan start {BACK_UP}")
 
 
-@STATES.row(Code.BACKUP_STOP_LONG)
+@STATES.row(Code.BACKUP_STOP_LONG, slow=True)
 def the_storage_hangs_while_the_server_is_stopped(stage):
     stage.patch.setattr(services, "TIMEOUT", 900)
     stage.patch.setattr(world.BackupWorld, "definition", UNCACHED)

@@ -82,7 +82,7 @@ def a_new_version_crashes(stage):
     return stage.update
 
 
-@STATES.row(Code.TASK_FAILING, task_fails=True)
+@STATES.row(Code.TASK_FAILING, task_fails=True, slow=True)
 def a_helper_crashes_after_each_start(stage):
     helper = {"goal": "RUNNING", "cmd": "run", "cpus": 0.1, "memory": 32, "essential": False}
     stage.install(tasks={"helper": helper})

@@ -3,7 +3,6 @@
 from functools import partial
 
 from holdfast.core.conditions.codes import Code
-from holdfast_cli import move, polling
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.moves.transfer import Moment
@@ -13,12 +12,9 @@ STATES = Table()
 
 
 def install(stage, **keys):
-    """Install a service on five agents that can copy. Commands wait in simulated time."""
+    """Install a service on five agents that can copy."""
     stage.begin(MoveWorld, 0, definition(**keys))
     stage.until(lambda: not stage.codes())
-    stage.patch.setattr(polling, "sleep", stage.wait)
-    for module in (move, polling):
-        stage.patch.setattr(module, "monotonic", lambda: stage.world.clock.now)
 
 
 def host_of(stage, name="db-0"):
@@ -44,7 +40,7 @@ def crash_on_target(stage):
     return crashing.clear
 
 
-@STATES.row(Code.MOVE_FAILED)
+@STATES.row(Code.MOVE_FAILED, slow=True)
 def an_agent_has_no_rsync(stage):
     install(stage)
     agent = stage.agent()

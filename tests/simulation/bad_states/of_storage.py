@@ -10,7 +10,6 @@ from holdfast.core.storage.claim import image_name
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim
 from holdfast.core.storage.state import ImageState
-from holdfast_cli import move, polling, watch
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.replicated import others
@@ -29,17 +28,13 @@ pass."""
 
 
 def begin(stage, pod=None, **of_volume):
-    """Begin to install one instance with a replicated volume. Commands wait in simulated time."""
+    """Begin to install one instance with a replicated volume."""
     spec = definition(pod={"count": 1, **(pod or {})}, task={"volume": {**VOLUME, **of_volume}})
     stage.begin(StorageWorld, 0, spec)
     run_until = stage.world.clock.run_until
     stage.patch.setattr(
         stage.world.clock, "run_until", lambda *until: _TIME.submit(run_until, *until).result()
     )
-    for module in (polling, watch):
-        stage.patch.setattr(module, "sleep", stage.wait)
-    for module in (move, polling, watch):
-        stage.patch.setattr(module, "monotonic", lambda: stage.world.clock.now)
 
 
 def install(stage, pod=None, **of_volume):
@@ -225,7 +220,7 @@ def another_image_gets_the_name_of_a_volume(stage):
     others.import_older(stage.world.cluster, image_name(NAME, volume_of(stage)))
 
 
-@STATES.row(Code.VOLUME_NOT_GROWN)
+@STATES.row(Code.VOLUME_NOT_GROWN, slow=True)
 def a_file_system_keeps_its_size(stage):
     install(stage)
     send = stage.world.master.message

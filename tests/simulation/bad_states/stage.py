@@ -32,6 +32,7 @@ from holdfast.secrets.delivery import Delivery, RepositoryAccess
 from holdfast.secrets.keyring import Keyring
 from holdfast.secrets.store import SecretStore
 from holdfast.service.load import loads
+from holdfast_cli import move, polling, watch
 from tests.simulation.backups.services import REPOSITORY
 from tests.simulation.backups.world import BackupWorld
 from tests.simulation.clock import START
@@ -77,7 +78,7 @@ def definition_text(pod=None, task=None, tasks=None, **top):
         "pods": {"db": {**db, "tasks": {"server": server, **(tasks or {})}}},
         **top,
     }
-    return yaml.safe_dump(whole, sort_keys=False)
+    return yaml.dump(whole, Dumper=yaml.CSafeDumper, sort_keys=False)
 
 
 def soon(done):
@@ -193,7 +194,7 @@ class Stage:
     and the `authority`. `told` has what has reached the pager."""
 
     def __init__(self, patch, folder, type_):
-        """`type_` runs a command line against the API."""
+        """`type_` runs a command line against the API. Commands wait in simulated time."""
         self.patch, self.folder, self.type = patch, folder, type_
         self.roles, self.asks_leaders = {"db-0": True}, True
         self.ahead, self.tick_seconds = 0.0, TICK_SECONDS
@@ -203,6 +204,10 @@ class Stage:
         self.world = None
         self.keyring = Keyring
         steady = SimpleNamespace(monotonic=lambda: self.world.clock.now if self.world else 0.0)
+        for module in (polling, watch):
+            patch.setattr(module, "sleep", self.wait)
+        for module in (move, polling, watch):
+            patch.setattr(module, "monotonic", steady.monotonic)
         patch.setattr(announcer, "time", steady)
         patch.setattr(sender, "time", steady)
         patch.setattr(sender, "FIRST_RETRY_SECONDS", 0.002)

@@ -67,6 +67,7 @@ def test_a_bad_state_is_named_by_status_and_notified_until_it_is_mended(state, o
         assert operator.run("holdfast status").output.startswith("sim is healthy")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seconds", "title"), [(100.0, "is down"), (700.0, "again and again")])
 def test_a_slow_crash_loop_is_one_incident_from_its_third_crash_on(
     operator, tmp_path, seconds, title
@@ -100,12 +101,18 @@ def test_each_code_that_needs_somebody_has_a_row_or_a_test():
     assert sum(not state.task_fails for state in STATES) >= 25
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)  # over a hundred states
-def test_each_bad_state_is_named_on_the_page(operator, tmp_path):
+@pytest.mark.parametrize(
+    "states",
+    [
+        pytest.param([table.STATES[0] for table in TABLES], id="some", marks=pytest.mark.slow),
+        pytest.param(STATES, id="all", marks=pytest.mark.long),
+    ],
+)
+def test_bad_states_are_named_on_the_page(states, operator, tmp_path):
     with chromium.driving() as browser:
         page = chromium.Page(browser, operator.url)
-        for state in STATES:
+        for state in states:
             folder = Path(tmp_path, state.make.__name__)
             folder.mkdir()
             with operator.stage(folder) as stage:

@@ -1,5 +1,7 @@
 """A stop that waits is told at every moment, with its reason."""
 
+import pytest
+
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from tests.simulation.bad_states.of_instances import DISRUPTION_CHECK, deactivate, refusing
 
@@ -28,6 +30,7 @@ def test_a_refused_maintenance_is_told_by_all_commands_until_the_service_agrees(
         assert "all stopped" in operator.run("holdfast maintenance show").output
 
 
+@pytest.mark.slow
 def test_a_second_machine_waits_for_the_first_and_needs_somebody_after_an_hour(operator, tmp_path):
     with operator.stage(tmp_path) as stage:
         stage.install()
@@ -41,6 +44,7 @@ def test_a_second_machine_waits_for_the_first_and_needs_somebody_after_an_hour(o
         assert stage.codes()[Code.STOP_BLOCKED] is WARNING
 
 
+@pytest.mark.slow
 def test_a_refusal_ends_and_begins_anew_with_the_wish_to_stop(operator, tmp_path):
     with operator.stage(tmp_path) as stage:
         refusing(stage)

@@ -8,6 +8,7 @@ from tests.simulation.machine import CRASHES_AFTER
 from tests.simulation.world import World
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("min_ready_secs", [0, 15])
 def test_the_loop_of_a_first_installation_without_a_readiness_check(
     min_ready_secs, stage, operator

@@ -2,7 +2,6 @@
 
 import pytest
 
-from holdfast_cli import watch
 from tests.simulation.bad_states.of_scheduler import with_triggers
 from tests.simulation.bad_states.stage import definition, definition_text
 from tests.simulation.bad_states.test_triggers import CHANGES, GROWS, ended, record, said
@@ -15,15 +14,13 @@ def keys(edition=1, triggers=CHANGES, count=1, **server):
 
 
 @pytest.fixture
-def file(stage, monkeypatch):
-    """Write a svc.yml, and return its path. Simulated time goes on while `--watch` waits."""
+def file(stage):
+    """Write a svc.yml, and return its path."""
 
     def write(keys):
         (stage.folder / "svc.yml").write_text(definition_text(**keys))
         return stage.folder / "svc.yml"
 
-    monkeypatch.setattr(watch, "sleep", stage.wait)
-    monkeypatch.setattr(watch, "monotonic", lambda: stage.world.clock.now)
     return write
 
 
@@ -32,6 +29,7 @@ def update(stage, keys):
     stage.world.clock.run_until(stage.world.clock.now + 60.0, answer.done)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", [{}, {"env": {"A": "b"}}])
 def test_a_watch_waits_for_the_run_and_does_not_advise_to_start_it(stage, operator, file, server):
     stage.install(**keys())
@@ -62,6 +60,7 @@ def preview(operator, path):
     return said(operator, f"holdfast plan preview {path}").partition("POD ACTION REASON")[2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "runs"),
     [

@@ -3,7 +3,6 @@
 import pytest
 
 from holdfast.core.conditions.codes import Code
-from holdfast_cli import watch
 from tests.simulation.bad_states.of_instances import READINESS_CHECK
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.world import World
@@ -12,9 +11,7 @@ ONE = {"count": 1, "min-ready-secs": 15}
 
 
 @pytest.fixture
-def follow(stage, operator, monkeypatch):
-    monkeypatch.setattr(watch, "sleep", stage.wait)
-    monkeypatch.setattr(watch, "monotonic", lambda: stage.world.clock.now)
+def follow(operator):
     return lambda seconds: operator.run(f"holdfast plan show deploy --watch --timeout {seconds}")
 
 
@@ -37,6 +34,7 @@ def test_a_server_that_passes_its_check_and_then_crashes_is_no_success(stage, fo
     assert result.exit_code == 10, result.output
 
 
+@pytest.mark.slow
 def test_the_time_counts_from_when_it_was_ready(stage, follow):
     deploy(stage)
     ready = stage.world.clock.now
@@ -45,6 +43,7 @@ def test_the_time_counts_from_when_it_was_ready(stage, follow):
     assert 14 < stage.world.clock.now - ready < 25
 
 
+@pytest.mark.slow
 def test_a_crash_loop_is_no_success_between_two_crashes(stage, follow):
     stage.install(pod={"count": 1})
     for _ in range(2):

@@ -143,6 +143,7 @@ def test_an_agent_that_is_away_or_back_without_its_disk_proves_no_copy(stage):
     assert copies() is Status.UNKNOWN
 
 
+@pytest.mark.slow
 def test_a_backup_that_is_too_old_is_named_until_there_is_a_new_one(stage):
     stage.install_with_backups(Settings(Kind.SINGLE, 1, 1, "", "*/2 * * * *"))
     in_force(stage, {"max-backup-age": "3m"})

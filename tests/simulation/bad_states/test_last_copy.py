@@ -5,7 +5,6 @@ import json
 import pytest
 
 from holdfast.core.conditions.codes import Code
-from holdfast_cli import polling
 from tests.simulation.bad_states import test_encryption as encrypted
 from tests.simulation.bad_states.of_moves import host_of, install
 
@@ -110,7 +109,6 @@ def test_a_return_to_a_plain_volume_says_so_before_it_asks(stage, operator):
     plain = stage.volume()
     stage.update(**encrypted.one_volume(True))
     stage.wait(10.0)
-    stage.patch.setattr(polling, "sleep", stage.wait)
     operator.type("holdfast pod move db-0")
     stage.until(lambda: stage.volume() != plain)
     told = operator.run(f"holdfast volumes restore {plain}", answer="n").output

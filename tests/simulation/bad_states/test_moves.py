@@ -34,6 +34,7 @@ def test_a_move_says_its_size_target_and_pause_first_and_its_result_last(stage, 
     assert lines[-1].endswith(f"`holdfast volumes destroy {volume}`.")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_normal_move_raises_no_alarm_however_long_its_pause(stage, operator, count):
     install(stage, pod={"count": count}, task=READY)
@@ -82,6 +83,7 @@ def test_without_watch_a_failure_at_the_start_is_told(stage, operator):
     assert not stage.codes()
 
 
+@pytest.mark.slow
 def test_the_watch_outlives_the_scheduler(stage, operator):
     install(stage)
     stage.world.when(Moment.SEALED, lambda _name: stage.scheduler.die())
@@ -92,6 +94,7 @@ def test_the_watch_outlives_the_scheduler(stage, operator):
     assert len(stage.world.schedulers) > 1
 
 
+@pytest.mark.slow
 def test_the_watch_tells_of_an_instance_that_crashes_on_the_target(stage, operator):
     install(stage, task=READY)
     volume = stage.volume()

@@ -19,6 +19,7 @@ def ends_calmly(stage):
     stage.until(is_healthy)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", [ALL[1:2], ALL])
 def test_the_time_of_a_pause_does_not_count_against_the_resumed(stage, names):
     stage.install(pod={"min-ready-secs": 15}, task=READINESS_CHECK, **WITH_ROLE)
@@ -30,6 +31,7 @@ def test_the_time_of_a_pause_does_not_count_against_the_resumed(stage, names):
     ends_calmly(stage)
 
 
+@pytest.mark.slow
 def test_the_time_of_a_maintenance_does_not_count_against_the_restarted(stage):
     stage.install(pod={"min-ready-secs": 15}, task=READINESS_CHECK)
     host = stage.agent().hostname

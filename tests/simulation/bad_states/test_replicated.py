@@ -90,6 +90,7 @@ def test_a_snapshot_is_taken_restored_and_destroyed_with_its_volume(stage, opera
     stage.until(lambda: len(images) == 1 and not stage.codes())
 
 
+@pytest.mark.slow
 def test_a_growth_restarts_nothing_and_raises_no_alarm(stage, operator):
     install(stage)
     task = stage.task()

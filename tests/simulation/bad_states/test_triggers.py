@@ -91,6 +91,7 @@ def test_stop_suspends_until_a_start_and_pause_until_resume(stage, operator):
     assert "To run it now" in said(operator, "holdfast plan resume job")
 
 
+@pytest.mark.slow
 def test_growth_counts_once_it_is_deployed(stage):
     def resize(count, triggers=GROWS):
         stage.update(**with_triggers(triggers, count=count, **{"allow-decommission": True}))
@@ -207,6 +208,7 @@ def test_a_run_by_hand_that_cannot_end_holds_up_no_password(stage, command):
     applies_password(stage, "db-0", "and the third")
 
 
+@pytest.mark.slow
 def test_a_password_passes_a_stalled_update_with_the_task_that_was_deployed_last(stage):
     install_with_password(stage)
     stage.update(**with_password("2"))

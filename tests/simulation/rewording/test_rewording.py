@@ -76,6 +76,7 @@ def volumes_made(outcome):
     return sum('"CREATE"' in call for call in outcome["calls"])
 
 
+@pytest.mark.slow
 def test_a_drained_instance_keeps_its_volume_with_reworded_records():
     assert simulate(DRAINED, reword_records)["calls"] == plain(DRAINED)["calls"]
     assert "drained" in plain(DRAINED)["codes"]
@@ -88,6 +89,7 @@ def drained_by_its_words(pod):
     return any(task.message.text == causes.DRAINED.text for task in pod.tasks)
 
 
+@pytest.mark.slow
 def test_a_decision_by_the_words_of_a_message_is_found(monkeypatch):
     right, capture = plain(DRAINED), CAPTURES[0]
     monkeypatch.setattr(Pod, "drained", property(drained_by_its_words))
@@ -97,6 +99,7 @@ def test_a_decision_by_the_words_of_a_message_is_found(monkeypatch):
     assert not decide(capture, reword_records)["drained"]
 
 
+@pytest.mark.slow
 def test_a_conversion_that_does_not_know_a_sentence_is_found(monkeypatch):
     right = plain(DRAINED)
     monkeypatch.setattr(format2, "_MESSAGES", ())
@@ -137,6 +140,7 @@ def comparisons(tree, constants_of):
             yield f"line {node.lineno}: {ast.unparse(node)}"
 
 
+@pytest.mark.slow
 def test_no_module_compares_with_a_sentence():
     root = Path(holdfast.__file__).parent
     trees = {
