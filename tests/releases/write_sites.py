@@ -28,12 +28,15 @@ class Site:
     parts: tuple
 
 
-def modules():
-    """Yield the name and the syntax tree of each module that may store records."""
+def modules(*words):
+    """Yield the name and the syntax tree of each module that may store records.
+
+    It parses only those whose text has one of the words.
+    """
     for file in files("**/*.py", SOURCE):
-        path = file.relative_to(SOURCE).with_suffix("")
-        if not str(path).startswith(NOT_WRITERS):
-            yield ".".join(["holdfast", *path.parts]), ast.parse(file.read_text())
+        path, text = file.relative_to(SOURCE).with_suffix(""), file.read_text()
+        if not str(path).startswith(NOT_WRITERS) and any(word in text for word in words):
+            yield ".".join(["holdfast", *path.parts]), ast.parse(text)
 
 
 def functions(tree):
@@ -42,7 +45,7 @@ def functions(tree):
 
 def sites():
     """Yield all places, except those that only delete a record or pass one on."""
-    for name, tree in modules():
+    for name, tree in modules("_write(", "Write(", "writes", "_PATH"):
         for function in functions(tree):
             for path, record in _pairs(function):
                 scope = _Scope(vars(importlib.import_module(name)), tree, function)

@@ -10,6 +10,7 @@ import runpy
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import yaml
 
@@ -166,7 +167,10 @@ NAMES = {
 def tables(root: Path) -> str:
     """Return a Markdown table for each mapping of the release that is checked out there."""
     mappings = runpy.run_path(str(root / "docs_site" / "svc_keys.py"))["MAPPINGS"]
-    return "".join(_table(title, keys, PLACES[title]) for title, _, keys in mappings)
+    # These documents are plain YAML, and the parser in Python would take most of the time.
+    parse = yaml.parse
+    with patch.object(yaml, "parse", lambda text, Loader: parse(text, yaml.CSafeLoader)):
+        return "".join(_table(title, keys, PLACES[title]) for title, _, keys in mappings)
 
 
 def _table(title: str, keys: Any, at: Steps) -> str:

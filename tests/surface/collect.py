@@ -3,7 +3,7 @@
 Usage: python -m tests.surface.collect SOURCE [OTHER_SOURCE OTHER_BIN]
 
 SOURCE is its checkout. With the checkout and the programs of another release, it uses that
-release's scheduler.
+release's scheduler, and prints only what it observes.
 """
 
 import os
@@ -40,23 +40,26 @@ def _collect(source, schedulers_source=None, programs=PROGRAMS):
     # Read as text: this Python may be that of another release than the schedulers'.
     vocabulary = (schedulers_source or source) / "scheduler/holdfast/service/vocabulary.py"
     has_min_ready = "min-ready-secs" in vocabulary.read_text()  # by default instances wait 15 s
-    # Before the schedulers start: after 30 s an instance without an agent counts as stalled.
-    parts = {part.__name__: set(part(source)) for part in declared.PARTS}
+    declarations = () if schedulers_source else declared.PARTS
     with (
         tempfile.TemporaryDirectory() as folder,
-        scheduler(
+        scheduler(Path(folder, "multi"), "--multi", "many", programs=programs) as multi,
+    ):
+        user = observed.add_service(multi)  # first, because it has all defaults and waits that long
+        # Before the next start: after 30 s an instance without an agent counts as stalled.
+        parts = {part.__name__: set(part(source)) for part in declarations}
+        with scheduler(
             Path(folder, "single"),
             DEFINITIONS / "svc.yml",
             programs=programs,
             HAS_MIN_READY=str(has_min_ready).lower(),
-        ) as single,
-        scheduler(Path(folder, "multi"), "--multi", "many", programs=programs) as multi,
-    ):
-        parts["one_service"] = observed.one_service(single)
-        parts["many_services"] = observed.many_services(multi)
+        ) as single:
+            parts["one_service"] = observed.one_service(single)
+        parts["many_services"] = observed.many_services(user)
     facts = set().union(*parts.values())
     empty = [name for name, found in parts.items() if not found]
-    empty += set(KINDS) - {fact.split()[0] for fact in facts}
+    if declarations:
+        empty += set(KINDS) - {fact.split()[0] for fact in facts}
     assert not empty, f"collected nothing for {', '.join(empty)}"
     return sorted(facts)
 

@@ -246,8 +246,8 @@ def _uninstall(user):
     user.holdfast("uninstall --yes-uninstall db --json")
 
 
-def many_services(scheduler):
-    """Return the facts of a scheduler that was started with --multi."""
+def add_service(scheduler):
+    """Add a service to a scheduler that was started with --multi, and return its user."""
     user = User(scheduler, "multi", set())
     user.situation = "many services"
     scheduler.wait_until("it is subscribed", lambda: scheduler.ask("GET", "/v1/health").ok)
@@ -256,6 +256,11 @@ def many_services(scheduler):
     user.holdfast("service update {small} --env-file {env}")
     assert user.holdfast("service add {small} --env-file {env} --json")
     user.holdfast("service add {small} --env-file {env}")
+    return user
+
+
+def many_services(user):
+    """Return the facts of the scheduler of `add_service`."""
     user.wait_until_deployed("/v1/service/small")
     user.read_all(READS_OF_MANY, ("multi", "multi/small", "health", "service/small/pod"))
     _defaults(user)

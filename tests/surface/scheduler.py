@@ -43,7 +43,7 @@ class Scheduler:
                     return
             except requests.ConnectionError:
                 pass  # it is starting
-            time.sleep(0.03)
+            time.sleep(0.1)
         log = (self.folder / "log").read_text()[-4000:]
         raise AssertionError(f"Waited in vain until {what}. The scheduler's log ends with:\n{log}")
 

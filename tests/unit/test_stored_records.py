@@ -149,10 +149,7 @@ def assert_nothing_is_touched(capture, scheduler):
     assert not any(view.quarantined or view.refused for view in scheduler.services.values())
 
 
-@each_capture
-def test_tasks_volumes_and_states_are_those_that_the_release_showed(capture):
-    scheduler = Reopened(capture, upgraded(capture))
-    assert_as_the_release_said(capture, scheduler)
+def assert_causes_and_orders_are_kept(capture, scheduler):
     view = scheduler.services[main_service(capture)]
     retired = {"node-1": CauseCode.OPERATOR_REPLACE}
     if capture.about["format"] >= FIRST_WITH_BACKUPS:
@@ -178,8 +175,10 @@ def test_tasks_volumes_and_states_are_those_that_the_release_showed(capture):
 
 
 @each_capture
-def test_hours_of_offers_and_statuses_change_nothing_nor_does_the_next_start(capture):
+def test_all_is_as_the_release_showed_also_after_hours_and_after_the_next_start(capture):
     scheduler = Reopened(capture, upgraded(capture))
+    assert_as_the_release_said(capture, scheduler)
+    assert_causes_and_orders_are_kept(capture, scheduler)
     scheduler.run(HOURS)
     assert_nothing_is_touched(capture, scheduler)
     assert_as_the_release_said(capture, scheduler)
@@ -189,7 +188,7 @@ def test_hours_of_offers_and_statuses_change_nothing_nor_does_the_next_start(cap
 
 
 @each_capture
-def test_an_instance_starts_on_its_own_volume_when_its_maintenance_ends(capture):
+def test_a_maintenance_ends_on_the_same_volume_and_the_update_goes_on_with_its_canary(capture):
     scheduler = Reopened(capture, upgraded(capture))
     closed = answers(capture)["instances"]["closed-0"]
     scheduler.command(main_service(capture), Verb.MAINTENANCE_END, closed["agent"])
@@ -199,10 +198,6 @@ def test_an_instance_starts_on_its_own_volume_when_its_maintenance_ends(capture)
     volumes = [disk["persistence"]["id"] for disk in disks if "persistence" in disk]
     assert (task["name"], volumes) == ("closed-0-server", [closed["volumes"][0]["id"]])
 
-
-@each_capture
-def test_the_update_goes_on_with_the_canary_that_waited(capture):
-    scheduler = Reopened(capture, upgraded(capture))
     scheduler.command(main_service(capture), Verb.PLAN_CONTINUE, "deploy", phase="web")
     killed = {kill.task_id for kill in scheduler.of(ef.Kill)}
     assert killed == {task_id(capture, "slow-0"), task_id(capture, "web-1")}

@@ -14,7 +14,7 @@ from tests.surface.facts import broken, frozen
 
 @pytest.mark.timeout(900)
 def test_all_that_a_release_offered_is_still_there():
-    """One test for all releases: collecting takes a minute, and longer on a busy machine."""
+    """One test for all releases: collecting is what takes the time."""
     released, problems = frozen(), []
     of_any = broken(set().union(*released.values()), surface(PRESENT))
     for version, facts in released.items():

@@ -77,11 +77,12 @@ def test_each_key_that_can_be_written_is_read(written):
 
 def test_each_key_that_an_encoder_names_is_listed(written):
     listed = {word for place, _ in only_keys(written) for word in re.findall(r"\w+", place)}
+    endings = "_to_json", "to_record"
     encoders = [
         function
-        for _, tree in write_sites.modules()
+        for _, tree in write_sites.modules(*endings)
         for function in write_sites.functions(tree)
-        if function.name.endswith(("_to_json", "to_record"))
+        if function.name.endswith(endings)
     ]
     for encoder in some(encoders, "encoders"):
         nodes = list(ast.walk(encoder))
