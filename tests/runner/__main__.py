@@ -60,7 +60,6 @@ def main(arguments):
     options = parser.parse_args(arguments)
     began = time.monotonic()
 
-    print("== checks", flush=True)
     failed, tiers = check_and_collect({} if options.list else stages.CHECKS)
     slow, heavy = in_turn(tiers) if options.all else ([], [])
     if options.list:
