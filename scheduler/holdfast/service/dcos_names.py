@@ -50,18 +50,24 @@ _KINDS = (
         "their addresses",
     ),
 )
+_CLUES = (USUAL_DOMAINS.tasks, USUAL_DOMAINS.vips, "_HOST", ".zk", ".mesos")
+"""Each match contains one of these. The patterns are too slow to search all templates."""
 
 
 def dcos_names(
     spec: ServiceSpec, settings: Mapping[str, str], locate: Locate = nowhere
 ) -> Iterator[Problem]:
     """Yield one warning for each kind of name that is used and has no domain set."""
+    texts = [
+        (path, text)
+        for pod in spec.pods
+        for path, text in _texts(pod)
+        if any(clue in text for clue in _CLUES)
+    ]
     for kind in _KINDS:
         elsewhere = settings.get(kind.setting)
         wanted = re.compile(kind.fixed if elsewhere else f"{kind.fixed}|{kind.usual}")
-        places = sorted(
-            {locate(path) for pod in spec.pods for path, text in _texts(pod) if wanted.search(text)}
-        )
+        places = sorted({locate(path) for path, text in texts if wanted.search(text)})
         if places:
             (line, shown), *others = places
             more = also([str(number) if number else path for number, path in others])
