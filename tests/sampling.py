@@ -5,8 +5,9 @@ from hypothesis import settings
 
 
 def sample(cases, *quick):
-    """Return the values of one parameter, with all but the `quick` ones marked `slow`."""
+    """Return the values of one parameter, marked `slow` except for `quick`, or else the first."""
     cases = list(cases)
+    quick = quick or cases[:1]
     assert all(each in cases for each in quick), f"{quick} are not all among {cases}"
     return [each if each in quick else pytest.param(each, marks=pytest.mark.slow) for each in cases]
 

@@ -1,7 +1,4 @@
-"""The simulated repository behaves as restic does: each scenario runs on both, through the port.
-
-Each start of restic takes half a second, so only the first scenario is in every run.
-"""
+"""The simulated repository behaves as restic does: each scenario runs on both, through the port."""
 
 import random
 
@@ -11,7 +8,7 @@ from holdfast.backup.agent import restic as real
 from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.core.repository.contents import seconds
 from holdfast.core.repository.trouble import Failed, Trouble
-from tests.restics import restic  # noqa: F401 (a fixture)
+from tests.restics import quick_init, restic  # noqa: F401 (a fixture)
 from tests.simulation.backups import repository as simulated
 from tests.simulation.clock import START, Clock
 
@@ -27,6 +24,9 @@ class Simulated:
 
     def open(self, password=simulated.PASSWORD):
         return simulated.Restic(self._storage, FOLDER, simulated.AtOnce(START, password))
+
+    def create(self):
+        self.open().create()
 
     def blocks(self):
         return sorted(self._storage.folders[FOLDER].blocks & {OLD, NEW})
@@ -52,6 +52,9 @@ class Real:
     def open(self, password=simulated.PASSWORD):
         environment = {"RESTIC_REPOSITORY": self._url, "RESTIC_PASSWORD": password}
         return real.Restic(self._program, environment, FOLDER)
+
+    def create(self):
+        quick_init(self._root / FOLDER, simulated.PASSWORD)
 
     def blocks(self):
         files = (self._root / FOLDER / "data").glob("*/*")
@@ -87,8 +90,8 @@ def read(repository, snapshot):
 
 def with_a_backup(storage):
     """Return the repository, the id of its snapshot, and the block of that."""
+    storage.create()
     repository = storage.open()
-    repository.create()
     snapshot = repository.save("data", ["data", "run=1"], [OLD])
     (block,) = storage.blocks()
     return repository, snapshot, block

@@ -88,6 +88,7 @@ def server(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[psutil.Pr
     process.wait()
 
 
+@pytest.mark.slow
 @needs_restic
 def test_a_copy_is_as_the_volume_was_at_one_moment(
     disk: Path, server: psutil.Process, tmp_path: Path

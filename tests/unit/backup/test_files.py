@@ -119,6 +119,7 @@ def test_an_ordinary_user_restores_read_only_files_with_attributes(not_root, blo
         assert each.is_dir() or (new / each.name).read_bytes() == each.read_bytes()
 
 
+@pytest.mark.slow
 @needs_restic
 def test_a_restore_beside_the_volume_fails_and_a_failed_one_has_its_last_words(tmp_path):
     archive = Archive(tmp_path)

@@ -173,7 +173,7 @@ def test_a_revoked_key_or_a_missing_program_is_no_empty_repository(tmp_path, mon
 
     monkeypatch.setattr(listing, "SECONDS", 3.0)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refusing) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         revoked = Shelf(tmp_path, f"s3:http://127.0.0.1:{server.server_port}/bucket", **S3).find()
         server.shutdown()
     no_rclone = Shelf(tmp_path, "rclone:remote:backups", PATH="/nonexistent").find()

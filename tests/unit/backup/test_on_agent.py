@@ -25,6 +25,7 @@ from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast_executor.contract import ENV_LAUNCH, progress_file
 from holdfast_executor.contract.task_state import state_file
 from tests.restics import quick_init, restic  # noqa: F401
+from tests.sampling import sample
 from tests.unit.backup.archive import (
     PASSWORD,
     Archive,
@@ -85,8 +86,9 @@ def test_the_program_has_all_that_it_imports_in_the_syntax_of_python_3_8():
 
 
 @pytest.mark.usefixtures("restic")
-def test_what_was_backed_up_is_restored(tmp_path):
-    archive = Archive(tmp_path, is_new=True)
+@pytest.mark.parametrize("is_new", sample([False, True]))
+def test_what_was_backed_up_is_restored(tmp_path, is_new):
+    archive = Archive(tmp_path, is_new)
     assert archive.run("echo one; echo two", run=17) == ""
     (backup,) = archive.backups()
     assert archive.told == f"backup {backup.short_id} of db-0: 8 bytes\n"
@@ -287,6 +289,7 @@ def test_also_when_the_backup_is_ended(archive, number):
     assert len(archive.backups()) == 1
 
 
+@pytest.mark.slow
 def test_an_instance_that_is_not_the_chosen_member_makes_no_backup(archive):
     assert archive.run(**ORDER, member="test -e chosen") == ""
     assert not (archive.folder / "order").exists()
@@ -295,6 +298,7 @@ def test_an_instance_that_is_not_the_chosen_member_makes_no_backup(archive):
     assert len(archive.backups()) == 1
 
 
+@pytest.mark.slow
 @needs_root
 def test_a_full_disk_of_the_agent_is_told_and_left_as_it_was(archive):
     archive.sandbox = archive.folder / "sandbox"
@@ -419,6 +423,7 @@ def test_a_trial_changes_nothing_behind_the_links_of_the_service(archive, tmp_pa
     assert (disk / "log").read_text() == "live"
 
 
+@pytest.mark.slow
 def test_a_trial_reaches_no_file_of_the_service_through_proc(archive):
     (archive.folder / "data/live").touch()
     assert archive.run("echo one") == ""
@@ -426,6 +431,7 @@ def test_a_trial_reaches_no_file_of_the_service_through_proc(archive):
     assert archive.verify(verify=check) == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("link", [".holdfast-backup", ".holdfast-backup/nightly.lock"])
 def test_a_backup_follows_no_link_in_place_of_its_own_files(archive, link):
     outside = archive.folder / "outside"
@@ -439,6 +445,7 @@ def test_a_backup_follows_no_link_in_place_of_its_own_files(archive, link):
     assert [each.read_text() for each in outside.iterdir()] == ["of root"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["stop", "timeout"])
 def test_a_backup_that_is_to_end_gets_no_manifest_though_its_command_succeeds(archive, way):
     command = "trap 'exit 0' TERM; echo half; touch begun; while :; do sleep 0.1; done"
@@ -480,6 +487,7 @@ def test_keep_removes_old_backups_of_all_members_and_tells_prune_what_is_left(ar
     assert (kept["id"], kept["notes"]) == (archive.backups()[0].short_id, {"WAL": "7"})
 
 
+@pytest.mark.slow
 def test_notes_reach_the_restore_without_secrets(archive):
     archive.variables |= {"HOLDFAST_SECRET_VARIABLES": "PIN", "PIN": "open-sesame"}
     note = 'cd /; echo VERSION=15 >>"$BACKUP_NOTES"; echo "LOGIN=me $PIN" >>"$BACKUP_NOTES"'
@@ -492,6 +500,7 @@ def test_notes_reach_the_restore_without_secrets(archive):
     assert archive.trouble is Trouble.RESTORE_REFUSED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("disk", ["usual", pytest.param("ramfs", marks=needs_root)])
 def test_a_volume_is_marked_until_its_restore_is_complete(archive, disk, request):
     data = archive.folder / "data"
@@ -507,6 +516,7 @@ def test_a_volume_is_marked_until_its_restore_is_complete(archive, disk, request
     assert (os.listdir(data), half_restored.mark_of(data)) == (["all"], None)
 
 
+@pytest.mark.slow
 def test_a_snapshot_keeps_attributes_and_acls_and_passes_over_what_is_no_data(archive):
     data = archive.folder / "data"
     for name in ("lost+found", ".holdfast-snapshot", "folder/lost+found"):
@@ -550,6 +560,7 @@ def test_a_backup_during_which_the_server_restarts_pushes_out_no_clean_one(archi
     assert [each.killed for each in archive.backups()] == [("server",), ()]
 
 
+@pytest.mark.slow
 def test_the_last_line_has_what_the_commands_of_a_restore_report(archive):
     assert archive.run("echo rows") == ""
     said = "cat >back; echo RESTORED: one; echo RESTORED PARTLY: two >&2; seq 3000"

@@ -29,6 +29,13 @@ def archive(folder: Path, password: str = "a-secret", name: str = "safe") -> Rec
     return RecordsArchive(read_repositories(folder / "repositories.yml"), "/team/db")
 
 
+@pytest.fixture
+def created(tmp_path):
+    """The key of a folder that exists already: `restic init` takes seconds."""
+    return quick_init(tmp_path / "safe" / records_folder("/team/db"), "a-secret")
+
+
+@pytest.mark.slow
 def test_records_come_back_as_they_were(tmp_path: Path) -> None:
     copies = archive(tmp_path)
     assert copies.times() == {}
@@ -44,6 +51,7 @@ def test_records_come_back_as_they_were(tmp_path: Path) -> None:
         copies.load("12345678")
 
 
+@pytest.mark.usefixtures("created")
 def test_a_wrong_password_or_repository_is_told(tmp_path: Path) -> None:
     archive(tmp_path).save({})
     with pytest.raises(NoCopy, match="wrong password"):
@@ -60,6 +68,7 @@ def test_a_disk_that_is_not_mounted_is_not_said_to_have_no_copy(tmp_path: Path) 
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("created")
 def test_old_copies_go_without_a_home_and_their_blocks_only_after_them(tmp_path, monkeypatch):
     for name in ("HOME", "XDG_CACHE_HOME"):
         monkeypatch.delenv(name, raising=False)
@@ -77,14 +86,15 @@ def test_old_copies_go_without_a_home_and_their_blocks_only_after_them(tmp_path,
 
 
 @pytest.mark.slow
-def test_a_new_copy_stays_beside_those_of_a_clock_that_was_ahead(tmp_path, monkeypatch):
+def test_a_new_copy_stays_beside_those_of_a_clock_that_was_ahead(tmp_path, monkeypatch, created):
     monkeypatch.setattr(records, "KEEP", {"last": 1})
     copies, place = archive(tmp_path), tmp_path / "safe" / records_folder("/team/db")
-    write_snapshot(place, quick_init(place, "a-secret"), datetime.now(UTC) + timedelta(days=1))
+    write_snapshot(place, created, datetime.now(UTC) + timedelta(days=1))
     copies.save({})
     assert len(copies.times()) == 2
 
 
+@pytest.mark.usefixtures("created")
 def test_a_copy_that_fails_is_made_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("FIRST_SECONDS", "AGAIN_SECONDS", "EVERY_SECONDS"):
         monkeypatch.setattr(records, name, 0.01)

@@ -119,6 +119,7 @@ def test_own_cpu_is_told_apart() -> None:
     assert used.machine > 0
 
 
+@pytest.mark.slow
 def test_the_core_is_measured_on_what_it_really_does() -> None:
     spec = workload.service(10)
     ledger = in_memory.launched(spec)
@@ -127,6 +128,7 @@ def test_the_core_is_measured_on_what_it_really_does() -> None:
     assert core.restart(10).pods == 10, "the start that is measured reads the records"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
 def test_the_backups_that_are_measured_bring_all_data_back(tmp_path, monkeypatch):
     bench = Bench(tmp_path)

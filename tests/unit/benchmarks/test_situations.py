@@ -11,6 +11,7 @@ from benchmarks.situations import NAME, SITUATIONS, Situation
 from holdfast.core import events as ev
 from holdfast.core.effects import Decline, Write
 from holdfast.core.pacing import SLICE
+from tests.sampling import sample
 from tests.unit.core.offers.test_work import calls
 
 FEW, MANY = 75, 300
@@ -26,13 +27,14 @@ def calls_in(situation: Situation, batches: int = 4) -> int:
     return calls(lambda: [stepper.tell(batch) for batch in taken])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(SITUATIONS.keys() - {"100 statuses"}))
 def test_the_work_does_not_grow_with_the_pods(name: str) -> None:
     few, many = (calls_in(SITUATIONS[name](pods)) for pods in (FEW, MANY))
     assert many <= few * SURPLUS
 
 
-@pytest.mark.parametrize("name", sorted(SITUATIONS.keys() - {"tick, idle"}))
+@pytest.mark.parametrize("name", sample(sorted(SITUATIONS.keys() - {"tick, idle"})))
 def test_the_measured_events_reach_the_core(name: str) -> None:
     """Events that the core ignores would be fast, and prove nothing."""
     stepper, events = SITUATIONS[name](15)
@@ -50,6 +52,7 @@ def test_a_status_makes_as_many_calls_with_many_services() -> None:
     assert many <= one * SURPLUS
 
 
+@pytest.mark.slow
 def test_a_step_is_short_however_many_instances_change() -> None:
     def most_calls(pods: int) -> int:
         stepper = situations.stored_service(situations.Definition(pods))
@@ -62,6 +65,7 @@ def test_a_step_is_short_however_many_instances_change() -> None:
     assert most_calls(66 * SLICE) <= most_calls(44 * SLICE) * SURPLUS  # each slice is full by then
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "most"),
     [
@@ -83,6 +87,7 @@ def test_a_command_makes_few_calls_for_each_instance(command, most: int) -> None
     assert calls_with(10 * SLICE) - calls_with(5 * SLICE) <= 5 * SLICE * most
 
 
+@pytest.mark.slow
 def test_the_instances_that_fail_their_check_are_not_counted_for_each_of_them() -> None:
     def calls_for_each(pods: int) -> float:
         definition = situations.Definition(pods, task=situations.CHECK)

@@ -7,7 +7,7 @@ instance has run, and on which volumes. By that each answer is judged.
 from dataclasses import dataclass, replace
 from typing import Any
 
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from holdfast.core.records.ledger import Ledger
@@ -26,6 +26,7 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
+from tests.sampling import examples
 from tests.unit.core.made_up_offers import UNIQUE_HOST, service
 from tests.unit.core.world import CRASHES, RUNS, Agent, Json, World
 
@@ -258,7 +259,7 @@ REFUSED = ("node", REFUSES)
 MORE = (("more", 50),)
 
 
-@settings(max_examples=25, derandomize=True)
+@examples(25)
 @example(
     None,
     [

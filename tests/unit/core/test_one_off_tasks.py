@@ -29,6 +29,7 @@ def running(spec: ServiceSpec) -> World:
 FORMAT, NODE = "db-0-format", "db-0-node"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("deploy", [STEPS, ()], ids=["steps", "one step"])
 @pytest.mark.parametrize(
     "change",

@@ -194,6 +194,7 @@ def test_retired_reservations_are_part_of_it() -> None:
     assert all(agent.reserved == {} for agent in world.agents.values())
 
 
+@pytest.mark.slow
 def test_the_environment_begins_it_and_goes_on_with_it_after_each_crash() -> None:
     world = deployed()
     world.start_uninstall(SPEC)

@@ -5,6 +5,7 @@ its ExecutorInfo; an executor ends with its last task. Each task does what its `
 """
 
 import itertools
+import pickle
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -85,11 +86,24 @@ class Agent:
     hostname: str = ""
     gpus: int = 0
     free_disk: float = 10_000.0
+    _last_offer: tuple[Any, Any] = (None, None)
 
     def executors(self) -> dict[str, Json]:
         return {t.executor_id: t.info["executor"] for t in self.tasks.values()}
 
     def offer(self, id_: str, free_cpus: float) -> Offer:
+        """Most rounds change nothing on an agent, so its last offer is used again."""
+        infos = [task.info for task in self.tasks.values()]
+        state = pickle.dumps(
+            (self.number, self.reserved, infos, free_cpus, self.free_disk, self.gpus)
+        )
+        if self._last_offer[0] != state:
+            self._last_offer = state, self._new_offer(free_cpus)
+        made = self._last_offer[1]
+        host = self.hostname or made.hostname
+        return replace(made, id=id_, unavailability=self.unavailability, hostname=host)
+
+    def _new_offer(self, free_cpus: float) -> Offer:
         holders = [*(t.info for t in self.tasks.values()), *self.executors().values()]
         used = [resource for holder in holders for resource in holder["resources"]]
         used = [resource for resource in used if "reservations" in resource]
@@ -114,16 +128,9 @@ class Agent:
             assert amount >= 0, f"{key} is used more than it is reserved"
             if amount:
                 offered.append({**resource, "scalar": {"value": amount / 1000}})
-        made = offer(
-            self.number,
-            id_=id_,
-            reserved=offered,
-            cpus=free_cpus,
-            disk=self.free_disk,
-            gpus=self.gpus,
+        return offer(
+            self.number, reserved=offered, cpus=free_cpus, disk=self.free_disk, gpus=self.gpus
         )
-        host = self.hostname or made.hostname
-        return replace(made, unavailability=self.unavailability, hostname=host)
 
     def apply(self, operation: Json) -> None:
         kind = operation["type"]

@@ -29,6 +29,7 @@ ending.stop.wait()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGINT"])
 def test_a_signal_in_the_middle_of_a_line_of_the_log_ends_it(name):
     command = [sys.executable, "-c", PROGRAM.format(name=name)]

@@ -246,7 +246,7 @@ class FakeAgent:
 
 
 class RunningExecutor:
-    """A process of the executor with its sandbox."""
+    """A process of the executor with its sandbox. `patch` is Python that runs in it first."""
 
     def __init__(
         self,
@@ -255,12 +255,14 @@ class RunningExecutor:
         sandbox: Path,
         python: str = sys.executable,
         checkpoint: bool = True,
+        patch: str = "",
         **variables: str,
     ) -> None:
         self.agent = agent
         self.sandbox = sandbox
         shutil.copy(archive, sandbox / ARCHIVE_NAME)
         command = start_command(digest(archive)).replace("python3", python, 1)
+        command = command.replace("sys.exit(main())", f"{patch}\nsys.exit(main())")
         environment = {
             "PATH": os.environ["PATH"],
             "MESOS_AGENT_ENDPOINT": f"127.0.0.1:{agent.port}",

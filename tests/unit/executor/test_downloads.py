@@ -514,6 +514,7 @@ def test_a_wrong_file_is_not_unpacked_and_nothing_runs(agent, start, serve):
     assert not {"ran", "db", NAME} & set(os.listdir(executor.sandbox))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variables", "warning"),
     [({}, ""), ({ENV_CACHE_MB: "0"}, ""), ({ENV_CACHE_DIR: "/no/such"}, "nothing is cached")],

@@ -177,6 +177,7 @@ def test_the_search_finds_what_is_on_a_plain_volume(machines):
     assert ENCRYPTED_LABEL not in labels(status)
 
 
+@pytest.mark.slow
 @needs_loop_disks
 def test_a_server_that_root_starts_as_another_user_reaches_its_data(machines):
     machine, key = machines(whole=True), new_key()
@@ -204,6 +205,7 @@ def test_a_task_in_an_image_dumps_no_core_unless_svc_yml_says_so(machines, asked
     assert (executor.read("stdout") != "0\n") == (asked and before[1] != 0)
 
 
+@pytest.mark.slow
 @needs_loop_disks
 def test_tasks_get_an_encrypted_tmpdir_unless_they_have_their_own(machines):
     machine, key, marker = machines(), new_key(), os.urandom(12).hex()
@@ -240,6 +242,7 @@ def test_a_backup_without_encrypted_volumes_can_ask_for_a_folder(machines):
     assert len(identifier) == 32
 
 
+@pytest.mark.slow
 @needs_loop_disks
 def test_the_keys_of_a_killed_executor_are_removed(machines):
     machine, key = machines(), new_key()
@@ -259,6 +262,7 @@ def test_the_keys_of_a_killed_executor_are_removed(machines):
         next(machine.volume.iterdir()).read_text()
 
 
+@pytest.mark.slow
 @needs_loop_disks
 def test_the_next_executor_removes_the_keys_of_a_destroyed_container(machines):
     machine, key = machines(), new_key()
@@ -314,6 +318,7 @@ def test_a_plain_folder_is_never_taken_for_the_volume(machines, whole):
     assert not machine.disk.has_key(key.identifier)
 
 
+@pytest.mark.slow
 @needs_loop_disks
 def test_a_disk_that_cannot_encrypt_is_named_with_a_command_that_works(machines):
     machine, key = machines(encrypt=False), new_key()
@@ -335,6 +340,7 @@ def test_a_disk_that_cannot_encrypt_is_named_with_a_command_that_works(machines)
     machine.run(with_key("touch data/rows", key))
 
 
+@pytest.mark.slow
 @needs_loop_disks
 def test_other_file_systems_and_inherited_keys_cannot_encrypt(machines):
     machine, key = machines(), new_key()
@@ -359,6 +365,7 @@ def test_the_probe_tells_a_key_that_has_not_come_yet_from_one_that_was_removed(m
     assert "key was removed" in probe(str(volume), good.folder, good.writer).error
 
 
+@pytest.mark.slow
 @needs_loop_disks
 @pytest.mark.parametrize("was_encrypted", [False, True])
 def test_a_move_encrypts_a_volume_or_changes_its_key(machines, was_encrypted):

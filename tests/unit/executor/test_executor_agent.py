@@ -7,26 +7,23 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor import updates
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 
 
-def test_updates_are_sent_again_until_acknowledged(
-    agent: FakeAgent, executor: RunningExecutor
-) -> None:
+def test_updates_are_sent_again_until_acknowledged(agent, start_executor):
+    executor = start_executor(patch="import holdfast_executor.updates as u; u.FIRST_RETRY = 0.2")
     agent.acknowledge = False
     executor.launch("true")
     agent.status("TASK_FINISHED")
     again = eventually(
-        lambda: [s for s in agent.updates[2:] if s["state"] == "TASK_FINISHED"],
+        lambda: [s for s in agent.updates if s["state"] == "TASK_FINISHED"][1:],
         "the update comes again",
-        timeout=updates.FIRST_RETRY + 10,
     )
     assert again[0]["uuid"] == agent.status("TASK_FINISHED")["uuid"]
     assert executor.process.poll() is None
-    for status in agent.updates[:2]:
-        agent.ack(status)
+    for state in ("TASK_RUNNING", "TASK_FINISHED"):
+        agent.ack(agent.status(state))
     assert executor.wait() == 0
 
 
@@ -222,7 +219,8 @@ def test_outside_of_an_agent_it_says_so(
 def certificate(tmp_path: Path) -> tuple[Path, Path]:
     """A self-signed certificate for 127.0.0.1 and its key."""
     certificate, key = tmp_path / "certificate.pem", tmp_path / "key.pem"
-    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2"]
+    command = ["openssl", "req", "-x509", "-newkey", "ec", "-nodes", "-days", "2"]
+    command += ["-pkeyopt", "ec_paramgen_curve:P-256"]
     command += ["-subj", "/CN=agent", "-addext", "subjectAltName=IP:127.0.0.1"]
     command += ["-keyout", str(key), "-out", str(certificate)]
     subprocess.run(command, check=True, capture_output=True)

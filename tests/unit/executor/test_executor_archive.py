@@ -24,6 +24,7 @@ PACKAGE = Path(holdfast_executor.__file__).parent
 SOURCES = sorted(PACKAGE.rglob("*.py"))
 
 
+@pytest.mark.slow
 def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
     digests = {digest(build(tmp_path / "here"))}
     program = (
@@ -46,6 +47,7 @@ def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
     assert len(digests) == 1
 
 
+@pytest.mark.slow
 def test_pythons_cache_does_not_change_the_bytes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -257,7 +257,10 @@ def test_a_check_that_takes_too_long_is_no_success(
     executor.launch(
         launch_of("sleep 600"),
         health_check=check(
-            "echo $$ >> checks; sleep 600", timeout_seconds=0.5, consecutive_failures=1
+            "echo $$ >> checks; sleep 600",
+            timeout_seconds=0.5,
+            consecutive_failures=1,
+            grace_period_seconds=0,
         ),
     )
     assert "no result within 0.5 s" in agent.status("TASK_KILLED")["message"]
@@ -286,6 +289,7 @@ def test_a_container_outlives_its_agent(
     assert executor.wait() == 0
 
 
+@pytest.mark.slow
 def test_without_an_agent_that_comes_back_it_is_ended_all_the_same(
     agent: FakeAgent, start_executor: Callable[..., RunningExecutor]
 ) -> None:

@@ -19,6 +19,7 @@ from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes import meter
 from holdfast_executor.volumes.probe import Probe, probe
+from tests.sampling import sample
 from tests.unit.executor.fake_agent import eventually
 from tests.unit.executor.test_executor_tasks import readiness
 
@@ -212,7 +213,7 @@ sys.stdin.read()
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-@pytest.mark.parametrize("how", ["open", "mapped", "chroot"])
+@pytest.mark.parametrize("how", sample(["open", "mapped", "chroot"]))
 def test_a_deleted_file_counts_once_and_for_its_own_volume_until_it_is_closed(tmp_path, how):
     if how != "open" and os.geteuid():
         pytest.skip("needs root")

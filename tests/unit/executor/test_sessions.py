@@ -81,6 +81,7 @@ def test_input_and_output_of_any_length(holdfast: Holdfast, tmp_path: Path) -> N
     assert out == sent.read_bytes()
 
 
+@pytest.mark.slow
 def test_a_program_that_is_not_there(holdfast: Holdfast) -> None:
     done = holdfast("--", "no-such-program")
     assert b"no-such-program" in done.communicate(timeout=20)[1]
@@ -130,6 +131,7 @@ def test_a_shell_on_a_terminal(holdfast: Holdfast) -> None:
     assert shell.wait(20) == 7
 
 
+@pytest.mark.slow
 def test_nothing_is_left_when_the_operator_leaves(
     holdfast: Holdfast, executor: RunningExecutor
 ) -> None:
@@ -142,6 +144,7 @@ def test_nothing_is_left_when_the_operator_leaves(
     eventually(lambda: executor.members() == before, "only the task is left")
 
 
+@pytest.mark.slow
 def test_the_end_of_the_task_is_that_of_the_command(
     agent: FakeAgent, executor: RunningExecutor, holdfast: Holdfast
 ) -> None:
@@ -158,6 +161,7 @@ def test_the_end_of_the_task_is_that_of_the_command(
     assert executor.members() == []
 
 
+@pytest.mark.slow
 def test_a_command_may_take_its_time(holdfast: Holdfast, monkeypatch: pytest.MonkeyPatch) -> None:
     """Clients that send requests slowly are cut off, those of an open session are not."""
     monkeypatch.setattr(connections, "LIMITS", dict.fromkeys(connections.LIMITS, 1.0))

@@ -153,7 +153,9 @@ def change_awkward_files(top):
         (top / name).chmod(0o500)
 
 
-@pytest.mark.parametrize("move", [0, pytest.param(NOBODY, marks=as_root)], indirect=True)
+@pytest.mark.parametrize(
+    "move", [0, pytest.param(NOBODY, marks=[as_root, pytest.mark.slow])], indirect=True
+)
 def test_awkward_files_and_changes_arrive_exactly(move):
     put_awkward_files(move.source)
     give(move)
@@ -178,6 +180,7 @@ def walk(top):
     ]
 
 
+@pytest.mark.slow
 @as_root
 def test_root_keeps_owners_devices_and_capabilities(move):
     put(move.source / "program", b"x")
@@ -192,6 +195,7 @@ def test_root_keeps_owners_devices_and_capabilities(move):
     assert move.finish(move.sender(), move.receiver()).files == 2
 
 
+@pytest.mark.slow
 @as_root
 @pytest.mark.parametrize(
     ("source", "target"), [("ext4", "xfs"), ("xfs", "btrfs"), ("tmpfs", "ext4")]
@@ -218,6 +222,7 @@ def test_a_full_target_fails_both_ends_and_keeps_its_mark(move, mount):
     assert (move.target / HALF_COPY_MARK).exists()
 
 
+@pytest.mark.slow
 @as_root
 def test_deleting_comes_first_and_holes_take_no_space(move, mount):
     mount(move.target, "tmpfs", 10)
@@ -227,6 +232,7 @@ def test_deleting_comes_first_and_holes_take_no_space(move, mount):
     move.finish(move.sender(), move.receiver())
 
 
+@pytest.mark.slow
 @as_root
 @pytest.mark.parametrize("move", [NOBODY], indirect=True)
 @pytest.mark.parametrize(
@@ -254,6 +260,7 @@ def test_a_half_copy_is_no_foreign_data(move):
     assert move.finish(move.sender(), move.receiver(fresh=True)).files == 1
 
 
+@pytest.mark.slow
 def test_an_end_gives_up_before_it_takes_too_much_memory(move):
     put(move.source / "rows", b"x")
     code, text = move.sender(memory_mb=30).fault()
@@ -261,6 +268,7 @@ def test_an_end_gives_up_before_it_takes_too_much_memory(move):
     assert move.finish(move.sender(memory_mb=96), move.receiver(memory_mb=96)).files == 1
 
 
+@pytest.mark.slow
 def test_rsync_is_required_first_but_only_for_volumes(move):
     put(move.target / "theirs", b"x")
     for end in (move.receiver(path="/nowhere", fresh=True), move.sender(path="/nowhere")):
@@ -275,6 +283,7 @@ def group_of(end):
     return [each.pid for each in processes if each.group == end.process.pid and not each.zombie]
 
 
+@pytest.mark.slow
 def test_a_new_session_continues_after_sigterm(move):
     put(move.source / "a", b"done")
     put(move.source / "b", os.urandom(4 * MB))
@@ -296,6 +305,7 @@ def test_a_new_session_continues_after_sigterm(move):
     assert (move.target / "a").stat().st_ctime_ns == changed
 
 
+@pytest.mark.slow
 def test_the_seal_interrupts_a_pass(move):
     put(move.source / "large", os.urandom(8 * MB))
     receiver, sender = move.receiver(), move.sender(limit=100_000)
@@ -304,6 +314,7 @@ def test_the_seal_interrupts_a_pass(move):
     move.finish(sender, receiver)
 
 
+@pytest.mark.slow
 def test_files_may_come_and_go_during_the_passes(move):
     receiver, sender = move.receiver(), move.sender("sender.forecast.rest = lambda *_: 0")
     deadline, number = time.monotonic() + 1.5, 0
@@ -316,6 +327,7 @@ def test_files_may_come_and_go_during_the_passes(move):
     move.finish(sender, receiver)
 
 
+@pytest.mark.slow
 def test_zeros_that_fill_a_hole_take_space_on_the_target(move):
     put(move.source / "block", b"")
     os.truncate(move.source / "block", 4096)
@@ -327,6 +339,7 @@ def test_zeros_that_fill_a_hole_take_space_on_the_target(move):
     assert (move.target / "block").stat().st_blocks > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("python", working_pythons()[:1], ids=lambda path: Path(path).name)
 def test_the_ends_run_on_the_oldest_python(move, python):
     put_awkward_files(move.source)
@@ -388,6 +401,7 @@ def test_strangers_get_nothing_and_disturb_nothing(move):
         connection.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("silent", [0, 1])
 def test_an_end_gives_up_on_a_silent_peer(move, silent):
     impatient = "link.HEARTBEAT_SECONDS, link.SILENCE_SECONDS, link.FAULT_SECONDS = 0.1, 1.5, 0"
@@ -464,6 +478,7 @@ disk.os = types.SimpleNamespace(**{{**vars(os), "statvfs": statvfs}})
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("look", ["", "disk.require = lambda *_: None"], ids=["ahead", "watcher"])
 def test_a_receiver_leaves_room_on_the_disk_of_its_agent(move, look):
     put(move.source / "large", os.urandom(24 * MB))
@@ -472,6 +487,7 @@ def test_a_receiver_leaves_room_on_the_disk_of_its_agent(move, look):
     assert sum(each.stat().st_size for each in move.target.iterdir()) < (8 * MB if look else MB)
 
 
+@pytest.mark.slow
 def test_holes_are_no_part_of_what_is_to_copy(move):
     put(move.source / "sparse", os.urandom(MB))
     os.truncate(move.source / "sparse", 64 * MB)

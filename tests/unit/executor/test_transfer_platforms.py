@@ -25,6 +25,7 @@ def test_a_python_without_tls_1_3_is_named_as_the_cause(move):
         assert "no TLS 1.3, because it uses OpenSSL 1.0.2k. Install" in text
 
 
+@pytest.mark.slow
 def test_a_hole_that_has_data_is_not_believed(move):
     with (move.source / "file").open("wb") as file:
         file.seek(3 * MB)
@@ -91,6 +92,7 @@ def test_a_write_error_is_reported_although_another_process_has_seen_it(move, mo
         os.close(flusher._folder)
 
 
+@pytest.mark.slow
 def test_an_old_kernel_is_asked_for_the_write_errors_of_each_file(move):
     put(move.source / "file", b"data")
     old_kernel = """
@@ -109,6 +111,7 @@ os.fdatasync = failing
     move.finish(move.sender(), move.receiver(old_kernel))
 
 
+@pytest.mark.slow
 def test_rsync_may_have_secluded_arguments_by_default(move, tmp_path):
     put(move.source / "file", b"data")
     script = f'#!/bin/sh\nRSYNC_PROTECT_ARGS=1 exec {shutil.which("rsync")} "$@"\n'
@@ -117,6 +120,7 @@ def test_rsync_may_have_secluded_arguments_by_default(move, tmp_path):
     move.finish(move.sender(path=str(tmp_path)), move.receiver())
 
 
+@pytest.mark.slow
 def test_python_may_lack_memfd_create(move):
     put(move.source / "file", b"data")
     lacking = "vars(os).pop('memfd_create', None)"

@@ -82,6 +82,7 @@ def test_a_sender_joins_the_server_and_finishes_when_nothing_writes(source, targ
     assert not os.path.exists(f"/proc/{stray}")
 
 
+@pytest.mark.slow
 def test_the_seal_ends_a_daemon_that_no_task_owns(source, target, launches):
     source.launch(SERVER.replace("env -i", "env -i HOLDFAST_LAUNCH=other"), "server")
     stray = int(eventually(lambda: source.read("stray"), "the daemon runs"))
@@ -92,6 +93,7 @@ def test_the_seal_ends_a_daemon_that_no_task_owns(source, target, launches):
     assert not os.path.exists(f"/proc/{stray}")
 
 
+@pytest.mark.slow
 def test_a_sender_that_is_alone_seals_its_executor_at_once(source, target, launches):
     source.launch(launches[0], "sender")
     source.launch("touch ran", "server")

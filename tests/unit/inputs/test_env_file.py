@@ -3,12 +3,13 @@
 import os
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.backup.repositories import read_repositories
 from holdfast.inputs.env_file import env_line, parse_env
 from holdfast.inputs.problems import InputError
+from tests.sampling import examples
 
 
 def parsed(text):
@@ -86,7 +87,7 @@ def test_a_line_of_another_form_is_refused(text, remedy):
     assert "hunter2" not in str(caught.value)
 
 
-@settings(derandomize=True, max_examples=500)
+@examples(500)
 @given(st.text("ab \t'\"#$\\=;`\ufeff\xa0\0"))
 def test_a_value_is_all_after_the_sign_without_one_pair_of_quotes(written):
     """Every release reads it so, and repositories are locked with the result."""

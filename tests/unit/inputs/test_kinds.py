@@ -6,10 +6,11 @@ import tracemalloc
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.inputs import limits
+from tests.sampling import examples
 from tests.unit.inputs.kinds import KINDS, OPTIONS, REFUSALS, YAML
 
 
@@ -180,7 +181,7 @@ PIECES = st.binary(max_size=3) | st.sampled_from(
 
 
 @each("kind", KINDS)
-@settings(derandomize=True, max_examples=60)
+@examples(60)
 @given(edits=st.lists(st.tuples(st.integers(0, 300), st.integers(0, 9), PIECES), max_size=4))
 def test_a_damaged_file_is_read_or_refused_by_name(kind, edits, tmp_path_factory):
     content, folder = kind.text.encode(), tmp_path_factory.mktemp("damaged")

@@ -52,7 +52,7 @@ class LoginServer:
 
         self._server = ThreadingHTTPServer((host, 0), Handler)
         self.url = f"http://{host}:{self._server.server_port}/acs/api/v1/auth/login"
-        threading.Thread(target=self._server.serve_forever, daemon=True).start()
+        threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True).start()
 
     def credential(self, **changed: Any) -> str:
         """The JSON that the account's owner has."""

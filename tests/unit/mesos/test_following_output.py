@@ -13,6 +13,7 @@ from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import read_output
 from holdfast_executor import output
 from holdfast_executor.contract import output_count
+from tests.sampling import sample
 from tests.unit.mesos.sandboxes import WANTED, FolderAgent, Reader
 
 
@@ -32,7 +33,7 @@ def writer(file, limit):
     return closing(output.RotatingFile(str(file), limit))
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", sample(range(4)))
 def test_files_are_rotated_between_any_two_calls(agent, counts, seed):
     """https://github.com/kubernetes/kubernetes/issues/126564"""
     whole = "".join(f"{n} \N{SNOWMAN}\n" for n in range(2000))

@@ -2,14 +2,17 @@
 
 import json
 import shutil
+import socket
 import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from holdfast_package import package
+from holdfast_package.__main__ import main
 from tests.unit.packaging.test_render import FILES, HERE, URL
 
 Run = Callable[..., subprocess.CompletedProcess[str]]
@@ -17,17 +20,24 @@ ROOT = HERE.parent
 
 
 @pytest.fixture
-def run(tmp_path: Path) -> Run:
-    """Run `./package` of a checkout that is set up, in another folder with a built package."""
-    checkout, elsewhere = tmp_path / "check out", tmp_path / "elsewhere"
+def elsewhere(tmp_path: Path) -> Path:
+    """A folder with a built package."""
+    dist = tmp_path / "elsewhere" / "dist"
+    dist.mkdir(parents=True)
+    package.write_repository(package.read(HERE), FILES, URL, dist)
+    return dist.parent
+
+
+@pytest.fixture
+def run(tmp_path: Path, elsewhere: Path) -> Run:
+    """Run `./package` of a checkout that is set up, in another folder."""
+    checkout = tmp_path / "check out"
     (checkout / ".venv" / "bin").mkdir(parents=True)
     (checkout / "universe-package").symlink_to(HERE)
     shutil.copy(ROOT / "package", checkout)
     for name, text in (("setup", "exit 0"), (".venv/bin/python", f'exec "{sys.executable}" "$@"')):
         (checkout / name).write_text(f"#!/bin/sh\n{text}\n")
         (checkout / name).chmod(0o755)
-    (elsewhere / "dist").mkdir(parents=True)
-    package.write_repository(package.read(HERE), FILES, URL, elsewhere / "dist")
 
     def run(*arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
@@ -45,12 +55,13 @@ def run(tmp_path: Path) -> Run:
 REPOSITORY = "dist/stub-universe-holdfast.json"
 
 
-def test_a_path_is_one_of_the_folder_it_is_called_in(run: Run, tmp_path: Path) -> None:
-    (tmp_path / "elsewhere" / "options.json").write_text('{"security": {"unprotected": true}}')
+@pytest.mark.slow
+def test_a_path_is_one_of_the_folder_it_is_called_in(run: Run, elsewhere: Path) -> None:
+    (elsewhere / "options.json").write_text('{"security": {"unprotected": true}}')
     done = run("render", REPOSITORY, "--options", "options.json", "--app-id", "/db")
     assert done.returncode == 0, done.stderr
     app = json.loads(done.stdout)
-    source = tmp_path / "elsewhere" / REPOSITORY
+    source = elsewhere / REPOSITORY
     assert (app["id"], app["labels"]["DCOS_PACKAGE_SOURCE"]) == ("/db", source.as_uri())
 
 
@@ -64,17 +75,18 @@ def test_a_path_is_one_of_the_folder_it_is_called_in(run: Run, tmp_path: Path) -
         (["render", "list.json"], "list.json: expected a repository of one package"),
         (["render", REPOSITORY, "--options", "none.json"], "none.json: cannot be read"),
         (["serve", "none"], "There is no package in none. Build it with `./package build"),
-        (["serve", "dist", "--host", "192.0.2.1"], "Cannot listen on 192.0.2.1:8000"),
+        (["serve", "dist", "--host=127.0.0.1", "--port={}"], "Cannot listen on 127.0.0.1:{}"),
     ],
 )
-def test_what_cannot_be_used_is_named(
-    run: Run, tmp_path: Path, arguments: list[str], message: str
-) -> None:
+def test_what_cannot_be_used_is_named(elsewhere, monkeypatch, arguments, message):
+    monkeypatch.chdir(elsewhere)
     files = {"torn.json": "{", "other.json": '{"packages": []}', "list.json": "[]"}
     for name, text in files.items():
-        (tmp_path / "elsewhere" / name).write_text(text)
-    done = run(*arguments)
-    assert (done.returncode, done.stdout) == (1, "")
+        (elsewhere / name).write_text(text)
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        done = CliRunner().invoke(main, [each.format(port) for each in arguments])
+    assert (done.exit_code, done.stdout) == (1, "")
     assert done.stderr.startswith("Error: ")
-    assert message in done.stderr
+    assert message.format(port) in done.stderr
     assert done.stderr.count("\n") == 1

@@ -4,6 +4,7 @@ import subprocess
 import sys
 from importlib import metadata
 
+import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
@@ -36,6 +37,7 @@ def with_requirements(names: tuple[str, ...]) -> set[str]:
     return found
 
 
+@pytest.mark.slow
 def test_the_plugin_has_what_reads_definitions() -> None:
     told = subprocess.run([sys.executable, "-c", IMPORTS], capture_output=True, text=True)
     assert told.returncode == 0, told.stderr

@@ -10,13 +10,14 @@ from holdfast import ready_made
 from holdfast.secrets.store import variable_of
 from holdfast.service.load import load
 from tests import collecting
+from tests.sampling import sample
 
 ROOT = Path(__file__).parents[3]
 SECTION = (ROOT / "docs" / "installing.md").read_text().partition("## systemd\n")[2]
 SETTINGS = {"FRAMEWORK_ZOOKEEPER": "zk1:2181"}
 
 
-@pytest.mark.parametrize("name", ready_made.names())
+@pytest.mark.parametrize("name", sample(ready_made.names()))
 def test_the_copy_of_each_ready_made_service_is_complete(name: str, tmp_path: Path) -> None:
     (tmp_path / "private" / "credentials").mkdir(parents=True)
     (tmp_path / "services").symlink_to(ROOT / "services")

@@ -150,6 +150,7 @@ def begin_and_end(claims: Path, blocks: Sequence[Block], start: Barrier, number:
     return twice
 
 
+@pytest.mark.slow
 def test_many_that_begin_at_once_never_share_a_block(tmp_path: Path) -> None:
     """From processes of their own, and from few blocks, so that they meet at each."""
     context = multiprocessing.get_context("spawn")

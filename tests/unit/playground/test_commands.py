@@ -12,6 +12,7 @@ from holdfast.service.load import load
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.commands import _print_table, default_directory, playground
 from holdfast_playground.spec import DEFAULT_RESOURCES
+from tests.sampling import sample
 from tests.unit.containing import containing
 
 
@@ -90,7 +91,7 @@ def test_status_is_whole_in_a_pipe(
     assert id_ in line
 
 
-@pytest.mark.parametrize("name", ready_made.names())
+@pytest.mark.parametrize("name", sample(ready_made.names()))
 def test_each_ready_made_service_fits_on_agents_with_the_default_resources(name: str) -> None:
     pairs = (each.strip().split(":") for each in DEFAULT_RESOURCES.split(";"))
     offered = {resource: value for resource, value in pairs if resource != "ports"}

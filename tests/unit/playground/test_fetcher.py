@@ -146,6 +146,7 @@ def test_http_failures_leave_no_file(sandbox: Path, server: str, path: str, reas
     assert list(sandbox.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_a_stalled_download_ends(sandbox: Path, server: str) -> None:
     with pytest.raises(fetcher.FetchError, match="timed out"):
         run(sandbox, item(f"{server}/stalled"), stall_timeout={"nanoseconds": 200_000_000})

@@ -1,5 +1,6 @@
 """The scheduler's driver against a scripted master: what hurt users of the original."""
 
+import socket
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -233,10 +234,14 @@ def test_what_the_master_cannot_read_raises_where_it_was_sent(
     driver.killTask({"value": "t-1"})  # what a master that is away misses is no fault of the caller
 
 
-def test_no_master_for_too_long(told: Told) -> None:
-    driver = MesosSchedulerDriver(told, {"user": "root", "name": "old"}, "127.0.0.1:9", timeout=0)
-    with pytest.raises(TimeoutError, match="no Mesos master for"):
-        driver.run()
+def test_no_master_for_too_long(told: Told, monkeypatch) -> None:
+    monkeypatch.setattr("holdfast.mesos.connection._LEADER_WAIT_SECONDS", 0.05)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{closed.getsockname()[1]}"
+        driver = MesosSchedulerDriver(told, {"user": "root", "name": "old"}, address, timeout=0)
+        with pytest.raises(TimeoutError, match="no Mesos master for"):
+            driver.run()
 
 
 def test_credentials_of_the_environment(

@@ -10,6 +10,7 @@ from holdfast.core.records.lost_definition import UNCONFIRMED
 from holdfast.rebuild.decisions import LOST
 from holdfast_cli import status as cli_status
 from tests.releases.written_keys import DEFAULT, kept
+from tests.sampling import sample
 from tests.unit.core.world import ENDS
 from tests.unit.rebuild.watched import SVC_YML, deployed, read, rebuilt
 
@@ -41,7 +42,7 @@ def test_each_kind_of_record_has_one_entry():
 
 
 @pytest.mark.parametrize("is_stopped", [False, True])
-@pytest.mark.parametrize("wanted", ["serve old", "serve data", "serve new"])
+@pytest.mark.parametrize("wanted", sample(["serve old", "serve data", "serve new"]))
 def test_no_server_starts_with_an_unconfirmed_definition(spec, tmp_path, is_stopped, wanted):
     world = deployed(spec)
     if is_stopped:

@@ -16,6 +16,7 @@ from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
 from holdfast.rebuild.pod import FOUND
+from tests.sampling import sample
 from tests.unit.rebuild.watched import SVC_YML, deployed, read, rebuilt
 
 ALONE = SVC_YML.replace("count: 2", "count: 1")
@@ -54,7 +55,7 @@ def refused(spec, state, why, **choices):
 
 @pytest.mark.parametrize("forgotten", [False, True])
 @pytest.mark.parametrize("stopped", [False, True])
-@pytest.mark.parametrize("replaced", ["never", "by 0.1.0", "by a later release"])
+@pytest.mark.parametrize("replaced", sample(["never", "by 0.1.0", "by a later release"]))
 def test_volumes_without_the_label_stay_with_their_instances(spec, replaced, stopped, forgotten):
     world = deployed(spec)
     if replaced == "by a later release":

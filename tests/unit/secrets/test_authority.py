@@ -116,6 +116,7 @@ def test_a_chain_is_shown_up_to_the_root(own: Authority) -> None:
     assert key.public_key() == issued.certificate.public_key()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("keytool") is None, reason="needs Java")
 def test_java_opens_the_key_stores(own: Authority, tmp_path: Path) -> None:
     below = authority.from_pem(*intermediate(own), "ca.pem")

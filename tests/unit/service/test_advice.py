@@ -23,6 +23,7 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
+from tests.sampling import sample
 from tests.unit.service.definitions import definition, read_template
 
 TASK = TaskSpec(
@@ -121,7 +122,7 @@ def test_told(pod: PodSpec, path: str, message: str) -> None:
     assert message in found
 
 
-@pytest.mark.parametrize("name", ready_made.names())
+@pytest.mark.parametrize("name", sample(ready_made.names()))
 def test_ready_made_services_need_no_advice_but_on_their_settings(name: str) -> None:
     spec = load(ready_made.SERVICES / name / "svc.yml", {"FRAMEWORK_ZOOKEEPER": "z:1"})
     assert {problem.path.rpartition(".")[2] for problem in advice(spec)} <= {"count"}

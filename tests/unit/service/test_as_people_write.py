@@ -8,6 +8,7 @@ import pytest
 from benchmarks import validate
 from holdfast import ready_made
 from holdfast.service.load import ServiceError, load, read_file
+from tests.sampling import sample
 from tests.unit.service.definitions import SERVICES, definition, model, only, pod_of, task_of
 
 VOLUME = "{path: data, type: ROOT, size: 10}"
@@ -58,7 +59,7 @@ def test_a_refusal_names_the_unit(task, unit):
     assert f"; write it in {unit}, or with a unit as in" in only(definition(task))[1]
 
 
-@pytest.mark.parametrize("name", ready_made.names())
+@pytest.mark.parametrize("name", sample(ready_made.names(), "etcd"))
 def test_the_programs_of_a_ready_made_service_get_bare_numbers(name):
     file = SERVICES / name / "svc.yml"
     values = {"MEM": ("2Gi", "2048"), "DISK": ("10GB", "10240"), "CPUS": ("1500m", "1.5")}
@@ -275,6 +276,7 @@ def test_a_template_keeps_its_text(content, text, warning, tmp_path):
     assert [warning in each.message for each in found] == [True] * bool(warning)
 
 
+@pytest.mark.slow
 def test_ten_times_the_pod_types_run_ten_times_the_lines(tmp_path):
     def lines_run(pods):
         count = 0
@@ -285,7 +287,9 @@ def test_ten_times_the_pod_types_run_ten_times_the_lines(tmp_path):
             return trace if "holdfast/service/" in frame.f_code.co_filename else None
 
         file, former = validate.with_pod_types(pods, tmp_path), sys.gettrace()
-        sys.settrace(lambda *given: trace(*given) if "holdfast" in str(given[0].f_code) else None)
+        sys.settrace(
+            lambda *given: trace(*given) if "holdfast" in given[0].f_code.co_filename else None
+        )
         try:
             validate.validate(file)
         finally:

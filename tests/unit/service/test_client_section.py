@@ -12,6 +12,7 @@ from holdfast.service.extra_model import ClientSpec
 from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
 from holdfast.service.update_preview import NOTHING, preview_update
+from tests.sampling import sample
 
 SVC_YML = """\
 name: data
@@ -66,7 +67,7 @@ def test_errors(tmp_path, client, path, words):
     assert (problem.path, words in problem.message) == (path, True)
 
 
-@pytest.mark.parametrize("name", ready_made.names())
+@pytest.mark.parametrize("name", sample(ready_made.names()))
 def test_each_ready_made_service_has_a_client(name):
     clients = load(ready_made.SERVICES / name / "svc.yml", {}).clients
     assert clients

@@ -141,6 +141,7 @@ def test_it_is_refused_at_once_at_the_key(text: str, path: str, message: str) ->
     ), faults(text)
 
 
+@pytest.mark.slow
 def test_long_values_are_not_written_out_without_end() -> None:
     (fault,) = faults("name: " + "{{LONG}}" * 20_000, LONG="x" * 100_000)
     assert "with its values it has more than" in fault.message
@@ -161,6 +162,7 @@ def test_variables_of_all_tasks_count_for_each() -> None:
     assert (fault.path, "too large" in fault.message) == ("pods.a.tasks.t8.env", True)
 
 
+@pytest.mark.slow
 def test_variables_for_tasks_have_a_limit() -> None:
     many_pods = "".join(f"  a{n}b: {{count: 1, tasks: {{s: {{{TASK}}}}}}}\n" for n in range(500))
     given = {f"TASKCFG_ALL_{number}": "" for number in range(30_000)}

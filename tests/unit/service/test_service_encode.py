@@ -5,7 +5,7 @@ import string
 import uuid
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
@@ -29,6 +29,7 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
+from tests.sampling import examples
 
 TEXT = st.text(max_size=20)
 NAME = st.text(string.ascii_letters + string.digits + "-_.", min_size=1, max_size=8)
@@ -73,7 +74,7 @@ PLAN = st.builds(PlanSpec, NAME, tuples(st.builds(PhaseSpec, NAME, NAME, STRATEG
 SERVICE = st.builds(ServiceSpec, NAME, NAME, NAME, TEXT, tuples(POD), PLAN, st.none() | TEXT)
 
 
-@settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@examples(60)
 @given(SERVICE)
 def test_round_trip(spec: ServiceSpec) -> None:
     document = json.loads(json.dumps(to_json(spec)))

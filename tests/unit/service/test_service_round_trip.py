@@ -3,21 +3,21 @@
 import inspect
 import json
 
-from hypothesis import HealthCheck, Phase, given, settings
+from hypothesis import HealthCheck, Phase, given
 
 from holdfast.inputs.keys import Keys
 from holdfast.service import vocabulary
 from holdfast.service.encode import config_id, from_json, to_json
 from holdfast.service.model import ServiceSpec
+from tests.sampling import examples
 from tests.unit.service import svc_yaml
 from tests.unit.service.definitions import model
 from tests.unit.service.svc_yaml import to_yaml
 from tests.unit.service.valid_services import services
 
 # Services are too large to be shrunk in a sensible time.
-SLOW = settings(
-    max_examples=25,
-    deadline=None,
+SLOW = examples(
+    25,
     phases=[Phase.explicit, Phase.reuse, Phase.generate],
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
 )
@@ -40,8 +40,12 @@ def test_every_key_of_the_format_is_written() -> None:
 
 @SLOW
 @given(services())
-def test_any_valid_service_is_read_as_written(spec: ServiceSpec) -> None:
+def test_any_valid_service_is_read_and_stored_as_written(spec: ServiceSpec) -> None:
     assert model(to_yaml(spec)) == spec
+    document = json.loads(json.dumps(to_json(spec), allow_nan=False))
+    assert from_json(document) == spec
+    assert to_json(from_json(document)) == document
+    assert config_id(from_json(document)) == config_id(spec)
 
 
 def test_a_backup_by_a_command_needs_no_volume_also_if_it_names_that_mode():
@@ -53,12 +57,3 @@ def test_a_backup_by_a_command_needs_no_volume_also_if_it_names_that_mode():
         return model(json.dumps({"name": "x", "pods": pods, "backups": {"b": backup | more}}))
 
     assert read(snapshot="command") == read()
-
-
-@SLOW
-@given(services())
-def test_the_record_has_it_all(spec: ServiceSpec) -> None:
-    document = json.loads(json.dumps(to_json(spec), allow_nan=False))
-    assert from_json(document) == spec
-    assert to_json(from_json(document)) == document
-    assert config_id(from_json(document)) == config_id(spec)

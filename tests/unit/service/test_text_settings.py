@@ -4,12 +4,13 @@ import json
 
 import pytest
 import yaml
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.service.changes import refusals
 from holdfast.service.load import filled_in, name_in
 from holdfast.service.shown_definition import shown_definition
+from tests.sampling import examples
 from tests.unit.service.test_settings import REST, file, read, refusal, words
 
 PLACES = ("'{{{A}}}'", '"{{{A}}}"', "{{{A}}}", "|-\n    {{{A}}}", "&anchor '{{{A}}}' # é")
@@ -34,7 +35,7 @@ def test_a_text_without_quotes_is_no_anchor_tag_or_comment(value):
     assert document("{{{A}}}", value) == {"key": value, "next": "b"}
 
 
-@settings(max_examples=150, deadline=None)
+@examples(150)
 @given(st.text("a '\"\\\n\r\t#:-{}[],&*!|>%\x85\u2028").filter(lambda it: it and "''" not in it))
 def test_any_text_arrives_in_single_quotes(value):
     assert document(PLACES[0], value) == {"key": value, "next": "b"}

@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import tempfile
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -35,15 +36,28 @@ class Server:
         self.run("pg_ctl", "stop", "-D", "data", check=False)
 
 
+@cache
+def _new_database():
+    """Return a tar archive of what initdb makes, which takes it a second."""
+    with _in_new_folder() as server:
+        server.run("initdb", "-kN", "-Atrust", "-Upostgres", "--locale=C", "data")
+        return subprocess.check_output(["tar", "-c", "data"], cwd=server.folder)
+
+
+@contextmanager
+def _in_new_folder():
+    with tempfile.TemporaryDirectory() as folder:
+        if USER:
+            shutil.chown(folder, USER)
+        yield Server(Path(folder))
+
+
 @contextmanager
 def running():
     if not FOLDERS:
         pytest.skip("needs PostgreSQL")
-    with tempfile.TemporaryDirectory() as folder:
-        if USER:
-            shutil.chown(folder, USER)
-        server = Server(Path(folder))
-        server.run("initdb", "-kN", "-Atrust", "-Upostgres", "--locale=C", "data")
+    with _in_new_folder() as server:
+        subprocess.run(["tar", "-x"], input=_new_database(), cwd=server.folder, check=True)
         server.start()
         try:
             server.sql("CREATE ROLE replication LOGIN REPLICATION")  # as Patroni does

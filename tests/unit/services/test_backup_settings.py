@@ -7,6 +7,7 @@ import pytest
 
 from holdfast.service.load import load
 from tests.collecting import files
+from tests.sampling import sample
 from tests.services.harness import SERVICES, needs
 
 KINDS = [
@@ -28,7 +29,7 @@ def refusal(kind, folder, **notes):
     return done.stdout.splitlines()[-1] if done.returncode else ""
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", sample(KINDS))
 def test_memory_and_timeout_can_be_set(kind):
     task = nightly(kind, BACKUP_MEM="777", BACKUP_TIMEOUT="2h")
     assert (task.memory_mb, task.backup.timeout) == (777, 7200)

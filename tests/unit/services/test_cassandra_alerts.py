@@ -4,9 +4,11 @@ import base64
 import json
 import re
 import sys
-from io import BytesIO
+from contextlib import nullcontext
+from io import BufferedRWPair, BytesIO
 from pathlib import Path
-from unittest.mock import MagicMock, Mock
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -56,8 +58,8 @@ def create(name):
 def beans(cassandra, monkeypatch, *answers):
     """Return a client whose server greets it, and then sends these recorded answers."""
     sent = b"\x4e\x00\x09127.0.0.1\x00\x00\xc0\x00" + b"".join(b"\x51" + each for each in answers)
-    connection = MagicMock()
-    connection.__enter__().makefile().read = BytesIO(sent).read
+    file = BufferedRWPair(BytesIO(sent), BytesIO())
+    connection = nullcontext(SimpleNamespace(makefile=lambda _mode: file))
     monkeypatch.setattr(cassandra.jmx.socket, "create_connection", lambda *_where: connection)
     return cassandra.jmx.Beans(cassandra.jmx.Line(7199, 1), bytes(22))
 

@@ -11,6 +11,7 @@ from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.advice import advice
 from holdfast.service.changes import refusals
 from holdfast.service.load import load
+from tests.sampling import sample
 
 REDIS = "appendonly=no APPENDONLY=no dir=/x appenddirname=x appendfilename=x"
 PROTECTED = {
@@ -42,8 +43,9 @@ def service(name, **settings):
     return load(SERVICES / name / FILE, settings)
 
 
-@pytest.mark.parametrize(("name", "setting", "value"), CASES)
-def test_a_value_can_stay_but_cannot_come_change_or_go(name, setting, value):
+@pytest.mark.parametrize("case", sample(CASES), ids="-".join)
+def test_a_value_can_stay_but_cannot_come_change_or_go(case):
+    name, setting, value = case
     usual, own = service(name), service(name, **{setting: value})
     other = service(name, **{setting: value + "2"})
     earlier_release = replace(own, validation=())
@@ -56,7 +58,7 @@ def test_a_value_can_stay_but_cannot_come_change_or_go(name, setting, value):
     assert any(shown in str(warning) for warning in advice(own))
 
 
-@pytest.mark.parametrize("name", sorted({name for name, _ in PROTECTED}))
+@pytest.mark.parametrize("name", sample(sorted({name for name, _ in PROTECTED}), "redis"))
 def test_turning_the_protection_off_restarts_nothing_and_allows_the_change(name):
     setting, value = next(case[1:] for case in CASES if case[0] == name)
     off = service(name, PROTECT_DATA_SETTINGS="false")
@@ -66,6 +68,7 @@ def test_turning_the_protection_off_restarts_nothing_and_allows_the_change(name)
     assert "## Data settings" in (SERVICES / name / "README.md").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "setting", "old", "new", "refused"),
     [

@@ -10,6 +10,7 @@ from holdfast.service.model import DownloadSpec
 OWN, MIRROR = "https://files.example/own.tgz", "http://near.example/own.tgz"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "server", "kind"),
     [

@@ -7,6 +7,7 @@ import pytest
 
 from holdfast.service.load import load
 from tests.collecting import files
+from tests.sampling import sample
 from tests.unit.services.test_imports import OURS, SERVICES, imports
 
 WITH_DRILLS = [
@@ -14,7 +15,7 @@ WITH_DRILLS = [
 ]
 
 
-@pytest.mark.parametrize("file", WITH_DRILLS, ids=lambda file: file.parent.name)
+@pytest.mark.parametrize("file", sample(WITH_DRILLS), ids=lambda file: file.parent.name)
 def test_drills_restart_nothing_and_their_probe_has_its_modules(file):
     schedule = {"DRILL_EVERY": "2h", "DRILL_HOURS": "8-12", "DRILL_WEEKDAYS": "tue"}
     spec = load(file, {"DRILLS": "true", **schedule})

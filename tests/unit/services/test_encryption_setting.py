@@ -7,6 +7,7 @@ from holdfast.service.load import load
 from holdfast.service.model.resources import EncryptionSpec
 from holdfast.service.problems import ServiceError
 from tests.collecting import files
+from tests.sampling import sample
 from tests.services.harness import SERVICES
 
 KINDS = [
@@ -26,7 +27,7 @@ def encryptions(service):
     return {volume.encryption for pod in service.pods for volume in pod.volumes}
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", sample(KINDS, "etcd", "redis"))
 def test_all_volumes_get_the_key_that_is_asked_for(kind):
     plain, own = loaded(kind), loaded(kind, ENCRYPTION="true")
     derived = loaded(kind, ENCRYPTION_SECRET="a/b", DATA_CLASS="personal")

@@ -7,6 +7,7 @@ import pytest
 
 from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.load import load
+from tests.sampling import sample
 
 SERVICE = load(SERVICES / "hdfs" / FILE, {"BACKUP_REPOSITORY": "archive"})
 SOURCES = {
@@ -34,7 +35,7 @@ def needed(*parts):
     return found
 
 
-@pytest.mark.parametrize("name", TASKS)
+@pytest.mark.parametrize("name", sample(TASKS))
 def test_a_task_has_exactly_the_modules_of_its_commands(name):
     pod, task = TASKS[name]
     commands = [task.cmd, task.readiness_check, task.health_check]

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.service.load import load
+from tests.sampling import sample
 
 SERVICES = Path(__file__).parents[3] / "services"
 OURS = {file.stem for file in SERVICES.glob("*/*.py")}
@@ -19,7 +20,9 @@ def imports(source):
             yield node.module
 
 
-@pytest.mark.parametrize("file", sorted(SERVICES.glob("*/svc.yml")), ids=lambda f: f.parent.name)
+@pytest.mark.parametrize(
+    "file", sample(sorted(SERVICES.glob("*/svc.yml"))), ids=lambda f: f.parent.name
+)
 def test_each_task_has_the_modules_that_it_imports(file):
     missing = set()
     for task in (task for pod in load(file, {}).pods for task in pod.tasks):

@@ -8,6 +8,7 @@ from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.changes import refusals
 from holdfast.service.settings.model import Type
 from holdfast.service.settings.section import declared_in
+from tests.sampling import sample
 from tests.unit.services.test_data_settings import service
 
 FIXED = {
@@ -27,7 +28,7 @@ FIXED = {
 }
 
 
-@pytest.mark.parametrize("name", FIXED)
+@pytest.mark.parametrize("name", sample(FIXED, "ceph", "zookeeper"))
 def test_only_these_ports_cannot_change_and_a_stuck_update_can_go_back(name):
     settings = declared_in((SERVICES / name / FILE).read_text()).settings
     ports = {key: each for key, each in settings.items() if each.type is Type.PORT}

@@ -12,6 +12,7 @@ import wal
 from wal_rules import Refused
 
 from tests.loop_disks import mounted, needs_loop_disks
+from tests.sampling import sample
 from tests.unit.backup.test_scratch import encrypt
 
 NAME = "000000010000000000000003"
@@ -76,7 +77,7 @@ def test_other_wal_of_the_same_name_is_refused(folder, name, first, second):
     assert [gzip.decompress(each.read_bytes()) == first for each in folder.iterdir()] == [True]
 
 
-@pytest.mark.parametrize("received", [1, 2, 3, 4])
+@pytest.mark.parametrize("received", sample([1, 2, 3, 4]))
 def test_the_copy_with_more_records_stays_whatever_its_unused_end_has(folder, received):
     older = segment([*RECORDS, *RECORDS], number=2)
     whole, part = segment(RECORDS), segment(RECORDS[:received], over=older)

@@ -17,6 +17,7 @@ from holdfast.service.problems import ServiceError
 from holdfast.service.settings.present import hiding_secrets, present_settings
 from holdfast.service.settings.section import declared_in
 from holdfast_executor.contract import mustache
+from tests.sampling import sample
 from tests.unit.services.test_released_definitions import NAMES
 
 ENDINGS = ("='b c'", "='' d", ' "$e" #f \\k&<é>: {{G}}', "\nh=2", "'\n  MORE: 'i")
@@ -29,7 +30,7 @@ def parts(text, variables):
     return [getattr(event, "value", type(event).__name__) for event in events]
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", sample(NAMES))
 def test_each_text_arrives_unchanged_and_changes_nothing_else(name):
     text = (SERVICES / name / FILE).read_text()
     declared = declared_in(text)
@@ -70,7 +71,7 @@ def test_no_value_that_worked_without_escapes_is_refused():
     assert [value for value in now if not matches(pattern, value)] == []
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", sample(NAMES))
 def test_no_default_is_taken_for_a_secret(name):
     present = present_settings((SERVICES / name / FILE).read_text(), {})
     assert hiding_secrets(present, with_all_keys(load(SERVICES / name / FILE, {}))) == present

@@ -19,6 +19,7 @@ from holdfast.core.view import STALLED_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room
 from holdfast_executor.contract.volume_use import VolumeUse
+from tests.sampling import sample
 from tests.unit.core.backups.saved import listed, restore_backup, room_of, run_of, saved
 from tests.unit.core.backups.tasks import end_with
 from tests.unit.core.made_up_offers import offer
@@ -286,7 +287,7 @@ def test_it_does_not_wait_for_ever_for_its_agent():
     assert world.agent_of(TASK) is not home
 
 
-@pytest.mark.parametrize("trouble", list(Trouble))
+@pytest.mark.parametrize("trouble", sample(list(Trouble)))
 def test_every_failure_shows_a_way_back_that_works(trouble):
     world = deployed()
     before = world.volumes("db-0")

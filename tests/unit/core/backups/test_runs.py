@@ -333,6 +333,7 @@ def test_a_new_backup_does_not_hide_that_an_instance_began_empty():
     assert "db-0 was replaced with empty volumes" in notes(world)
 
 
+@pytest.mark.slow
 def test_a_status_of_one_of_many_instances_rewrites_only_its_own_records():
     world = deployed(service(count=60))
     world.order(ev.Verb.PLAN_START, PLAN)

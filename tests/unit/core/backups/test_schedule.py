@@ -161,6 +161,7 @@ def test_without_a_schedule_one_is_late_after_the_time_that_svc_yml_says(
 WEEKLY = SVC_YML.replace("command: dump", "command: dump, verify: {every: 7d, command: check}")
 
 
+@pytest.mark.slow
 def test_backups_are_restored_on_trial_every_week() -> None:
     world = deployed(WEEKLY)
     launched = [sorted(next_day(world)) for _ in range(8)]
@@ -192,6 +193,7 @@ def test_a_scheduler_that_is_restarted_often_makes_backups_all_the_same() -> Non
     assert world.names_launched() == ALL * 3
 
 
+@pytest.mark.slow
 def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
     world = deployed()
     world.behaviour["nightly"] = CRASHES

@@ -92,14 +92,15 @@ def test_the_check_is_asked_only_when_all_other_rules_agree() -> None:
         assert after == tuple(r for r in (Rule.ECHO, Rule.HAND_OVER) if r in rules), action
 
 
-@pytest.mark.parametrize("pattern", RULE_PARTS)
-def test_no_module_outside_applies_a_rule_itself(pattern) -> None:
+@pytest.fixture(scope="module")
+def sources():
     root = Path(holdfast.__file__).parent
-    users = {
-        str(path.relative_to(root))
-        for path in root.rglob("*.py")
-        if re.search(pattern, path.read_text())
-    }
+    return {str(path.relative_to(root)): path.read_text() for path in root.rglob("*.py")}
+
+
+@pytest.mark.parametrize("pattern", RULE_PARTS)
+def test_no_module_outside_applies_a_rule_itself(sources, pattern) -> None:
+    users = {name for name, text in sources.items() if re.search(pattern, text)}
     assert users, "nothing has that name: update RULE_PARTS"
     outside = {name for name in users if not name.startswith("core/disruption/")}
     assert outside <= RULE_PARTS[pattern], "add a row to Action, and call Gate.denial"

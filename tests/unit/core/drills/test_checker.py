@@ -1,12 +1,13 @@
 """The checker of writes says what a plain set would."""
 
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.core.drills import checker
 from holdfast.core.drills.checker import Gap
 from holdfast.core.drills.probe import KEPT_STRETCHES, _fewer
 from holdfast.core.records.drills import Check, Finding, Place, Writer, Writes
+from tests.sampling import examples
 from tests.simulation.drills.executors import as_ranges
 from tests.unit.core.drills.made_up import ran
 
@@ -18,7 +19,7 @@ def numbers(writes):
     return [number for each in writes for number in range(each.first, each.last + 1)]
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(st.sets(NUMBER), st.lists(st.tuples(NUMBER, st.integers(0, 8))))
 def test_what_is_lost_is_what_was_acknowledged_and_not_found(acknowledged, spans):
     """A read's ranges may overlap, and come in any order."""
@@ -30,7 +31,7 @@ def test_what_is_lost_is_what_was_acknowledged_and_not_found(acknowledged, spans
     assert all((each.began, each.ended) == (each.first, each.last) for each in lost)
 
 
-@settings(max_examples=50)
+@examples(50)
 @given(st.lists(st.tuples(NUMBER, st.integers(0, 5)), min_size=1))
 def test_gaps_are_the_seconds_in_which_no_writer_had_an_answer(spans):
     written = [Writes(1, 1, began, began + more) for began, more in sorted(spans)]

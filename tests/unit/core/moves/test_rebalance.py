@@ -3,6 +3,8 @@
 import time
 from dataclasses import replace
 
+import pytest
+
 from holdfast.core.moves.rebalance import propose
 from holdfast.core.records.maintenance import Cordon
 from holdfast.core.records.moves import Move, MovePhase
@@ -110,6 +112,7 @@ def test_nothing_is_proposed_beside_a_running_move():
     assert "etcd-0 is moving" in found.unmended[0].why
 
 
+@pytest.mark.slow
 def test_a_large_service_is_answered_in_time():
     before = " ".join(f"{zone}{number}" for zone in "ab" for number in range(150))
     free = agents(" ".join(f"{zone}{number}" for zone in "abc" for number in range(150)))

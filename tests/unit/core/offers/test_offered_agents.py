@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from unittest.mock import patch
 
-from hypothesis import Phase, given, settings
+from hypothesis import Phase, given
 from hypothesis import strategies as st
 
 from holdfast.core.effects import Accept
@@ -27,6 +27,7 @@ from holdfast.core.records.load import open_ledger
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import Offer
 from holdfast.service.model import Constraint, Operator, PodSpec, PortSpec, ServiceSpec
+from tests.sampling import examples
 from tests.unit.core.made_up_offers import offer, service
 from tests.unit.core.world import SETTINGS
 
@@ -123,7 +124,7 @@ AGENTS = st.lists(
 )
 
 
-@settings(max_examples=100, deadline=None, phases=(Phase.explicit, Phase.generate))
+@examples(100, phases=(Phase.explicit, Phase.generate))
 @given(services(), st.data())
 def test_what_comes_of_offers_is_as_if_each_agent_was_asked_for_each_instance(
     spec: ServiceSpec, data: st.DataObject

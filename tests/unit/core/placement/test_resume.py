@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.core.placement.constraints import Refusal
@@ -23,6 +23,7 @@ from holdfast.service.model import (
     VolumeKind,
     VolumeSpec,
 )
+from tests.sampling import examples
 from tests.unit.core.placement.agent import (
     Agent,
     disk,
@@ -287,7 +288,7 @@ def agents(draw: st.DrawFn, role: str = ANY_ROLE) -> Agent:
 ROLES = st.sampled_from((ANY_ROLE, "slave_public"))
 
 
-@settings(max_examples=300, deadline=None)
+@examples(300)
 @given(st.data())
 def test_whatever_is_asked_for_the_operations_end_in_exactly_that(data: st.DataObject) -> None:
     """A new instance, then changes of all kinds; some never reach the agent."""

@@ -7,6 +7,7 @@ from holdfast.core.recovery.decision import lost_majority
 from holdfast.core.recovery.failure import Failure, FailureCause
 from holdfast.ready_made import FILE, SERVICES
 from holdfast.service.load import load
+from tests.sampling import sample
 from tests.unit.core.recovery.test_policy import POLICY, databases, is_replaced, lost
 from tests.unit.core.test_plan_engine import deployed
 
@@ -52,18 +53,20 @@ def test_an_empty_instance_counts_as_lost_and_one_that_restarts_does_not():
 
 @pytest.mark.parametrize(
     "name",
-    [
-        "cassandra",
-        "ceph",
-        "etcd",
-        "hdfs",
-        "kafka",
-        "nats",
-        "rabbitmq",
-        "redis-sentinel",
-        "seaweedfs",
-        "zookeeper",
-    ],
+    sample(
+        [
+            "cassandra",
+            "ceph",
+            "etcd",
+            "hdfs",
+            "kafka",
+            "nats",
+            "rabbitmq",
+            "redis-sentinel",
+            "seaweedfs",
+            "zookeeper",
+        ]
+    ),
 )
 def test_each_ready_made_service_with_a_quorum_has_its_way_out(name):
     pods = load(SERVICES / name / FILE, {}).pods

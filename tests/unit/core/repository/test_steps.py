@@ -11,6 +11,7 @@ from holdfast.core.repository import contents, damage, upkeep
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Mode
+from tests.sampling import sample
 from tests.unit.core.repository.fakes import DAY, Instance
 
 
@@ -167,7 +168,7 @@ def test_a_lost_manifest_costs_neither_its_backup_nor_the_prune(db):
     assert db.own.is_whole()
 
 
-@pytest.mark.parametrize("hours", [1, 24, 24 * 7, 24 * 28])
+@pytest.mark.parametrize("hours", sample([1, 24, 24 * 7, 24 * 28], 24, 24 * 28))
 @pytest.mark.parametrize("check_every", [0, 14 * DAY])
 def test_all_blocks_are_read_once_in_the_time(db, hours, check_every):
     every = check_every or 28 * DAY

@@ -263,6 +263,7 @@ def random_history(seed):
     assert set(servers.election.withheld) == {n for n in "abc" if believes[n]} - {truth}
 
 
+@pytest.mark.slow
 def test_in_random_histories_the_clients_go_to_elected_instances_alone():
     for seed in range(150):
         random_history(seed)

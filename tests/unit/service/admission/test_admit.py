@@ -182,13 +182,14 @@ STARTS_PROCESS = {
 
 
 def calls():
-    """Yield each call in the scheduler's source, except in what runs on agents."""
+    """Yield the calls in each file that may run a command, except in what runs on agents."""
+    functions = (*STARTS_PROCESS, "SchedulerCommand", "command.run")
     for file in SOURCE.rglob("*.py"):
-        name = str(file.relative_to(SOURCE))
-        if not name.startswith(
+        name, text = str(file.relative_to(SOURCE)), file.read_text()
+        if any(each in text for each in functions) and not name.startswith(
             ("backup/agent/", "backup/on_agent.py", "storage/ceph/", "ready_made/")
         ):
-            nodes = ast.walk(ast.parse(file.read_text()))
+            nodes = ast.walk(ast.parse(text))
             yield from ((name, node) for node in nodes if isinstance(node, ast.Call))
 
 
