@@ -76,6 +76,9 @@ class MasterLink(Protocol):
 class Agent:
     """One machine. `session` is 0 while the master and the agent hold no connection."""
 
+    world: Any
+    """The layers of parts find their part there."""
+
     def __init__(
         self,
         number: int,
@@ -127,6 +130,11 @@ class Agent:
     @property
     def reachable(self) -> bool:
         return self.powered and self.process and not self.cut and self.session != 0
+
+    def has(self, executor: Executor) -> bool:
+        """Return whether the executor runs, be it unknown to the agent."""
+        known = self.executors.get(executor.id) is executor
+        return known or any(orphan is executor for orphan in self.orphans)
 
     # -- the connection to the master ---------------------------------------------------------
 

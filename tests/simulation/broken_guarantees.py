@@ -219,7 +219,7 @@ class Machines:
             return False
         same = {(task.config_id, *_volumes(task)) for task in (*ended, tasks[-1])}
         spec = self._launched_as(tasks[-1]).task(name.removeprefix(f"{tasks[-1].pod}-"))
-        worn = getattr(self._world, "worn", {}).get((tasks[-1].pod, name))
+        worn = self._world.worn.get((tasks[-1].pod, name))
         return len(same) == 1 and (CRASHES_AFTER in spec.env or worn == spec.env.get(VERSION, ""))
 
     def misplaced(self, spec: PodSpec) -> Iterator[str]:

@@ -10,6 +10,7 @@ from holdfast.core.records.causes import CauseCode
 from holdfast.engine.loop import Engine, Threads
 from holdfast.mesos.channel import CallOutcome
 from tests.simulation.news_judge import NewsJudge
+from tests.simulation.part import Part
 from tests.simulation.scheduler import Scheduler, TracedFramework
 
 OF_THE_MASTER = (
@@ -58,15 +59,13 @@ class JudgedFramework(TracedFramework):
             return super().step(events, now)
         self._judge.before(events, *self._services.ledgers.values(), now)
         effects = super().step(events, now)
-        BusyScheduler.seen.update(self._judge.violations(effects, now))
+        for text in self._judge.violations(effects, now):
+            self.world.judge.violate(*text.split(": ", 1))
         return effects
 
 
 class BusyScheduler(Scheduler):
     """Takes one event of the master in a step, and is slow about it."""
-
-    seen: set[str]
-    framework_type = JudgedFramework
 
     def _engine_of(self, core) -> Engine:
         engine = super()._engine_of(core)
@@ -75,9 +74,9 @@ class BusyScheduler(Scheduler):
         cycle = engine.cycle
 
         def after_some_answers(events):
-            if self._clock.between(0, 1) < 0.2:
+            if self.world.overlap.clock.between(0, 1) < 0.2:
                 queue = engine._sender._queue
-                leave = int(self._clock.between(0, len(queue) / 2))
+                leave = int(self.world.overlap.clock.between(0, len(queue) / 2))
                 for each in list(queue)[: len(queue) - leave]:
                     each.results.result()
             cycle(events)
@@ -89,7 +88,9 @@ class BusyScheduler(Scheduler):
         body, unheard = message.get(message["type"].lower(), {}), self.framework.unheard
         asked = [body] if message["type"] == "KILL" else body.get("tasks", ())
         if any(each["task_id"]["value"] in unheard for each in asked):
-            self.seen.add("LAG: the master is asked for a task before the core knows it is doubted")
+            self.world.judge.violate(
+                "LAG", "the master is asked for a task that the core does not doubt yet"
+            )
         result = super().call(message)
         if result.outcome is CallOutcome.UNKNOWN:
             launches = (each["launch"] for each in body.get("operations", ()) if "launch" in each)
@@ -120,10 +121,19 @@ class BusyScheduler(Scheduler):
         waits = sum(isinstance(event, OF_THE_MASTER) for event in self._inbox) > 1
         super()._cycle()
         if self.alive and waits and self._replaced() - before:
-            self.seen.add("NEWS: a policy has replaced an instance while events waited unread")
+            self.world.judge.violate(
+                "NEWS", "a policy has replaced an instance while events waited unread"
+            )
         if self.alive and (self.engine._unstored or self.engine._sender._queue):
-            self.seen.add("a lag")
+            self.world.seen.add("a lag")
             self._cycle_soon(0.0, 0.01)
         if self.alive and self.engine._backlog.since is not None:
-            self.seen.add("a backlog")
+            self.world.seen.add("a backlog")
             self._cycle_soon(0.0, 0.01)  # as the engine ticks then
+
+
+class Overlap(Part):
+    name = "overlap"
+    scheduler_layer = BusyScheduler
+    framework_layer = JudgedFramework
+    is_punctual = True

@@ -13,7 +13,7 @@ class Clock:
     """Events in the order of their time; equal times in the order they were added."""
 
     def __init__(self, seed: int) -> None:
-        self.now = 0.0
+        self.seed, self.now = seed, 0.0
         self.random = random.Random(seed)
         self.steps = 0
         self.after_step: Callable[[], None] = lambda: None
@@ -53,3 +53,21 @@ class Clock:
 
     def new_id(self) -> str:
         return f"{next(self._ids):04d}"
+
+    def stream(self, name: str) -> "RandomStream":
+        return RandomStream(self, name)
+
+
+class RandomStream:
+    """The same clock with random numbers of its own, so that drawing one shifts no other part."""
+
+    def __init__(self, clock: Clock, name: str) -> None:
+        self._clock = clock
+        self.random = random.Random(f"{name} {clock.seed}")
+        self.between = self.random.uniform
+        self.after, self.at, self.quietly = clock.after, clock.at, clock.quietly
+        self.run_until, self.new_id = clock.run_until, clock.new_id
+
+    @property
+    def now(self) -> float:
+        return self._clock.now

@@ -7,7 +7,7 @@ there is nothing but `info`. SOUND: no rule raises, `since` is a time in the pas
 can be typed.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from holdfast.core.conditions import summary
 from holdfast.core.conditions.checks import of_checks
@@ -20,7 +20,7 @@ from holdfast_executor.contract.features import VOLUME_USE
 from tests.command_lines import refusal
 from tests.simulation.broken_guarantees import NEWS_SECONDS, REPORT_SECONDS, Broken, Machines
 from tests.simulation.fault_judge import FaultJudge
-from tests.simulation.lasting_causes import CAUSES, Cause
+from tests.simulation.lasting_causes import CAUSES
 from tests.simulation.world import World
 
 LOOK_SECONDS = 9.0
@@ -45,13 +45,11 @@ class ConditionJudge:
     Its `violations` count at the end of the run, so that they hide no other one.
     """
 
-    causes: Mapping[Code, Cause] = CAUSES
     closely_until = 0.0
     """Until then it looks after every step."""
 
     def __init__(self, world: World) -> None:
         self.violations: dict[str, str] = {}
-        self.faultless = True
         self._world = world
         self._machines = Machines(world)
         self._faults = FaultJudge(world)
@@ -73,7 +71,7 @@ class ConditionJudge:
         view = world.newest.view
         broken = self._known(view)
         self._judge_warnings(view)
-        if closely or self._looks % (2 if broken or self.faultless else 10) == 0:
+        if closely or self._looks % (2 if broken or self._world.faultless else 10) == 0:
             self._judge(view, broken)
 
     def _judge_warnings(self, view: View) -> None:
@@ -87,7 +85,8 @@ class ConditionJudge:
                 self._violate("OVER", f"no check warns any more, and there is {_told(each)}")
 
     def _is_served(self) -> bool:
-        return self._world.newest.alive and not self._world.uninstalling
+        world = self._world
+        return world.newest.alive and not world.uninstalling and world.judge.only is None
 
     def _known(self, view: View) -> list[Broken]:
         """Return the broken guarantees of which the scheduler has had the chance to know."""
@@ -122,7 +121,7 @@ class ConditionJudge:
         for condition in found:
             if why := unsound(condition, view.at):
                 self._violate("SOUND", f"{why}: {_told(condition)}")
-            if self.faultless and not self._is_normal(view, condition):
+            if self._world.faultless and not self._is_normal(view, condition):
                 self._violate("NORMAL", f"nothing has failed, and there is {_told(condition)}")
         return found
 
@@ -151,10 +150,11 @@ class ConditionJudge:
 
     def _is_whole(self) -> bool:
         """It is not if a volume that was given back has no room to grow."""
-        return not self._world._missing()
+        return not self._world.gives_up and not self._world._missing()
 
     def _lasts(self, condition: Condition) -> bool:
-        cause = self.causes.get(condition.code)
+        tables = (part.causes for part in self._world.parts if condition.code in part.causes)
+        cause = next(tables, CAUSES).get(condition.code)
         return cause is not None and cause(self._world, self._machines, condition)
 
     def _violate(self, invariant: str, text: str) -> None:

@@ -2,19 +2,32 @@
 
 Every fault is an entry of the list, so that a failing run can be shrunk by leaving some out. `pick`
 chooses among the victims there are when the time comes.
+
+A fault named `MOMENT/KIND` waits until a part reaches that moment, and then hits the instance or
+the machine concerned. `MOMENT/KIND/target` hits the target of a move. `on/KIND` hits the machine of
+an instance at once.
 """
 
 import random
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from tests.simulation.condition_judge import REQUESTS
 from tests.simulation.machine_faults import MACHINES
 from tests.simulation.operator_orders import ORDERS
 from tests.simulation.scheduler_faults import SCHEDULER
-from tests.simulation.world import World
+from tests.simulation.victims import chosen
+from tests.simulation.world import Reached, World
 
-KINDS: dict[str, Callable[[World, int], None]] = SCHEDULER | MACHINES | ORDERS
+Switch = Callable[[World, int], None]
+
+KINDS: dict[str, Switch] = SCHEDULER | MACHINES | ORDERS
 """All switches. A seed turns each of them on or off."""
+
+OF_HOSTS = {*MACHINES, "host_closed", "drain", "schedule", "hog"}
+"""These choose a machine by their `pick`, and most others an instance."""
+
+ON = "on"
 
 GIVEN_UP = 0.3
 OF_DATA = ("recover", "restore")
@@ -44,6 +57,11 @@ class Fault:
 
     def __str__(self) -> str:
         return f"{self.at:.2f}:{self.kind}:{self.pick}"
+
+    @property
+    def what(self) -> str:
+        """Its kind, without the moment and the side."""
+        return self.kind.split("/")[:2][-1]
 
     @staticmethod
     def parse(text: str) -> "Fault":
@@ -143,3 +161,73 @@ def with_restores(seed: int, faults: Sequence[Fault]) -> list[Fault]:
         for _ in range(chance.choice((1, 2, 5)))
     ]
     return sorted((*faults, *orders), key=lambda fault: fault.at)
+
+
+def parsed(faults: str) -> list[Fault]:
+    """Read faults that are written as for `--faults`."""
+    return sorted(map(Fault.parse, filter(None, faults.split(","))), key=lambda fault: fault.at)
+
+
+def do(world: World, fault: Fault) -> None:
+    """Let the fault happen, or have it wait for its moment."""
+    world.log(f"fault {fault}")
+    moment, _, rest = fault.kind.partition("/")
+    kind, _, side = rest.partition("/")
+
+    def soon(where: Reached) -> None:
+        pick = _aimed(
+            world, kind, fault.pick, where.instance, (side and where.target) or where.host
+        )
+        world.clock.after(where.delay(pick), lambda: late(pick))
+
+    def late(pick: int) -> None:
+        if not world.is_healed:
+            world.log(f"fault {kind}:{pick}")
+            _happen(world, kind, pick)
+
+    if not kind:
+        _happen(world, fault.kind, fault.pick)
+    elif moment == ON:
+        name = chosen(world.storage.names() if world.storage else world.pod_names(), fault.pick)
+        _happen(
+            world, kind, _aimed(world, kind, fault.pick, name, host_of(world, name) or "host-1")
+        )
+    else:
+        assert any(moment in part.moments for part in world.parts), f"no part reaches {moment}"
+        world.when(moment, soon)
+
+
+def host_of(world: World, name: str) -> str:
+    """Return the host that the records give the instance; "" if it has none."""
+    pod = world.judge.plans.pods.get(name)
+    return pod.reservation.hostname if pod and pod.reservation else ""
+
+
+def _aimed(world: World, kind: str, pick: int, instance: str, host: str) -> int:
+    """Return a number near `pick` with which the fault hits that instance, or that machine."""
+    among, victim = world.pod_names(), instance
+    if kind in OF_HOSTS or any(kind in part.of_hosts for part in world.parts):
+        among, victim = [agent.hostname for agent in world.agents], host
+    return pick + among.index(victim) - pick % len(among) if victim in among else pick
+
+
+def _happen(world: World, kind: str, pick: int) -> None:
+    if kind in ("neighbour", "twin") and world.uninstalling:
+        return  # the scheduler may have made its last report
+    for service in world.services:
+        service.faultless &= kind in REQUESTS
+    for part in world.parts:
+        part.happens(kind, pick)
+    own = next((part.faults[kind] for part in world.parts if kind in part.faults), None)
+    (own or (of_a_service(ORDERS[kind]) if kind in ORDERS else KINDS[kind]))(world, pick)
+
+
+def of_a_service(order: Switch, may_get: Callable[[World], object] = bool) -> Switch:
+    """Return a switch that gives the order to one of the services that run in the framework."""
+
+    def switch(world: World, pick: int) -> None:
+        hosted = [each for each in world.tenants if each.newest.alive and may_get(each)]
+        if service := chosen([world, *hosted] if world.pod_names() else hosted, pick // 31):
+            order(service, pick)
+
+    return switch

@@ -1,14 +1,14 @@
 """Judges what really happens against the invariants of the design."""
 
-from collections.abc import Callable, Mapping
+from collections import Counter
+from collections.abc import Container, Mapping
 
 from holdfast.service.encode import config_id
 from holdfast.service.model import Operator, ServiceSpec
 from holdfast.state.store import LAST_RECORD, Writes
 from tests.simulation.agent import Agent
 from tests.simulation.answer_judge import AnswerJudge
-from tests.simulation.clock import Clock
-from tests.simulation.disruption_judge import Coordinator, DisruptionJudge
+from tests.simulation.disruption_judge import DisruptionJudge
 from tests.simulation.executor_judge import ExecutorJudge
 from tests.simulation.loss_judge import LossJudge
 from tests.simulation.machine import Executor, Task, Volume, is_transfer, label_of
@@ -22,7 +22,7 @@ from tests.simulation.resources import Json
 from tests.simulation.restore_judge import RestoreJudge
 from tests.simulation.room_judge import RoomJudge
 from tests.simulation.schedule import Planned
-from tests.simulation.scheduler import Records, Scheduler
+from tests.simulation.scheduler import Scheduler
 from tests.simulation.writer_judge import WriterJudge
 
 GRACE_SECONDS = 60.0
@@ -33,14 +33,12 @@ what runs there."""
 class Judge:
     """Collects violations; it only looks, and never changes what happens."""
 
-    def __init__(
-        self,
-        clock: Clock,
-        records: Records,
-        log: Callable[[str], None],
-        coordinator: Coordinator,
-    ) -> None:
+    def __init__(self, world) -> None:
+        self.world, clock, records = world, world.clock, world.records
         self.violations: list[str] = []
+        self.only: Container[str] | None = None
+        """The rules that still count after the records were exchanged; None for all."""
+        self.counts: Counter[str] = Counter()
         self.agents: list[Agent] = []
         self.registered: Mapping[str, Known] = {}
         """The agents that the master knows, by id."""
@@ -56,7 +54,7 @@ class Judge:
         self.uninstalling = False
         self._clock = clock
         self._records = records
-        self._log = log
+        self._log = world.log
         self._configs: dict[str, ServiceSpec] = {}
         self._target: ServiceSpec | None = None
         self._features = ExecutorJudge(self.violate)
@@ -68,7 +66,7 @@ class Judge:
         self.replacements = ReplacementJudge(self._configs, self.violate, lambda: clock.now)
         self.recovery = RecoveryJudge(self.replaced, self.violate, lambda: clock.now)
         self.disruptions = DisruptionJudge(
-            coordinator,
+            world.coordinator,
             self.plans.overruled,
             self.violate,
             lambda: self.schedulers[-1].decided_at,
@@ -87,7 +85,6 @@ class Judge:
             lambda: self.schedulers[-1],
             self.violate,
         )
-        records.watch = self.stored
 
     def target(self, spec: ServiceSpec) -> None:
         """The operator wants this service from now on; instances beyond its counts may go."""
@@ -102,9 +99,10 @@ class Judge:
         left = (agent.away_since(agent_id) for agent in self.agents)
         return next((since for since in left if since is not None), None)
 
-    def violate(self, invariant: str, text: str) -> None:
-        self._log(f"VIOLATION {invariant}: {text}")
-        self.violations.append(f"{invariant}: {text}")
+    def violate(self, invariant: str, text: str, always: bool = False) -> None:
+        if always or self.only is None or invariant in self.only:
+            self._log(f"VIOLATION {invariant}: {text}")
+            self.violations.append(f"{invariant}: {text}")
 
     def stored(self, writes: Writes) -> None:
         self.recovery.stored(writes)

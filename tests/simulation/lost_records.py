@@ -76,7 +76,9 @@ def without_later_labels(message: Any) -> Any:
     return message
 
 
-def state(master: Master, service: ServiceSpec, launched: Mapping[str, float]) -> resources.Json:
+def state(
+    master: Master, service: ServiceSpec, launched: Mapping[str, float], name: str = ""
+) -> resources.Json:
     """The master's answer to GET_STATE once the scheduler is gone. It forgets what has ended."""
     framework = {"value": master.framework_id}
 
@@ -111,7 +113,7 @@ def state(master: Master, service: ServiceSpec, launched: Mapping[str, float]) -
         for known in master.agents.values()
         for info in known.infos.values()
     ]
-    info = {"id": framework, "name": service.name}
+    info = {"id": framework, "name": name or service.name}
     return {
         "get_frameworks": {"frameworks": [{"framework_info": info, "connected": False}]},
         "get_agents": {

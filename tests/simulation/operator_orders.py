@@ -195,7 +195,7 @@ def plan_start(world: World, pick: int) -> None:
     """A plan of one's own, each time with another parameter."""
     own = chosen(sorted(world.own_plans()), pick)
     if own is not None:
-        world.order(ev.Verb.PLAN_START, own, parameters={"RUN": world.next_run()})
+        world.start_plan(own)
 
 
 def plan_stop(world: World, pick: int) -> None:

@@ -108,7 +108,7 @@ class PlacementJudge:
         """Without a word on regions an instance is where the service is, or else the master."""
         assert pod.reservation is not None
         assert self.target is not None
-        region = self._agent(pod.reservation.hostname).region
+        region = self._agent(pod.reservation.hostname).region or REGION  # as for Mesos
         home = self.target.region or REGION
         if region != home and all(c.field != "@region" for c in spec.placement):
             self._violate("I7", f"{pod.name} is placed in {region}, and belongs in {home}")

@@ -10,12 +10,15 @@ from functools import partial
 from itertools import chain, product
 from typing import Any
 
+import pytest
+
 from holdfast.core import effects as ef
 from holdfast.core.backups.restore_results import note_results
 from holdfast.core.core import Core
 from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.disruption.gate import Action
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
+from holdfast.core.framework import inboxes
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.guard import claims_of
 from holdfast.core.framework.inboxes import QUIET_SECONDS
@@ -23,22 +26,26 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.offers.revive import subscribed_roles
+from holdfast.core.plans import waiters
 from holdfast.core.plans.by_name import PlansByName
 from holdfast.core.plans.claims import is_recoverys
 from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
 from holdfast.core.plans.due_stops import DueStops
 from holdfast.core.plans.progress import Share
-from holdfast.core.plans.work_queue import Rank
+from holdfast.core.plans.work_queue import Rank, WorkQueue
 from holdfast.core.records.index import Index
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import surplus
+from holdfast.core.recovery import assessment, policy
 from holdfast.core.recovery.failure import failure_of
+from holdfast.core.tasks import reconciler, tracker
 from holdfast.core.tasks.kills import AGAIN_SECONDS
 from holdfast_executor.contract.report import READINESS
+from tests.simulation.part import Part
 from tests.simulation.scheduler import TracedFramework
 
 STOPS_OF_PLANS = (Action.CORDON, Action.UPDATE, Action.PENDING_RESTART)
@@ -275,13 +282,11 @@ def _bare(plan: Plan) -> Plan:
 class Sliced(TracedFramework):
     """The decisions of a process that has no twin, because it works in slices."""
 
-    slices = 0
-    """How many steps have left work, in all processes."""
-
     def step(self, events: Any, now: float) -> list[ef.Effect]:
         before = {name: service.ledger.deployed for name, service in self._services.items()}
         effects = super().step(events, now)
-        Sliced.slices += self.unfinished
+        if self.unfinished:
+            self.world.seen.add("a step that leaves work")
         for name, service in self._services.items():
             if service.ledger.deployed != before.get(name):
                 deploy = all_plans(service.core._parts.coordinator.situation(now))[0]
@@ -334,3 +339,38 @@ def _on(pods: Any, agent_id: str) -> Sequence[str]:
 
 def _same(what: str, mine: Any, other: Any) -> None:
     assert mine == other, f"{what} differ:\n  kept     {mine}\n  from nothing {other}"
+
+
+class WithoutCaches(Part):
+    """Compares each step of the only service with that of a forgetful twin."""
+
+    name = "uncached"
+    framework_layer = Rechecked
+    is_punctual = True
+
+
+class Slices(Part):
+    """A step looks at one instance of one service. One failure or two services count as many."""
+
+    name = "slices"
+    framework_layer = Sliced
+    is_punctual = True
+
+    def begin(self) -> None:
+        patch = self._patch = pytest.MonkeyPatch()
+
+        def begin_step(self: WorkQueue, events: int) -> None:
+            self._may_take, self._may_decide, self.work = 1, 1, events
+
+        patch.setattr(WorkQueue, "begin_step", begin_step)
+        patch.setattr("holdfast.core.core.SLICE", 1)
+        patch.setattr(reconciler, "MOST_QUESTIONS", 1)
+        patch.setattr(waiters, "FEW", 1)
+        patch.setattr(tracker, "SLICE", 1)
+        patch.setattr(assessment, "FEW", 0)
+        patch.setattr(inboxes, "FEW", 1)
+        patch.setattr(inboxes, "MOST_WORK", 1)
+        patch.setattr(policy, "MOST_REPLACED", 1)
+
+    def close(self) -> None:
+        self._patch.undo()

@@ -1,10 +1,9 @@
 """A scheduler process of the simulation: the real core and engine on a simulated wire and store."""
 
-import dataclasses
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import Future
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
@@ -14,7 +13,8 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.starts import SchedulerStart
-from holdfast.core.settings import USUAL
+from holdfast.core.settings import CoreSettings
+from holdfast.core.tasks.readiness import PAUSE_SECONDS
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
 from holdfast.mesos.calls import framework_info
@@ -22,7 +22,7 @@ from holdfast.mesos.channel import SENT, CallOutcome, CallResult, rejected, unkn
 from holdfast.mesos.messages import MasterInfo, TaskState
 from holdfast.mesos.parse import parse_inverse_offers, parse_offer, parse_task_status
 from holdfast.secrets.delivery import Delivery, RepositoryAccess
-from holdfast.secrets.store import SecretStore
+from holdfast.secrets.keyring import Keyring
 from holdfast.service.hosted import split_path
 from holdfast.state.memory import MemoryStore
 from holdfast.state.seal import Handover
@@ -39,8 +39,10 @@ from holdfast_executor.contract.report import Report
 from tests.commands import status_of
 from tests.simulation.agent import REGION
 from tests.simulation.clock import START, Clock
-from tests.simulation.disruption_judge import Coordinator
-from tests.simulation.mesos import Master
+from tests.simulation.part import stacked
+
+if TYPE_CHECKING:
+    from tests.simulation.world import World
 
 OWN = "10.0.0.5:8080"
 """The scheduler of the operators, whose starts may order updates."""
@@ -51,12 +53,12 @@ FRAMEWORK = Framework("many", "root", PRINCIPAL, "zk")
 LIMIT = 2
 
 SETTINGS = LaunchSettings("http://scheduler/executor.pyz", "scheduler", 8080, "0" * 64)
+CONDUCT = CoreSettings(echoes=True)
 SILENCE_SECONDS = 75.0
 """Five heartbeats: how long a scheduler believes in a silent stream."""
 
 QUIET_SECONDS = 15.0
 IDLE_TICK_SECONDS = 4.0
-LAZY_TICK_SECONDS = 8.0
 
 
 class Crash(BaseException):
@@ -78,6 +80,10 @@ class Records:
         self.recorded_volumes: set[str] = set()
         self.wanted_tasks: dict[str, bool] = {}
         """By id whether the last record that had the task, of whatever copy, wanted it to run."""
+        self.kinds: set[str] = set()
+        """The kinds of records that were ever stored."""
+        self.of_tenants: dict[str, Records] = {}
+        """By the key of another service in the framework, what is noted of that one."""
         self.watch: Callable[[Writes], None] = lambda writes: None
 
     def tasks_in(self, writes: Writes) -> set[str]:
@@ -92,7 +98,12 @@ class Records:
         had until now.
         """
         self.wanted_tasks |= dict.fromkeys(former, False)
-        writes = [(split_path(path)[1], data) for path, data in writes]
+        split = [(*split_path(path), data) for path, data in writes]
+        for tenant, records in self.of_tenants.items():
+            if its := [(path, data) for key, path, data in split if key == tenant]:
+                records.note(its, now, former)
+        writes = [(path, data) for key, path, data in split if key not in self.of_tenants]
+        self.kinds.update(path.partition("/")[0] for path, data in writes if data)
         for path, data in writes:
             if data is not None and path.startswith(("pods/", "retired/")):
                 runs_on = path.startswith("pods/")
@@ -218,12 +229,6 @@ class TracedFramework(FrameworkScheduler):
     """The decisions of a process, told to the trace."""
 
     log: Callable[[str], None]
-    echoes = False
-
-    def __init__(self, *arguments, conduct=USUAL, **more):
-        super().__init__(
-            *arguments, conduct=dataclasses.replace(conduct, echoes=self.echoes), **more
-        )
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         effects = super().step(events, now)
@@ -242,24 +247,12 @@ class Scheduler:
     framework_type = TracedFramework
     store_type = FencedStore
 
-    def __init__(
-        self,
-        name: str,
-        clock: Clock,
-        master: Master,
-        records: Records,
-        start: SchedulerStart | None,
-        log: Callable[[str], None],
-        on_exit: Callable[["Scheduler", str], None],
-        coordinator: Coordinator,
-        uninstall: bool = False,
-        secrets: SecretStore | None = None,
-    ) -> None:
+    def __init__(self, world: "World", name: str, start: SchedulerStart | None) -> None:
         """Without a `start` for one service, operators add services to it."""
+        self.world, clock = world, world.clock
         self.name = name
         self.started = start
         self.runs_since = clock.now
-        self.secrets = secrets
         self.alive = True
         self.faults = Faults()
         self.subscribed_at = -1e9
@@ -270,10 +263,9 @@ class Scheduler:
         """The tasks heard of since it subscribed, and those it asks about, since when, or since
         it last did so in vain."""
         self._clock = clock
-        self._master = master
-        self._write = log
-        self._on_exit = on_exit
-        self._coordinator = coordinator
+        self._master = world.master
+        self._is_lazy = not world.is_punctual
+        """Whether it takes more events at once, and looks at the clock less often, to save time."""
         self._skew = clock.between(-2.0, 2.0)
         self._inbox: list[ev.Event] = []
         self._busy = False
@@ -281,20 +273,22 @@ class Scheduler:
         self._dying = False
         self._stream: Stream | None = None
         self.decided_at = self._last_cycle = self._last_event = clock.now
-        self.store = self.store_type(records, clock, self._boundary, self._pause)
-        self.framework = self.framework_type(
-            self.store.load(),
-            FRAMEWORK if start is None else framework_of(start.definition),
+        self.store = self.store_type(world.records, clock, self._boundary, self._pause)
+        stored, layers = self.store.load(), (part.framework_layer for part in world.parts)
+        self.framework = stacked(self.framework_type, *layers)(
+            stored,
+            self._config(),
             SETTINGS,
             self._new_id,
             self._time(),
             scheduler=OWN if start is None else start.scheduler,
             start=start,
             limit=LIMIT if start is None else 0,
-            uninstall=uninstall,
+            uninstall=world.uninstalling,
             handover=self.store.handover,
+            **self._core_options(stored),
         )
-        self.framework.log = self._log
+        self.framework.log, self.framework.world = self._log, world
         self.engine = self._engine_of(self.framework)
         self._roles: Sequence[str] | None = ()
         self._over = self.framework.ended
@@ -302,29 +296,40 @@ class Scheduler:
         self._connect_soon(0.1, 1.0)
         self._tick()
 
+    def _config(self) -> Framework:
+        return FRAMEWORK if self.started is None else framework_of(self.started.definition)
+
+    def _core_options(self, stored: Mapping[str, Any]) -> dict[str, Any]:
+        return {"conduct": CONDUCT}
+
+    def _keyring(self, core: Any) -> Keyring | None:
+        return None
+
+    def _follower(self) -> Any:
+        return None
+
     def _engine_of(self, core: Any) -> Engine:
+        repositories, keyring = {"archive": RepositoryAccess(b"")}, self._keyring(core)
         return Engine(
             *(core, self.store, self, self._new_id, self._ask),
-            delivery=Delivery(self.secrets, None, repositories={"archive": RepositoryAccess(b"")}),
+            delivery=Delivery(self.world.secret, None, repositories=repositories, keyring=keyring),
             clock=self._time,
             steady=lambda: self._clock.now,
             pause=self._pause,
+            follower=self._follower(),
         )
 
     @property
     def view(self) -> View:
-        """The only service."""
-        (view,) = self.engine.view.services.values()
-        return view
+        """That of the world's own service."""
+        return self.engine.view.services[self.world.spec.name]
 
     @property
     def ledger(self) -> Ledger:
-        """That of the only service."""
-        (service,) = self.framework._services.values()
-        return service.ledger
+        return self.framework._services[self.world.spec.name].ledger
 
     def _log(self, text: str) -> None:
-        self._write(f"{self.name}: {text}")
+        self.world.log(f"{self.name}: {text}")
 
     # -- what the engine is given -------------------------------------------------------------
 
@@ -398,7 +403,7 @@ class Scheduler:
             pass  # there are no quotas here, and nothing is fetched
         else:
             self._log(f"asks whether {question.question['pod']} may be stopped")
-            self._coordinator.ask(question, self._told)
+            self.world.coordinator.ask(question, self._told)
 
     def _told(self, answer: ev.DisruptionAnswered) -> None:
         if self.alive:
@@ -500,11 +505,15 @@ class Scheduler:
     def _cycle_soon(self, low: float, high: float) -> None:
         if not self._scheduled:
             self._scheduled = True
+            high *= 30 if self._is_lazy else 1
             self._clock.after(self._clock.between(low, high), self._cycle)
 
     def _tick(self) -> None:
         """As often as the engine when something went on lately, and else not: it costs the most."""
         if not self.alive:
+            return
+        if self._is_lazy:
+            self._tick_lazily()
             return
         if not self._busy and not self._scheduled and self._clock.now - self._last_cycle >= 1.0:
             self._inbox.append(ev.Tick())
@@ -512,6 +521,23 @@ class Scheduler:
             self._cycle()
         quiet = self._clock.now - self._last_event >= QUIET_SECONDS
         self._clock.after(IDLE_TICK_SECONDS if quiet else 1.0, self._tick)
+
+    def _tick_lazily(self) -> None:
+        seconds = self._tick_seconds()
+        if self._clock.now - self._last_cycle >= seconds / 2:
+            self._inbox.append(ev.Tick())
+            self._cycle_soon(0.0, 0.0)
+        self._clock.after(seconds, self._tick)
+
+    def _tick_seconds(self) -> float:
+        """It looks more often while a task must stay ready, or a new master waits for agents."""
+        pods = (
+            pod for each in self.framework._services.values() for pod in each.ledger.pods.values()
+        )
+        proves = any(task.running and task.proving for pod in pods for task in pod.tasks)
+        if proves or self._master.recovered:
+            return PAUSE_SECONDS * 0.6
+        return 10.0 if self._clock.now - self._last_event < 30.0 else 20.0
 
     def _note_offers(self, batch: Iterable[ev.Event]) -> None:
         for event in batch:
@@ -573,7 +599,7 @@ class Scheduler:
             self._clock.after(
                 self._clock.between(0.0, 0.5), lambda: self._master.unsubscribe(stream)
             )
-        self._on_exit(self, reason)
+        self.world._exited(self, reason)
 
     # -- the subscription ---------------------------------------------------------------------
 
@@ -688,21 +714,3 @@ class Scheduler:
                     self.exit(f"ERROR {body}")
             case _:
                 raise AssertionError(kind)
-
-
-class LazyScheduler(Scheduler):
-    """Takes more events at once, and looks at the clock less often: each step costs the same."""
-
-    def _cycle_soon(self, low: float, high: float) -> None:
-        super()._cycle_soon(low, high * 30)
-
-    def _tick(self) -> None:
-        if self.alive:
-            seconds = self._tick_seconds()
-            if self._clock.now - self._last_cycle >= seconds / 2:
-                self._inbox.append(ev.Tick())
-                self._cycle_soon(0.0, 0.0)
-            self._clock.after(seconds, self._tick)
-
-    def _tick_seconds(self) -> float:
-        return LAZY_TICK_SECONDS

@@ -1,5 +1,6 @@
 """The services that are simulated. Commands: `run` for ever, `finish` after some seconds."""
 
+import json
 import random
 from collections.abc import Callable
 from dataclasses import replace
@@ -9,6 +10,7 @@ from itertools import starmap
 from holdfast.service.backup_section import backup_plans
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
+from holdfast.service.load import loads
 from holdfast.service.model import (
     BackupSpec,
     Constraint,
@@ -68,6 +70,12 @@ def _service(
         pods=pods,
         deploy=PlanSpec("deploy", phases, strategy),
     )
+
+
+def loaded(svc_yml: dict) -> ServiceSpec:
+    """Read the keys from their text, as those of a user are. Each template has the text `0`."""
+    text = json.dumps(svc_yml)
+    return loads(text, source="svc.yml", read_template=lambda _: "0", environment={})
 
 
 def serial() -> ServiceSpec:
@@ -364,8 +372,18 @@ def _changed(pod: PodSpec, version: int, pick: int) -> PodSpec:
             return replace(pod, tasks=tuple(_versioned(task, version) for task in pod.tasks))
 
 
-def _versioned(task: TaskSpec, version: int) -> TaskSpec:
+def _versioned(task: TaskSpec, version: object) -> TaskSpec:
     return replace(task, env={**task.env, VERSION: str(version)})
+
+
+def with_version(service: ServiceSpec, version: object) -> ServiceSpec:
+    """Return the service with that version of its servers, and no other change."""
+
+    def changed(task: TaskSpec) -> TaskSpec:
+        return _versioned(task, version) if task.goal is Goal.RUNNING else task
+
+    pods = (replace(pod, tasks=tuple(map(changed, pod.tasks))) for pod in service.pods)
+    return replace(service, pods=tuple(pods))
 
 
 MIN_READY_SECONDS = 15

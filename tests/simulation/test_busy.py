@@ -16,23 +16,20 @@ from tests.simulation.world import World
 
 @pytest.fixture(autouse=True)
 def _busy(monkeypatch):
-    monkeypatch.setattr(World, "scheduler_type", BusyScheduler)
-    monkeypatch.setattr(BusyScheduler, "seen", set(), raising=False)
     monkeypatch.setattr(tracker, "MOST_LISTED", 2)
 
 
 def broken(seed):
-    return {text.split(":")[0] for text in run(seed).violations}
+    return {text.split(":")[0] for text in run(seed, service="basic+overlap").violations}
 
 
 @pytest.mark.parametrize(
     "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.long) for n in range(6, 300))]
 )
-@pytest.mark.usefixtures("echoes")
 def test_seeds(seed):
-    outcome = run(seed)
+    outcome = run(seed, service="basic+overlap")
     assert not outcome.violations, "\n".join((*outcome.trace[-60:], *outcome.violations))
-    assert BusyScheduler.seen == {"a lag", "a backlog"}
+    assert outcome.seen == {"a lag", "a backlog"}
 
 
 def test_a_lagging_step_that_sends_before_it_stores_is_found(monkeypatch):
@@ -64,12 +61,13 @@ class Impatient(BusyScheduler):
 
 def test_a_queued_kill_does_not_follow_a_launch_that_has_failed(monkeypatch):
     def seen():
-        monkeypatch.setattr(BusyScheduler, "seen", set())
-        found = [text for seed in range(3) for text in run(seed, [], service="serial").violations]
-        return {text.split(":")[0] for text in (*BusyScheduler.seen, *found)}
+        found = [
+            text for seed in range(3) for text in run(seed, [], service="serial+overlap").violations
+        ]
+        return {text.split(":")[0] for text in found}
 
     monkeypatch.setattr(World, "scheduler_type", Impatient)
-    assert seen() == {"a lag", "a backlog"}
+    assert not seen()
     monkeypatch.setattr(sender, "without_question", lambda call, doubted: call)
     assert "LAG" in seen()
 
@@ -89,12 +87,13 @@ class Flooded(BusyScheduler):
 
 def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
     def seen():
-        monkeypatch.setattr(BusyScheduler, "seen", set())
-        outcome = run(3, [Fault(110.0, "cut_long", 911)], patience=400.0, service="replacing")
-        return {text.split(":")[0] for text in (*BusyScheduler.seen, *outcome.violations)}
+        outcome = run(
+            3, [Fault(110.0, "cut_long", 911)], patience=400.0, service="replacing+overlap"
+        )
+        return {text.split(":")[0] for text in outcome.violations}
 
     monkeypatch.setattr(World, "scheduler_type", Flooded)
-    assert seen() == {"a lag", "a backlog"}
+    assert not seen()
     act = RecoveryPolicy.act
     monkeypatch.setattr(RecoveryPolicy, "act", lambda self, since, *rest: act(self, 1.0, *rest))
     assert "NEWS" in seen()
@@ -108,9 +107,8 @@ def test_nothing_may_stop_before_the_master_has_told_of_the_others(monkeypatch, 
     faults = [Fault(100.0, "master_failover", 900), fault]
 
     def seen():
-        monkeypatch.setattr(BusyScheduler, "seen", set())
-        outcome = run(3, faults, service="serial")
-        return " ".join((*BusyScheduler.seen, *outcome.violations))
+        outcome = run(3, faults, service="serial+overlap")
+        return " ".join(outcome.violations)
 
     assert ":" not in seen()
     monkeypatch.setattr(News, "awaits_master", False)

@@ -11,7 +11,8 @@ from holdfast.core.records.backups import FindingKind
 from holdfast.core.tasks import reports
 from tests.simulation.condition_judge import ConditionJudge
 from tests.simulation.faults import Fault
-from tests.simulation.run import BACKUPS, MANY, report, run
+from tests.simulation.fixed_sets import MANY
+from tests.simulation.run import report, run
 from tests.simulation.services import DATABASES, SERVICES
 
 SCHEDULED = 25
@@ -27,7 +28,7 @@ STORIES = {
     "forced": ("serial", ((3.0, "plan_force_complete", 0), (60.0, "wait", 0))),
     "helper": ("sidecar", ((60.0, "pod_restart", 0), (90.0, "pod_replace", 0))),
     "warning": ("checked", ((100.0, "warns", 300), (130.0, "kill", 0), (450.0, "wait", 0))),
-    "no backups": (BACKUPS, ((40.0, "backup_stop", 1), (330.0, "wait", 0))),
+    "no backups": ("backups", ((40.0, "backup_stop", 1), (330.0, "wait", 0))),
 }
 
 
@@ -112,7 +113,7 @@ def told(name, patch):
     patch.setattr(ConditionJudge, "closely_until", story[-1][0] + 30.0)
     faults = [Fault(*each) for each in story if each[1] != "wait"]
     patience = story[-1][0] - faults[-1].at + 30.0
-    return run(SCHEDULED if service == BACKUPS else 5, faults, patience, service)
+    return run(SCHEDULED if service == "backups" else 5, faults, patience, service)
 
 
 @pytest.mark.parametrize("story", STORIES)

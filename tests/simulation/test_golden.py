@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.simulation.faults import Fault
-from tests.simulation.run import MANY, run
+from tests.simulation.fixed_sets import MANY
+from tests.simulation.run import run
 
 GOLDEN = Path(__file__).parent / "golden"
 SEED = 3

@@ -1,15 +1,14 @@
 """People are told of each incident once and in order, whatever fails."""
 
 from collections.abc import Iterable, Sequence
-from typing import Any
 
 import pytest
 
-from holdfast.engine.loop import Engine
 from holdfast.notify.message import Notification, Status
 from holdfast.notify.notifier import INCIDENTS, NOTIFICATIONS, Notifier
 from holdfast.notify.routes import Route, Routes, Target
-from tests.simulation.run import MANY, report, run, service_of
+from tests.simulation.fixed_sets import MANY, service_of
+from tests.simulation.run import report, run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import World
 
@@ -24,18 +23,12 @@ class Telling(Scheduler):
     arrived: list[Notification]
     records: dict[str, bytes]
 
-    def _engine_of(self, core: Any) -> Any:
+    def _follower(self) -> Notifier:
         self._waiting: Sequence[Notification] = ()
         self._under_way = False
         self._notifier = Notifier(ROUTES, self.store.load(), self._new_id, self._send)
         type(self).records = self.store.records
-        return Engine(
-            *(core, self.store, self, self._new_id, self._ask),
-            clock=self._time,
-            steady=lambda: self._clock.now,
-            pause=self._pause,
-            follower=self._notifier,
-        )
+        return self._notifier
 
     def _send(self, waiting: Sequence[Notification]) -> None:
         assert {each.id for each in waiting} == names(self.store.records, NOTIFICATIONS)

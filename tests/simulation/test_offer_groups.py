@@ -19,7 +19,6 @@ def _two_agents_are_many(monkeypatch):
     monkeypatch.setattr(turns, "FEW", 0)
     monkeypatch.setattr(evaluator, "MOST_WORK", 1)
     monkeypatch.setattr(Scheduler, "framework_type", Sliced)
-    monkeypatch.setattr(Sliced, "slices", 0)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -27,4 +26,4 @@ def _two_agents_are_many(monkeypatch):
 def test_the_guarantees_hold(service, seed):
     outcome = run(seed, faults.plan(seed), service=service)
     assert not outcome.violations, report(outcome, 30)
-    assert Sliced.slices
+    assert "a step that leaves work" in outcome.seen

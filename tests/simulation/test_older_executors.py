@@ -6,8 +6,8 @@ from holdfast.core.plans import actions
 from holdfast.core.plans.older_executor import NO_LACK
 from tests.older_executors import executors_of
 from tests.simulation import faults
-from tests.simulation.faults import Fault
-from tests.simulation.run import plan, report, run
+from tests.simulation.faults import Fault, plan
+from tests.simulation.run import report, run
 
 UPGRADE = 60.0
 UPDATES = [Fault(90.0, "update", 0), Fault(150.0, "update", 1)]

@@ -1,144 +1,144 @@
-"""A fixed set of seeds; `python -m tests.simulation.run` runs any number of others."""
-
-import re
+"""Fixed seeds of each set; `python -m tests.simulation.run` runs any number of others."""
 
 import pytest
 
-from tests.simulation.faults import KINDS, Fault, plan, with_restores
-from tests.simulation.run import MANY, name_of, report, run, service_of, shrink
+from tests.simulation import pairs
+from tests.simulation.faults import KINDS
+from tests.simulation.fixed_sets import MANY, name_of, service_of
+from tests.simulation.parts.backups import faults as backup_faults
+from tests.simulation.parts.backups.services import Kind, settings_of
+from tests.simulation.parts.drills import mended as of_drills
+from tests.simulation.parts.moves import mended as of_moves
+from tests.simulation.parts.moves.faults import OF_MOVES
+from tests.simulation.parts.replicated import faults as storage_faults
+from tests.simulation.parts.replicated import mended as of_storage
+from tests.simulation.parts.replicated.driver import Moment
+from tests.simulation.run import SETS, report, run, scenario_of, shrink
 from tests.simulation.services import DATABASES, SERVICES
-from tests.simulation.test_planted_bugs import PLANTED
 
-SEEDS = range(100)
-SHARE = 20
+SEEDS = {
+    "basic": range(40),
+    "backups": range(120),
+    "moves": range(70),
+    "replicated": range(43),
+    "conversions": range(12),
+    "encryption": range(40),
+    "encrypted-replicas": range(30),
+    "leaders": range(8),
+    "triggers": range(4),
+    "guardrails": range(14),
+    "drills": range(13),
+    "records": range(10),
+}
 
-TELLING = sorted({(seed, service or "") for _, _, seed, service in PLANTED})
-"""The seeds that show the planted bugs, each with the service if it is a chosen one."""
+SITUATIONS = {
+    "backups": {
+        "a backup after a loss of blocks",
+        "a removal by `keep`",
+        "a removal beside another installation",
+        "a removal beside the last backup of former data",
+        "a restore of all shards",
+        "a restore that fails",
+        "a server on restored data",
+        "a stop for a backup",
+        "a server back at its deadline",
+        "a scheduled run",
+        "a result timed_out",
+        "restore: CONFLICT",
+        "a backup beside an instance that hangs",
+        "a backup without its manifest",
+        "a deletion",
+        "a restore after a change of the method",
+        "a server killed by its backup",
+        "backup delete: CONFLICT",
+        "volumes restore: DONE",
+    },
+    "moves": {
+        "stopped",
+        "stopped offline",
+        "switched",
+        "failed",
+        "cancelled",
+        "a return to the source",
+        "a move without faults",
+        "old records",
+    },
+    "replicated": {
+        *(moment.value for moment in Moment),
+        "a failover in calm",
+        "a volume is restored",
+        "a snapshot is restored",
+        "old records",
+        "rebuilt records",
+        "an executor finds that it is fenced",
+    },
+    "conversions": {"local to replicated", "replicated to local", "a conversion without faults"},
+    "encryption": {"switched", "cannot_encrypt", "not_encrypted", "a shredded key", "old records"},
+    "encrypted-replicas": {
+        *("failed_over", "not_encrypted", "a shredded key", "old records", "rebuilt records"),
+        *("local to replicated", "replicated to local", "replicated to replicated"),
+    },
+}
+"""An invariant says nothing unless the seeds come to these."""
+
+MENDED = {
+    "moves": of_moves.MENDED,
+    "replicated": of_storage.MENDED,
+    "drills": of_drills.MENDED,
+    "records": (38, 7700107, 7700133, 7700512, 7800093),
+    "triggers": (7800027, 9100000),
+    "leaders": (9100022,),
+}
 
 
-@pytest.mark.parametrize(("seed", "service"), TELLING)
-def test_the_seeds_that_show_planted_bugs_show_none(seed: int, service: str) -> None:
-    outcome = run(seed, service=service or None)
+def sound(seed, service):
+    outcome = run(seed, service=service)
     if outcome.violations:
         pytest.fail(report(shrink(outcome)))
+    return outcome
+
+
+@pytest.mark.parametrize("service", SETS)
+def test_a_seed_passes_and_always_gives_the_same_run(service):
+    one, other = (run(2, scenario_of(2, service).faults, service=service) for _ in range(2))
+    assert not one.violations, report(one)
+    assert one.trace == other.trace
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", SEEDS[::SHARE])
-@pytest.mark.usefixtures("echoes")
-def test_no_invariant_breaks_and_the_service_becomes_whole(first: int) -> None:
-    for seed in range(first, first + SHARE):
-        outcome = run(seed)
-        if outcome.violations:
-            pytest.fail(report(shrink(outcome)))
+@pytest.mark.parametrize("service", SEEDS)
+def test_no_invariant_breaks_in_the_situations_that_matter(service):
+    seen = {each for seed in SEEDS[service] for each in sound(seed, service).seen}
+    assert SITUATIONS.get(service, set()) - seen == set()
 
 
-def test_one_replaced_before_it_was_deployed_is_made_anew_by_the_deploy_plan_alone() -> None:
-    started = 38.5  # journal-2 is launched, and has not reached its goal yet
-    outcome = run(51623, [Fault(started, "insist", 5)], service="hdfs")
-    made = [line for line in outcome.trace if " LAUNCH journal-2 " in line]
-    assert not outcome.violations
-    assert any("journal-2 is being replaced" in line for line in outcome.trace)
-    assert not any("__journal-2-bootstrap__" in line for line in made)
+@pytest.mark.slow
+def test_all_pairs_of_capabilities_meet():
+    met = pairs.meetings(sound(seed, "mixed").at_work for seed in range(60))
+    assert set(met) == set(pairs.PAIRS)
 
 
-@pytest.mark.parametrize("service", ["serial", "parallel", "elastic", "checked"])
-def test_a_version_that_crashes_takes_down_one_instance(service: str) -> None:
-    for seconds in (1, 6, 12):
-        outcome = run(5, [Fault(100.0, "update_badly", seconds - 1)], 600.0, service)
-        assert not outcome.violations
-        _, _, after = "\n".join(outcome.trace).partition("is started with version 1")
-        failing, _, _ = after.partition("-- all faults end --")
-        launched = set(re.findall(r" LAUNCH (\S+) ", failing))
-        assert len(launched) == 1, launched
-        assert "The update is paused" in failing
+@pytest.mark.slow
+@pytest.mark.parametrize(("service", "seed"), [(k, seed) for k in MENDED for seed in MENDED[k]])
+def test_a_seed_that_has_found_a_fault_passes(service, seed):
+    assert sound(seed, service).steps
 
 
-@pytest.mark.parametrize("service", ["serial", "checked", "elastic"])
-def test_an_update_reaches_first_what_crashes(service: str) -> None:
-    """Soon, and before anything that serves is stopped."""
-    outcome = run(5, [Fault(200.0, "wears_out", 2)], 60.0, service)
-    assert not outcome.violations
-    worn = next(line.split()[3] for line in outcome.trace if "TASK_FAILED" in line)
-    _, _, after = "\n".join(outcome.trace).partition(": a scheduler is started with version 1")
-    first = next(line for line in after.splitlines() if " LAUNCH " in line or " stopping " in line)
-    assert worn.rstrip(":") in first
-    assert float(first.split()[0]) < 260.0 + 60.0
+@pytest.mark.parametrize(
+    ("service", "kinds"),
+    [
+        ("backed up", KINDS.keys()),
+        ("backups", backup_faults.OF_BACKUPS.keys() - backup_faults.IN_STORIES),
+        ("moves", OF_MOVES.keys()),
+        ("replicated", storage_faults.OWN.keys()),
+    ],
+)
+def test_seeds_draw_every_fault(service, kinds):
+    seeds = SEEDS.get(service, range(100))
+    assert kinds <= {fault.what for seed in seeds for fault in scenario_of(seed, service).faults}
 
 
-def test_what_was_resumed_while_it_was_cut_off_does_not_sleep_on() -> None:
-    faults = [Fault(50.92, "pod_pause", 1310), Fault(69.27, "cut_long", 3819)]
-    outcome = run(50832, faults, service="elastic")
-    assert any("pool-2-node is being resumed" in line for line in outcome.trace)
-    assert not outcome.violations
-
-
-def test_a_pause_that_waits_long_for_its_check_is_resumed_in_the_end() -> None:
-    faults = [
-        Fault(573.85, "pod_pause", 3453),
-        Fault(574.26, "call_lost", 3299),
-        Fault(574.92, "wipe", 5236),
-        Fault(623.41, "pod_pause", 8098),
-        Fault(623.68, "pod_pause", 3955),
-    ]
-    outcome = run(36000637, faults, service="elastic with a check")
-    assert any("no answer yet" in line for line in outcome.trace)
-    assert any("pool-1-node is being resumed" in line for line in outcome.trace)
-    assert not outcome.violations
-
-
-def test_an_order_to_recover_counts_although_its_answer_is_lost() -> None:
-    faults = [Fault(145.0, "cut_long", 3301), Fault(262.0, "commit_unanswered", 0)]
-    outcome = run(
-        9000399, [*faults, Fault(267.0, "recover", 3002)], service="checked with a policy"
-    )
-    assert any("slow-1 is being replaced" in line for line in outcome.trace)
-    assert not outcome.violations
-
-
-def test_what_an_agent_cannot_do_is_never_launched_there() -> None:
-    asked = False
-    for seed in range(10):
-        outcome = run(seed, plan(seed), service="isolated")
-        if outcome.violations:
-            pytest.fail(report(shrink(outcome)))
-        asked |= any("asked agent-3 what it can do" in line for line in outcome.trace)
-        launches = [line for line in outcome.trace if " LAUNCH " in line]
-        assert launches
-        assert not any(line.endswith((" on host-3", " on host-6")) for line in launches)
-    assert asked
-
-
-def test_the_seeds_contain_every_fault_and_every_service() -> None:
-    kinds = {fault.kind for seed in SEEDS for fault in with_restores(seed, plan(seed))}
-    assert kinds == set(KINDS)
-    services = {name_of(service_of(seed)) for seed in SEEDS}
-    assert services == {*SERVICES, *DATABASES, MANY}
-
-
-def test_the_same_seed_gives_the_same_run() -> None:
-    faults = plan(7)
-    one, other = run(7, faults), run(7, faults)
-    assert one.trace == other.trace
-    assert one.steps == other.steps
-
-
-def test_faults_survive_being_printed() -> None:
-    for fault in plan(3):
-        assert Fault.parse(str(fault)) == fault
-
-
-def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it() -> None:
-    assert not run(3610937).violations
-
-
-def test_an_update_stops_no_half_replaced_instance_before_its_agent_has_offered_room() -> None:
-    assert not run(3611638).violations
-
-
-def test_an_instance_that_never_served_is_down_when_its_agent_is_lost():
-    assert not run(700339).violations
-
-
-def test_the_judge_waits_for_the_master_if_an_agent_that_is_cut_off_stops():
-    assert not run(700152).violations
+def test_seeds_draw_every_service():
+    assert {name_of(service_of(seed)) for seed in SEEDS["basic"]} == {*SERVICES, *DATABASES, MANY}
+    drawn = {(each.kind, each.snapshot) for each in map(settings_of, SEEDS["backups"])}
+    assert drawn == {(kind, method) for kind in Kind for method in ("", "stop", "clone")}

@@ -10,7 +10,7 @@ from tests.old_labels import old_labels
 from tests.simulation import faults, resources
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.dcos_commons import DcosCommons
-from tests.simulation.run import _do, play
+from tests.simulation.run import play
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import World, quiet
 
@@ -172,7 +172,7 @@ def test_the_answer_of_the_master_is_no_proof():
 def test_a_retired_volume_is_relabelled_without_a_restart():
     with old_labels():
         site = Site()
-        _do(site, faults.Fault(site.clock.now, "pod_replace", 0))
+        faults.do(site, faults.Fault(site.clock.now, "pod_replace", 0))
         site.wait()
     assert f"retired volume {site.volume}" in site.exposed()[0]
     site.newest.die()
@@ -214,5 +214,5 @@ def test_all_invariants_hold_under_random_faults(seed):
     site = upgraded(seed=seed, machines=6, count=3)
     planned = [faults.Fault(site.clock.now + f.at, f.kind, f.pick) for f in faults.plan(seed)]
     site.order("pod restart", "db-0")
-    play(site, planned, 60.0, _do, judge_type=None)
+    play(site, planned, 60.0, conditions=False)
     assert not site.judge.violations, "\n".join(site.trace[-40:])

@@ -9,8 +9,6 @@ from tests.simulation.run import run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import World
 
-pytestmark = pytest.mark.usefixtures("echoes")
-
 BEGINS, ENDS = 280.0, 340.0
 ON_PURPOSE = (
     *(CauseCode.NEW_CONFIGURATION, CauseCode.MAINTENANCE),

@@ -1,10 +1,12 @@
 """One simulated cluster with its schedulers and operator, from the first offer to quiescence."""
 
 import logging
-from collections.abc import Container, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
 import structlog
 
@@ -12,9 +14,10 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
-from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, RECOVERY, custom_specs
+from holdfast.core.plans.derive import DECOMMISSION, custom_specs
+from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import TARGET_PATH
-from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
 from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Reservation, Retired
 from holdfast.core.records.starts import SchedulerStart
@@ -24,20 +27,25 @@ from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.volumes.named import held_by
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
-from holdfast.service.model import Goal, ServiceSpec, backup_task, trial_plan
+from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
 from tests.made_up_reports import Reports
 from tests.simulation import resources
-from tests.simulation.agent import ABROAD, Agent
+from tests.simulation.agent import ABROAD, REGION, Agent
+from tests.simulation.capacity import zones_to_fill
 from tests.simulation.clock import Clock
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.judge import Judge
 from tests.simulation.lost_records import refusal, wrongly_rebuilt
 from tests.simulation.machine import VERSION, Task, Updates, Worn
 from tests.simulation.mesos import Master
+from tests.simulation.part import Part, stacked
+from tests.simulation.promises import Promises, has_runs
+from tests.simulation.reservation_judge import open_books, unexplained
 from tests.simulation.scheduler import OWN, Records, Scheduler
+from tests.simulation.secret_store import Secret
 from tests.simulation.services import crashes, crashing, is_worn, mended, renewed, updated
 from tests.simulation.uninstall import is_done, settle_uninstall
 
@@ -53,63 +61,133 @@ CONVERGE_SECONDS = 2400.0
 """Virtual seconds a service may take to be whole again once nothing goes wrong any more."""
 
 
+EMPTYING_SECONDS = 120.0
+"""So long after the last fault the operator waits for a host to become empty."""
+
+
+class Reached(NamedTuple):
+    """An instance on `host` has reached a moment. It may be moving to `target`. A fault that has
+    waited for the moment happens `delay(pick)` seconds later."""
+
+    instance: str = ""
+    host: str = ""
+    target: str = ""
+    delay: Callable[[int], float] = lambda pick: 0.0
+
+
 class World:
-    """The cluster. `trace` holds what happened, one line each."""
+    """The cluster with one service, and the `parts` that add capabilities to both.
+
+    `trace` holds what happened, one line each. `seen` are the situations that have occurred, so
+    that tests know what the seeds cover.
+    """
 
     scheduler_type: type[Scheduler] = Scheduler
     records_type: type[Records] = Records
-    agent_type: type[Agent] = Agent
-    judge_type: type[Judge] = Judge
     updated = staticmethod(updated)
-    _backup: Mapping[str, bytes] = {}
+    moves = storage = backups = keys = leaders = triggers = drills = guardrails = None
+    """The parts that other parts look for, if the world has them."""
+    tenants: Sequence["World"] = ()
+    """The other services of the framework."""
+    healed_at: float | None = None
     gives_back = False
     """Whether the operator wants a volume back in the end, if one is retired."""
+    gives_up = False
+    """Whether the service cannot be expected to become whole, for a reason that a part knows."""
+    is_brief = False
+    """Whether a run ends when all is whole, without the long silence after that."""
+    faultless = True
+    _backup: Mapping[str, bytes] = {}
 
     def __init__(
-        self, seed: int, spec: ServiceSpec, machines: int = 6, abroad: bool = False
+        self,
+        seed: int,
+        spec: ServiceSpec,
+        machines: int = 6,
+        abroad: bool = False,
+        parts: Sequence[Part] = (),
     ) -> None:
         """`abroad` when there is one more machine, in another region."""
-        self.clock = Clock(seed)
+        self.seed, self.clock = seed, Clock(seed)
         self.trace: list[str] = []
+        self.seen: set[str] = set()
         self.records = self.records_type()
         self.coordinator = Coordinator(self.clock)
-        self.judge = self.judge_type(self.clock, self.records, self.log, self.coordinator)
-        self.master = Master(self.clock, self.judge, self.log, (spec.role,))
-        self.agents = [
-            self.agent_type(number, self.clock, self.judge, self.log, f"zone-{number % 3}")
-            for number in range(1, machines + 1)
-        ]
-        if abroad:
-            stranger = Agent(machines + 1, self.clock, self.judge, self.log, "zone-far", ABROAD)
-            self.agents.append(stranger)
+        self.secret = Secret()
         self.worn: Worn = {}
         self.reports = Reports()
+        self.agents: list[Agent] = []
         self.schedulers: list[Scheduler] = []
+        self.is_punctual = not parts or any(part.is_punctual for part in parts)
         self._starting = False
-        self._begin(spec)
+        self._waiting: dict[str, list[Callable[[Reached], None]]] = {}
+        self._begin(spec, parts)
+        self.master = Master(self.clock, self.judge, self.log, (spec.role,))
+        self._show_the_cluster()
         self.clock.after_step = self.judge.after_step
         self.file = spec
         """The definition on the machine of the service's own scheduler."""
         self._own = SchedulerStart(OWN, spec)
         self._ordered = {config_id(spec): spec}
-        self.records.watch = self._stored
-        for agent in self.agents:
-            agent.master, agent.worn, agent.reports = self.master, self.worn, self.reports
-            agent.register_soon()
+        for number in range(1, machines + 1):
+            self.add_machine(number, f"zone-{number % 3}")
+        if abroad:
+            self.add_machine(machines + 1, "zone-far", ABROAD)
+        for part in parts:
+            part.begin()
         self.start_scheduler()
 
-    def _begin(self, spec: ServiceSpec) -> None:
+    def _begin(self, spec: ServiceSpec, parts: Sequence[Part]) -> None:
         """With this service, of which nothing has been ordered yet."""
         self.spec = self.target = spec
+        self.parts = parts
         self._updates = self._orders = self._runs = 0
         self._promises = Promises(spec.triggered)
         self.uninstalling = False
         self.uninstalled_at = 0.0
+        for part in parts:
+            part.join(self)
+        self.judge = stacked(Judge, *(part.judge_layer for part in parts))(self)
+        self.judge.target(spec)
+        self.records.watch = self._stored
+
+    def _show_the_cluster(self) -> None:
         self.judge.agents = self.agents
         self.judge.registered = self.master.agents
         self.judge.recovery.gone = self.judge.writers.gone = self.master.gone
         self.judge.schedulers = self.schedulers
-        self.judge.target(spec)
+
+    def add_machine(self, number: int, zone: str, region: str | None = REGION) -> None:
+        kind = stacked(Agent, *(part.agent_layer for part in self.parts))
+        agent = kind(number, self.clock, self.judge, self.log, zone, region)
+        agent.world, agent.master = self, self.master
+        agent.worn, agent.reports = self.worn, self.reports
+        for part in self.parts:
+            part.equip(agent)
+        self.agents.append(agent)
+        agent.register_soon()
+
+    @property
+    def services(self) -> list["World"]:
+        """All services of the framework, its own first."""
+        return [self, *self.tenants]
+
+    def service_of(self, id_: str) -> "World":
+        """Return the service that has this executor or task."""
+        return next((each for each in self.tenants if each._is_ours(id_)), self)
+
+    def when(self, moment: str, action: Callable[[Reached], None]) -> None:
+        """Do it when a part reaches that moment the next time."""
+        self._waiting.setdefault(moment, []).append(action)
+
+    def reached(self, moment: str, where: Reached) -> None:
+        self.seen.add(str(moment))
+        for action in self._waiting.pop(moment, ()):
+            action(where)
+
+    def close(self) -> None:
+        for part in self.parts:
+            part.close()
 
     def log(self, text: str) -> None:
         self.trace.append(f"{self.clock.now:9.2f}  {text}")
@@ -130,7 +208,7 @@ class World:
             self.log("a scheduler waits for ZooKeeper")
             self.clock.at(self.records.away_until, lambda: self.start_scheduler(stranger))
             return
-        if self._is_refused():
+        if not self.tenants and self._is_refused():
             return
         if not self.records.raw:  # it begins anew, and was told nothing yet
             self._promises = Promises(self.spec.triggered)
@@ -140,7 +218,8 @@ class World:
         else:
             self.log(f"{name} is {stranger.scheduler}")
         self.schedulers.append(self._new_scheduler(name, stranger or self._own))
-        self._look_for_promises()
+        for service in self.services:
+            service._look_for_promises()
         self._stand_by()
 
     def _is_refused(self) -> bool:
@@ -158,7 +237,7 @@ class World:
 
     def lose_records(self, seconds: float) -> None:
         """ZooKeeper is wiped, which the scheduler does not survive, and restored after a while."""
-        if not self.newest.alive or self.uninstalling or self._backup:
+        if not self.newest.alive or self.uninstalling or self._backup or self.tenants:
             return
         self.log("the records are lost")
         self.try_rebuild()
@@ -181,21 +260,13 @@ class World:
         self._backup = {}
 
     def _new_scheduler(self, name: str, start: SchedulerStart) -> Scheduler:
-        return self.scheduler_type(
-            name,
-            self.clock,
-            self.master,
-            self.records,
-            start,
-            self.log,
-            self._exited,
-            self.coordinator,
-            self.uninstalling,
-        )
+        kind = stacked(self.scheduler_type, *(part.scheduler_layer for part in self.parts))
+        return kind(self, name, None if self.tenants else start)
 
     def _stand_by(self) -> None:
         """Whoever leads hears of the service's own scheduler, if that stands by."""
-        if self.newest.alive and self.newest.started != self._own and not self.uninstalling:
+        is_stranger = self.newest.started not in (self._own, None)
+        if self.newest.alive and is_stranger and not self.uninstalling:
             self.newest.post(ev.SchedulerStarted(self._own))
 
     def _stored(self, writes: Writes) -> None:
@@ -209,7 +280,15 @@ class World:
                 return
             self.target = ordered
             self.judge.target(ordered)
+        self._show_the_records(writes)
+
+    def _show_the_records(self, writes: Writes) -> None:
+        before = dict(self.judge.plans.pods)
+        for part in self.parts:
+            part.storing(writes)
         self.judge.stored(writes)
+        for part in self.parts:
+            part.stored(writes, before)
 
     def _look_for_promises(self) -> None:
         if not self.uninstalling:
@@ -248,6 +327,7 @@ class World:
             for agent in self.agents
             for task in agent.tasks.values()
             if task.alive and not task.terminal and task.command == "run"
+            if self._is_ours(task.id)
         ]
         if running:
             agent, task = running[pick % len(running)]
@@ -277,6 +357,10 @@ class World:
         """What tells one start of a plan from another: a parameter of it."""
         self._runs += 1
         return str(self._runs)
+
+    def start_plan(self, name: str) -> None:
+        """The judge of plans tells one run from the next by a parameter."""
+        self.order(ev.Verb.PLAN_START, name, parameters={"RUN": self.next_run()})
 
     def order(
         self,
@@ -333,6 +417,8 @@ class World:
         if verb is ev.Verb.VOLUMES_RESTORE:
             answer.add_done_callback(lambda told: self._given_back(pod, target, told))
         self._promises.given(command, answer)
+        for part in self.parts:
+            part.ordered(verb, target, {"phase": phase, "step": step, **fields}, answer)
         return answer
 
     def _get_other_data(self, pod_type: str, *names: str) -> None:
@@ -349,9 +435,12 @@ class World:
             if any(each.id == volume for each in left.reservation.volumes):
                 together = left.group is not None and not alone
                 return left.pod, left.former.type if together else ""
-        return "", ""
+        return (self.storage.owner(volume) if self.storage else ""), ""
 
     def _given_back(self, pod: str, volume: str, told: "Future[ef.Reply]") -> None:
+        if self.storage and (self.storage.owner(volume) or "@" in volume):
+            self.judge.losses.given_back.pop(pod, None)
+            return
         left = self.newest.ledger.retired.values()  # again, if it was to be replaced right then
         again = any(each.id == volume for one in left for each in one.reservation.volumes)
         if told.result().outcome is Outcome.DONE and not again:
@@ -371,10 +460,20 @@ class World:
     def order_update(self, spec: ServiceSpec) -> "Future[ef.Reply]":
         """`holdfast update start`, with that definition; the scheduler must run."""
         self._updates += 1
-        self._ordered[config_id(spec)] = spec
+        # Of two updates in one step, the first is never stored as the target.
+        self._ordered[config_id(spec)] = self.judge._configs[config_id(spec)] = spec
         self.log(f"operator: update start, version {self._updates}")
         hosted = Hosted(spec.name, "", {}, {})
         return self.newest.order(ev.DefineService(f"update-{self._updates}", hosted, spec))
+
+    def define(self, spec: ServiceSpec) -> None:
+        """The operator orders that definition, by a command if a scheduler runs."""
+        if self.newest.alive:
+            self.order_update(spec)
+        elif self.tenants:
+            self.clock.after(2.0, lambda: self.define(spec))
+        else:
+            self.update_to(spec)
 
     def update_badly(self, pick: int) -> None:
         """The operator starts the scheduler with a version that crashes soon after it is ready."""
@@ -383,8 +482,12 @@ class World:
     def update_to(self, spec: ServiceSpec, leads: bool = True) -> None:
         """The operator starts the service's own scheduler with that definition.
 
-        It takes the place of the one that leads, or else stands by.
+        It takes the place of the one that leads, or else stands by. A scheduler of many services
+        has no definition of its own, and gets a command.
         """
+        if self.tenants:
+            self.define(spec)
+            return
         self._updates += 1
         self._ordered[config_id(spec)] = self.file = spec
         self.log(f"operator: a scheduler is started with version {self._updates}")
@@ -396,6 +499,9 @@ class World:
 
     def uninstall(self, by_order: bool) -> None:
         """The operator wants the service gone, whichever scheduler runs or is started."""
+        if self.tenants:  # the judges of the cluster need the view of this service
+            self.tenants[0].uninstall(by_order)
+            return
         if not self.uninstalling:
             self.uninstalled_at = self.clock.now
         self.judge.uninstalling = self.uninstalling = True
@@ -407,9 +513,18 @@ class World:
 
     # -- the end of a run ---------------------------------------------------------------------
 
+    @property
+    def is_healed(self) -> bool:
+        return self.healed_at is not None
+
     def heal(self) -> None:
         """Nothing goes wrong from now on, and all machines that are not removed come back."""
+        for part in self.parts:
+            part.wind_down()
         self.log("-- all faults end --")
+        self.healed_at = self.clock.now
+        for part in self.parts:
+            part.heal()
         self.records.away_until = self.records.slow_until = 0.0
         self._restore_records()
         self.master.drop_operations = 0
@@ -441,19 +556,22 @@ class World:
     def settle(self) -> None:
         """Run until the service is whole and silent, and judge what that leaves."""
         if self.uninstalling:
-            settle_uninstall(self)
-            return
-        self._become_whole()
-        if not self.judge.violations:
-            self.log("-- whole --")
-            self._judge_the_end()
+            steps = [partial(settle_uninstall, self), *(p.close_the_books for p in self.parts)]
+        else:
+            steps = [self._become_whole]
+            for part in self.parts:
+                steps += [part.prove, self._become_whole]
+            steps.append(self._judge_the_end)
+        for step in steps:
+            if not self.judge.violations and not self.gives_up:
+                step()
 
     def _become_whole(self) -> None:
         """Run until the service is as it was asked for, with the help of the operator."""
         deadline = self.clock.now + CONVERGE_SECONDS
         next_help = self.clock.now + 240.0
         next_word = self.clock.now
-        while not self._whole() and not self.judge.violations:
+        while not (self._whole() or self.judge.violations or self.gives_up):
             if self.clock.now > deadline:
                 self.judge.violate("LIVENESS", "not whole: " + "; ".join(self._missing()))
                 return
@@ -462,10 +580,23 @@ class World:
                 self._replace_the_lost()
             if self.clock.now >= next_word:
                 next_word = self.clock.now + 20.0
+                self._add_needed_machines()
                 self._let_go()
             self.clock.run_until(self.clock.now + 5.0)
 
+    def _add_needed_machines(self) -> None:
+        for pod in (pod for service in self.services for pod in service.target.pods):
+            left = (a for a in self.agents if not a.removed and a.id not in self.master.gone)
+            for zone in zones_to_fill(pod, Counter(a.zone for a in left if a.region == REGION)):
+                self.add_machine(max(agent.number for agent in self.agents) + 1, zone)
+
     def _judge_the_end(self) -> None:
+        self.log("-- whole --")
+        if self.is_brief or not all(part.falls_silent for part in self.parts):
+            self.judge.losses.ended()
+            for part in self.parts:
+                part.look_at_the_end()
+            return
         self._become_silent()
         if self.judge.violations:
             return
@@ -478,7 +609,7 @@ class World:
             self.judge.violate("I9", "a restart of the scheduler restarted tasks")
         self._look_at_the_end()
         self._give_one_back()
-        if self._open_books():
+        if any(open_books(each) for each in self.services if not each.uninstalling):
             self.clock.run_until(self.clock.now + 2 * SWEEP_PERIOD + 60.0)
         self._close_the_books()
 
@@ -487,10 +618,12 @@ class World:
         for text in (*self._promises.broken(self.newest.ledger.orders), *self._missing()):
             self.judge.violate("I9", f"after a restart of the scheduler: {text}")
         self.try_rebuild()
+        for part in self.parts:
+            part.look_at_the_end()
         self.judge.plans.ended(self.newest.view)
         self.judge.replacements.ended(self.newest.view)
         self.judge.losses.ended()
-        for text in self._unexplained():
+        for text in unexplained(self):
             self.judge.violate("I4", text)
 
     def _give_one_back(self) -> None:
@@ -524,14 +657,17 @@ class World:
         volumes = {volume.id for volume in left.reservation.volumes}
         return (
             bool(volumes)
+            and not has_code(left.reason, CauseCode.HALF_COPY)
             and left.pod in self.pod_names()
             and not volumes & self.newest.view.intents.keys()
             and any(agent.reachable and volumes <= agent.volumes.keys() for agent in self.agents)
         )
 
     def _close_the_books(self) -> None:
-        for id_ in self._open_books():
+        for id_ in open_books(self):
             self.judge.violate("I4", f"retired reservation {id_} is gone, and still on record")
+        for part in self.parts:
+            part.close_the_books()
 
     def _become_silent(self) -> None:
         self.clock.run_until(self.clock.now + 120.0)
@@ -541,7 +677,8 @@ class World:
         self.clock.run_until(self.clock.now + 60.0, done=lambda: self.master.allocator.suppressed)
         if not self.master.allocator.suppressed:
             self.judge.violate("I10", "there is nothing to do, and offers still come")
-        for pod in self.newest.view.pods.values():
+        views = (each.newest.view for each in self.services if not each.uninstalling)
+        for pod in (pod for view in views for pod in view.pods.values()):
             for task in pod.tasks:
                 truth = self._task(task.id)
                 if not task.dead and (truth is None or truth.state != task.state):
@@ -556,7 +693,7 @@ class World:
         Plans of one's own that were interrupted stay so.
         """
         view = self.newest.view
-        if any(plan.errors and not _has_runs(plan.name) for plan in view.plans):
+        if any(plan.errors and not has_runs(plan.name) for plan in view.plans):
             self.update_to(self.target, leads=False)  # it was changed before the refused one came
         self._go_back()  # from an order that was given before all faults ended, and taken up after
         for pod in view.paused:
@@ -577,6 +714,20 @@ class World:
             if orders is not None and not own and orders.about == view.target_id:
                 for forced, step in sorted(orders.forced):
                     self.order(ev.Verb.PLAN_RESTART, plan.name, forced, step)
+        self._let_moves_end()
+        for part in self.parts:
+            part.let_go()
+
+    def _let_moves_end(self) -> None:
+        """The operator takes note of failed moves, and stops emptying hosts in the end."""
+        view = self.newest.view
+        for name, move in view.moves.items():
+            if move.phase is MovePhase.FAILED:
+                self.order(ev.Verb.POD_MOVE_CANCEL, name)
+        moving = {move.source_host for move in view.moves.values() if move.phase in BEFORE_SWITCH}
+        for host in view.evacuations:
+            if host not in moving or self.clock.now > self.healed_at + EMPTYING_SECONDS:
+                self.order(ev.Verb.MAINTENANCE_END, host)
 
     def use(self, volumes: Mapping[str, VolumeUse]) -> None:
         """The volumes are so full from now on, and the scheduler hears it at once."""
@@ -616,8 +767,10 @@ class World:
                 continue
             if held.agent_id in self.master.gone:
                 self._skip_last_steps(name)
-            elif not self._is_there(held):
+            elif not pod.replicated and not self._is_there(held):
                 self.order(ev.Verb.POD_REPLACE, name, empty=(name,))
+        for part in self.parts:
+            part.give_up_the_lost()
 
     def _confirm_stopped(self) -> None:
         """The operator confirms it of unreachable writers once nothing of them runs any more."""
@@ -664,6 +817,13 @@ class World:
         missing += [f"`{order}` has no answer" for order in self._promises.unanswered()]
         missing += [f"{pod} is paused" for pod in view.paused]
         missing += [f"{host} is closed" for host in view.upkeep.cordons]
+        missing += [f"{host} is being emptied" for host in view.evacuations]
+        missing += [
+            f"the move of {name} is {move.phase}: {view.move_waits.get(name)}"
+            for name, move in view.moves.items()
+            if move.phase not in (MovePhase.DONE, MovePhase.CANCELLED) or move.witnesses is not None
+        ]
+        missing += [text for part in self.parts for text in part.missing()]
         orders = view.orders.get("deploy")
         if orders is not None and orders.about == view.target_id and orders.forced:
             missing.append(f"{sorted(orders.forced)} only count as complete")
@@ -695,15 +855,15 @@ class World:
         return missing
 
     def _is_ours(self, id_: str) -> bool:
-        """Whether the executor or task is of the service."""
-        return True
+        """Whether the executor or task is of an instance of the service, and does not copy one."""
+        return "__move." not in id_ and self.service_of(id_) is self
 
     def _rests(self, plan: Plan) -> bool:
         """Whether it is a plan of one's own that nobody has started, or that was interrupted.
 
-        A run of a backup that has failed is over, too.
+        A run of a backup that has failed is over, too. `Backups` judges the runs of a schedule.
         """
-        failed = _has_runs(plan.name) and plan.status is Status.ERROR
+        failed = has_runs(plan.name) and (plan.status is Status.ERROR or self.backups is not None)
         return failed or (plan.name in self.own_plans() and plan.interrupted)
 
     def _running(self) -> set[str]:
@@ -715,139 +875,10 @@ class World:
     def _task(self, task_id: str) -> Task | None:
         return next((a.tasks[task_id] for a in self.agents if task_id in a.tasks), None)
 
-    def _open_books(self) -> list[str]:
-        """Retired reservations destroyed on order, on a machine that can be seen."""
-        there = {
-            resources.labels(kind).get("resource_id")
-            for agent in self.agents
-            for kind in agent.total
-        }
-        view = self.newest.view
-        seen = {agent.id for agent in self.agents if agent.reachable}
-        return [
-            left.id
-            for left in view.retired.values()
-            if left.reservation.agent_id in seen
-            and all(volume.id in view.intents for volume in left.reservation.volumes)
-            and not there & left.reservation.resource_ids
-        ]
-
-    def _unexplained(self) -> Iterator[str]:
-        """Reservations on machines that no record explains and no quarantine lists."""
-        view = self.newest.view
-        held = {
-            (pod.reservation.hostname, id_)
-            for pod in view.pods.values()
-            if pod.reservation is not None
-            for id_ in pod.reservation.resource_ids
-        }
-        retired = {
-            (left.reservation.hostname, id_)
-            for left in view.retired.values()
-            for id_ in left.reservation.resource_ids
-        }
-        yield from self._too_small()
-        for agent in self.agents:
-            if not agent.reachable:
-                continue
-            for kind in agent.total:
-                id_ = resources.labels(kind).get("resource_id", "")
-                volume = resources.persistence_id(kind)
-                where = (agent.hostname, id_)
-                listed = volume or f"{id_}/{kind[0]}@{agent.id}"
-                if resources.role(kind) != self.target.role or where in held:
-                    continue
-                if listed in view.quarantined:
-                    continue
-                if where not in retired:
-                    yield f"{kind[0]} of {id_} on {agent.hostname} is neither known nor quarantined"
-                elif volume is None:
-                    yield f"{kind[0]} of the retired {id_} on {agent.hostname} is not freed"
-
-    def _too_small(self) -> Iterator[str]:
-        """Pod instances for which less is reserved than the records say."""
-        for name, pod in self.newest.view.pods.items():
-            held = pod.reservation
-            agent = next((a for a in self.agents if held and a.id == held.agent_id), None)
-            if held is None or agent is None:
-                continue
-            there = {"cpus": 0, "mem": 0}
-            for kind, amount in agent.total.items():
-                if kind[0] in there and resources.labels(kind).get("resource_id") == (
-                    held.resource_id
-                ):
-                    assert isinstance(amount, int)
-                    there[kind[0]] += amount
-            sure = held.certain
-            wanted = {"cpus": round(sure.cpus * 1000), "mem": round(sure.memory_mb * 1000)}
-            if any(there[what] < wanted[what] for what in wanted):
-                yield f"{name} has {there} reserved, and {wanted} for sure on record"
-            missing = {volume.id for volume in held.volumes} - agent.volumes.keys()
-            if missing:
-                yield f"{name} has volumes on record that do not exist: {sorted(missing)}"
-
-
-def _has_runs(plan: str) -> bool:
-    """Whether it is the plan of a backup, or of its test restores."""
-    return plan.startswith((backup_task(""), trial_plan("")))
-
 
 def _replaced_by(orders: tuple[str, ...]) -> list[str]:
     """The pod instances that an order to recover replaces."""
     return [o.removeprefix(f"{REPLACE_POD} ") for o in orders if o.startswith(REPLACE_POD)]
-
-
-class Promises:
-    """What operators were told about plans: an answer is given only once it is stored."""
-
-    def __init__(self, triggered: Container[str] = ()) -> None:
-        """The `triggered` plans start and end by themselves; triggers/judge.py has their rules."""
-        self._triggered = triggered
-        self._open: list[tuple[ev.Command, Future[ef.Reply]]] = []
-        self._interrupted: dict[str, bool | None] = {}
-
-    def given(self, command: ev.Command, answer: "Future[ef.Reply]") -> None:
-        self._open.append((command, answer))
-
-    def unanswered(self) -> list[str]:
-        """The orders that the scheduler may still carry out, as after a disruption check."""
-        return [f"{each.verb} {each.target}" for each, answer in self._open if not answer.done()]
-
-    def broken(self, orders: Mapping[str, PlanOverrides]) -> Iterator[str]:
-        """What the records of a new scheduler know nothing of."""
-        for command, answer in self._open:
-            self._keep(command, answer.result().outcome if answer.done() else None)
-        self._open.clear()
-        for plan, interrupted in self._interrupted.items():
-            known = orders.get(plan)
-            if known is None and interrupted and plan not in BUILT_IN:
-                continue  # it was never started, so its stop has changed nothing
-            if interrupted is not None and (known is None or known.interrupted != interrupted):
-                yield f"{plan} was interrupted: {interrupted}, and that is forgotten"
-
-    def _keep(self, command: ev.Command, outcome: Outcome | None) -> None:
-        if command.target in self._triggered:
-            return
-        if command.verb is ev.Verb.RECOVER:
-            self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
-        if command.verb is ev.Verb.BACKUP_VERIFY:  # it starts its plan
-            self._interrupted[trial_plan(command.backup)] = None
-        effect = {
-            ev.Verb.PLAN_START: False,
-            ev.Verb.PLAN_STOP: True,
-            ev.Verb.PLAN_INTERRUPT: True,
-            ev.Verb.PLAN_CONTINUE: False,
-            ev.Verb.PLAN_RESTART: False,
-        }.get(command.verb)
-        if effect is None or (command.phase is not None and outcome is not None):
-            # A restarted phase may go on, too. The only phase of a backup stands for its plan.
-            of_backup = effect is not None and _has_runs(command.target)
-            if command.verb is ev.Verb.PLAN_RESTART or of_backup:
-                self._interrupted[command.target] = None
-        elif outcome is None:  # nobody knows whether it was stored
-            self._interrupted[command.target] = None
-        elif outcome is Outcome.DONE:
-            self._interrupted[command.target] = effect
 
 
 @contextmanager

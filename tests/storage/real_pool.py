@@ -6,7 +6,7 @@ import rbd
 
 from holdfast.storage.ceph.connection import Connection
 from holdfast.storage.ceph.images import ManagedCephPool
-from tests.simulation.replicated import pool_contract
+from tests.simulation.parts.replicated import pool_contract
 
 
 def connect():

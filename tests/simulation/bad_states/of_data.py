@@ -18,13 +18,12 @@ from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 from tests.old_labels import old_labels
 from tests.older_executors import executors_of
-from tests.simulation.backups import services, world
-from tests.simulation.backups.job import Defect
-from tests.simulation.backups.repository import Fault
-from tests.simulation.backups.services import BACK_UP, REPOSITORY, VERIFY, Kind, Settings
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
-from tests.simulation.world import World
+from tests.simulation.parts.backups import services
+from tests.simulation.parts.backups.job import Defect
+from tests.simulation.parts.backups.repository import Fault
+from tests.simulation.parts.backups.services import BACK_UP, REPOSITORY, VERIFY, Kind, Settings
 
 STATES = Table()
 
@@ -32,7 +31,6 @@ FOR_EVER = float("inf")
 ONE = {"count": 1}
 BY_HAND = Settings(Kind.SINGLE, count=1, keep=2, snapshot="", schedule="")
 SCHEDULED = replace(BY_HAND, schedule="*/2 * * * *")
-UNCACHED = staticmethod(services.definition.__wrapped__)
 
 
 def _growing(**rule):
@@ -143,12 +141,12 @@ def the_machine_of_a_volume_to_be_destroyed_is_gone(stage):
 
 
 def _with_defect(stage, defect):
-    stage.world.site.defects["db-0"] = (defect, FOR_EVER)
+    stage.world.backups.site.defects["db-0"] = (defect, FOR_EVER)
 
 
 def _without_defect(stage, command):
     def mend():
-        stage.world.site.defects.clear()
+        stage.world.backups.site.defects.clear()
         stage.type(command)
 
     return mend
@@ -183,7 +181,7 @@ def a_scheduler_is_started_without_the_repository(stage):
 def the_dump_fails(stage):
     stage.install_with_backups(BY_HAND)
     _with_defect(stage, Defect.FAIL)
-    stage.world.operator.back_up()
+    stage.world.backups.operator.back_up()
     return _without_defect(stage, f"holdfast plan start {BACK_UP}")
 
 
@@ -191,18 +189,19 @@ def the_dump_fails(stage):
 def a_line_of_the_dump_fails_and_the_rest_succeeds(stage):
     stage.install_with_backups(BY_HAND)
     _with_defect(stage, Defect.LOSE_LINE)
-    stage.world.operator.back_up()
+    stage.world.backups.operator.back_up()
     return _without_defect(stage, f"holdfast plan start {BACK_UP}")
 
 
 @STATES.row(Code.BACKUP_STOP_LONG, slow=True)
 def the_storage_hangs_while_the_server_is_stopped(stage):
     stage.patch.setattr(services, "TIMEOUT", 900)
-    stage.patch.setattr(world.BackupWorld, "definition", UNCACHED)
     stage.install_with_backups(replace(BY_HAND, snapshot="stop"))
     hangs = {Fault.HANGS: stage.world.clock.now + 900.0}
-    stage.world.during_next_job(0.0, lambda: stage.world.site.storage.faults.update(hangs), skip=1)
-    stage.world.operator.back_up()
+    stage.world.backups.during_next_job(
+        0.0, lambda: stage.world.backups.site.storage.faults.update(hangs), skip=1
+    )
+    stage.world.backups.operator.back_up()
     return OWN_COMMAND
 
 
@@ -218,14 +217,13 @@ def the_dump_hangs(stage):
         stage.world.clock.after(20.0, report)
 
     stage.patch.setattr(services, "TIMEOUT", 1800)
-    stage.patch.setattr(world.BackupWorld, "definition", UNCACHED)
     stage.install_with_backups(BY_HAND)
     _with_defect(stage, Defect.HANG)
-    stage.world.operator.back_up()
+    stage.world.backups.operator.back_up()
     report()
     stage.wait(550.0)
     assert Code.TRANSFER_STALLED not in stage.codes()
-    return stage.world.site.defects.clear
+    return stage.world.backups.site.defects.clear
 
 
 @STATES.row(Code.TEST_RESTORE_BLOCKED, task_fails=True)
@@ -235,7 +233,7 @@ def the_storage_refuses_a_test_restore(stage):
         stage.type(f"holdfast plan start {VERIFY}")
 
     stage.install_with_backups(BY_HAND)
-    faults = stage.world.site.storage.faults
+    faults = stage.world.backups.site.storage.faults
     faults[Fault.REFUSES] = FOR_EVER
     stage.type(f"holdfast plan start {VERIFY}")
     return mend
@@ -321,8 +319,8 @@ def an_instance_is_replaced_and_not_restored(stage):
 @STATES.row(Code.RESTORE_FAILING, task_fails=True)
 def the_storage_refuses_a_restore(stage):
     stage.install_with_backups(BY_HAND)
-    faults = stage.world.site.storage.faults
-    stage.world.operator.restore(0)
+    faults = stage.world.backups.site.storage.faults
+    stage.world.backups.operator.restore(0)
     faults[Fault.REFUSES] = FOR_EVER
     return faults.clear
 
@@ -330,6 +328,6 @@ def the_storage_refuses_a_restore(stage):
 @STATES.row(Code.RESERVATIONS_EXPOSED)
 def an_earlier_release_has_reserved_in_the_role_of_a_group(stage):
     with old_labels():
-        stage.begin(World, 0, replace(definition(ONE), group_role="group"), 1)
+        stage.begin(replace(definition(ONE), group_role="group"), 1)
         stage.wait(60.0)
     return OWN_COMMAND

@@ -16,7 +16,7 @@ PROBED = {"probe": {"write": "write", "read": "read"}}
 
 
 def has_run(stage, result):
-    """A former scheduler has stored a run. tests/simulation/drills has how it comes to that."""
+    """A former scheduler has stored a run. simulation/parts/drills has how it comes to that."""
     run = replace(ran(1, result=result, began=stage.scheduler.view.at), by=BY_SCHEDULE)
     stage.world.records.raw[record_path(NAME, DRILLS + run.id)] = encode(DRILL_RUN.to_json(run))
     stage.restart()

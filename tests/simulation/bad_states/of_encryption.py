@@ -6,8 +6,9 @@ from functools import partial
 from holdfast.core.conditions.codes import Code
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.bad_states.state import Table
-from tests.simulation.encryption.places import SECRET, VALUE, Places
-from tests.simulation.encryption.world import EncryptionWorld
+from tests.simulation.parts.encryption.part import Encryption
+from tests.simulation.parts.encryption.places import SECRET, VALUE, Places
+from tests.simulation.parts.moves.part import Moves
 
 STATES = Table()
 
@@ -20,7 +21,7 @@ def _keys(encryption):
 def install(stage, encryption):
     places = Places(random.Random(0))
     stage.keyring = places.keyring
-    stage.begin(EncryptionWorld, 0, definition(**_keys(encryption)), places)
+    stage.begin(definition(**_keys(encryption)), 5, Encryption(places), Moves())
     stage.until(lambda: not stage.codes())
     return places
 

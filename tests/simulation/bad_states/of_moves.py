@@ -5,15 +5,15 @@ from functools import partial
 from holdfast.core.conditions.codes import Code
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
-from tests.simulation.moves.transfer import Moment
-from tests.simulation.moves.world import MoveWorld
+from tests.simulation.parts.moves.part import Moves
+from tests.simulation.parts.moves.transfer import Moment
 
 STATES = Table()
 
 
 def install(stage, **keys):
     """Install a service on five agents that can copy."""
-    stage.begin(MoveWorld, 0, definition(**keys))
+    stage.begin(definition(**keys), 5, Moves())
     stage.until(lambda: not stage.codes())
 
 

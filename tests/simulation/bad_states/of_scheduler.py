@@ -23,7 +23,6 @@ from tests.simulation import neighbour
 from tests.simulation.bad_states.stage import NAME, definition, soon
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.clock import START
-from tests.simulation.world import World
 from tests.unit.mesos.login_server import login_server
 
 STATES = Table()
@@ -184,7 +183,7 @@ def an_endpoint_has_the_name_of_a_task(stage):
     """An earlier release has accepted that."""
     spec = definition(endpoints={"all": ENDPOINT})
     clashing = tuple(replace(each, name="db-0-server") for each in spec.endpoints)
-    stage.begin(World, 0, replace(spec, endpoints=clashing))
+    stage.begin(replace(spec, endpoints=clashing))
     stage.wait(30.0)
     return stage.update
 

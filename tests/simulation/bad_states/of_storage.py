@@ -12,11 +12,11 @@ from holdfast.core.storage.fence import change_claim
 from holdfast.core.storage.state import ImageState
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
-from tests.simulation.replicated import others
-from tests.simulation.replicated import storage as simulated
-from tests.simulation.replicated.scheduler import Mishap
-from tests.simulation.replicated.storage import Pool, Trouble
-from tests.simulation.replicated.world import StorageWorld
+from tests.simulation.parts.replicated import others
+from tests.simulation.parts.replicated import storage as simulated
+from tests.simulation.parts.replicated.part import Storage
+from tests.simulation.parts.replicated.scheduler import Mishap
+from tests.simulation.parts.replicated.storage import Pool, Trouble
 
 STATES = Table()
 
@@ -30,7 +30,7 @@ pass."""
 def begin(stage, pod=None, **of_volume):
     """Begin to install one instance with a replicated volume."""
     spec = definition(pod={"count": 1, **(pod or {})}, task={"volume": {**VOLUME, **of_volume}})
-    stage.begin(StorageWorld, 0, spec)
+    stage.begin(spec, 6, Storage())
     run_until = stage.world.clock.run_until
     stage.patch.setattr(
         stage.world.clock, "run_until", lambda *until: _TIME.submit(run_until, *until).result()
@@ -47,8 +47,8 @@ def volume_of(stage, name="db-0"):
 
 
 def _troubled(stage, trouble):
-    stage.world.cluster.troubles[trouble] = inf
-    return stage.world.cluster.troubles.clear
+    stage.world.storage.cluster.troubles[trouble] = inf
+    return stage.world.storage.cluster.troubles.clear
 
 
 def _exchanged(stage, owner, name, other):
@@ -83,7 +83,7 @@ def placement_groups_hang(stage):
 @STATES.row(Code.STORAGE_UNCHECKED)
 def the_answer_of_the_storage_is_lost(stage):
     install(stage)
-    stage.world.requests.mishaps[False].append((Mishap.LOST, 0.0))
+    stage.world.storage.requests.mishaps[False].append((Mishap.LOST, 0.0))
     return partial(stage.wait, 30.0)
 
 
@@ -122,7 +122,7 @@ def an_image_is_deleted(stage):
     install(stage)
     stage.type(f"holdfast maintenance start {stage.agent().hostname} --force")
     stage.wait(20.0)
-    put_back = _deleted(stage, stage.world.cluster.images)
+    put_back = _deleted(stage, stage.world.storage.cluster.images)
 
     def mend():
         put_back()
@@ -159,7 +159,7 @@ def a_file_system_cannot_be_mounted(stage):
         return taken and view.evidence.volumes[id_].heard > taken[0].at
 
     stage.until(has_worked_since_the_snapshot)
-    stage.world.cluster.images[image_name(NAME, id_)].content.formatted = False
+    stage.world.storage.cluster.images[image_name(NAME, id_)].content.formatted = False
     stage.type("holdfast pod restart db-0")
     stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
     for _ in range(60):  # also during each further try
@@ -186,13 +186,13 @@ def an_image_gets_an_exclusive_lock(stage):
 @STATES.row(Code.CLAIM_DAMAGED)
 def a_claim_is_deleted(stage):
     install(stage)
-    return _deleted(stage, stage.world.cluster.claims)
+    return _deleted(stage, stage.world.storage.cluster.claims)
 
 
 @STATES.row(Code.CLAIM_MISMATCH)
 def an_old_claim_is_put_back(stage):
     install(stage)
-    image, pool = image_name(NAME, volume_of(stage)), Pool(stage.world.cluster)
+    image, pool = image_name(NAME, volume_of(stage)), Pool(stage.world.storage.cluster)
     change_claim(pool, image, lambda claim: replace(claim, epoch=claim.epoch - 1, launch=""))
     return OWN_COMMAND
 
@@ -200,7 +200,7 @@ def an_old_claim_is_put_back(stage):
 @STATES.row(Code.VOLUME_FOREIGN)
 def another_installation_has_a_volume_for_the_instance(stage):
     begin(stage)
-    others.make_volume(stage.world.cluster, "theirs", NAME, "db-0")
+    others.make_volume(stage.world.storage.cluster, "theirs", NAME, "db-0")
     return partial(stage.type, "holdfast volumes restore theirs")
 
 
@@ -217,7 +217,7 @@ def another_image_gets_the_name_of_a_volume(stage):
     install(stage)
     stage.type(f"holdfast maintenance start {stage.agent().hostname} --force")
     stage.wait(20.0)
-    others.import_older(stage.world.cluster, image_name(NAME, volume_of(stage)))
+    others.import_older(stage.world.storage.cluster, image_name(NAME, volume_of(stage)))
 
 
 @STATES.row(Code.VOLUME_NOT_GROWN, slow=True)
@@ -247,5 +247,5 @@ def scheduled_snapshots_are_refused(stage):
 @STATES.row(Code.NEAR_COPY_MISSING)
 def the_zone_of_an_instance_loses_its_copy(stage):
     install(stage, **{"near-replica": "require"})
-    stage.world.cluster.lost_zones[stage.agent().zone] = inf
-    return stage.world.cluster.lost_zones.clear
+    stage.world.storage.cluster.lost_zones[stage.agent().zone] = inf
+    return stage.world.storage.cluster.lost_zones.clear

@@ -9,15 +9,12 @@ import datetime
 import queue
 import time
 from dataclasses import replace
-from functools import partial
 from types import SimpleNamespace
 
 import yaml
 
-from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.settings import CoreSettings
 from holdfast.daemon.vitals import Monitor
 from holdfast.discovery import announcer
 from holdfast.discovery.leader_watch import LeaderWatch
@@ -33,11 +30,13 @@ from holdfast.secrets.keyring import Keyring
 from holdfast.secrets.store import SecretStore
 from holdfast.service.load import loads
 from holdfast_cli import move, polling, watch
-from tests.simulation.backups.services import REPOSITORY
-from tests.simulation.backups.world import BackupWorld
 from tests.simulation.clock import START
 from tests.simulation.lost_records import state
-from tests.simulation.scheduler import Scheduler, TracedFramework
+from tests.simulation.part import Part
+from tests.simulation.parts.backups.part import Backups
+from tests.simulation.parts.backups.services import REPOSITORY
+from tests.simulation.parts.backups.services import definition as backed_up
+from tests.simulation.scheduler import CONDUCT, Scheduler
 from tests.simulation.world import World
 
 NAME = "sim"
@@ -99,16 +98,17 @@ class _Asking(LeaderWatch):
 
 
 class _Process(Scheduler):
-    def __init__(self, stage, *arguments):
-        self._stage = stage
+    def __init__(self, world, *arguments):
+        self._stage = world.staged.stage
         self._answers = queue.SimpleQueue()
         self._checked = None
-        super().__init__(*arguments)
+        super().__init__(world, *arguments)
 
-    def framework_type(self, stored, framework, *arguments, **more):
-        framework = replace(framework, allowed_commands=self._stage.allowed)
-        conduct = CoreSettings(repositories=self._stage.repositories)
-        return TracedFramework(stored, framework, *arguments, conduct=conduct, **more)
+    def _config(self):
+        return replace(super()._config(), allowed_commands=self._stage.allowed)
+
+    def _core_options(self, stored):
+        return {"conduct": replace(CONDUCT, repositories=self._stage.repositories)}
 
     def _time(self):
         return START + self._clock.now + self._stage.ahead
@@ -149,12 +149,6 @@ class _Process(Scheduler):
         """Whether ZooKeeper answers, as the monitor asks it."""
         return self._clock.now >= self.store._shared.away_until
 
-    def _ask(self, question):
-        if isinstance(question, ef.AskStorage):
-            self._clock.after(0.0, lambda: self._stage.world.requests.send(question, self))
-        else:
-            super()._ask(question)
-
     def _cycle_soon(self, low, high):
         super()._cycle_soon(low, high * 10)
 
@@ -188,6 +182,15 @@ class _Process(Scheduler):
             part.stop()
 
 
+class _Staged(Part):
+    name = "staged"
+    scheduler_layer = _Process
+    is_punctual = True
+
+    def __init__(self, stage):
+        self.stage = stage
+
+
 class Stage:
     """`roles` says whether each instance leads, None if it does not answer. `ahead` is added to the
     clock of the next scheduler, which is started with the `allowed` commands, the `repositories`
@@ -219,26 +222,25 @@ class Stage:
 
     def install(self, **keys):
         """Install a service, and wait until it is healthy. `keys` are those of `definition`."""
-        self.begin(World, 0, definition(**keys), 4)
+        self.begin(definition(**keys), 4)
         self.until(lambda: not self.codes())
 
     def install_with_backups(self, settings):
         """Install a service with a repository, and make a first backup."""
         self.repositories = {REPOSITORY: None}
-        self.begin(BackupWorld, 0, settings)
+        self.begin(backed_up.__wrapped__(settings), 3, Backups(settings))  # tests change `TIMEOUT`
         self.until(lambda: not self.codes())
-        self.world.operator.back_up()
-        self.until(lambda: self.world.runs.told_made and not self.codes())
+        self.world.backups.operator.back_up()
+        self.until(lambda: self.world.backups.runs.told_made and not self.codes())
 
-    def begin(self, kind, *arguments):
-        """Start a world of that kind."""
-        staged = type("Staged", (kind,), {"scheduler_type": staticmethod(partial(_Process, self))})
-        self.world = staged(*arguments)
+    def begin(self, spec, machines=6, *parts):
+        """Start a world with these parts."""
+        self.world = World(0, spec, machines, parts=[_Staged(self), *parts])
 
     def close(self):
         if self.world is not None:
             self.scheduler.stop()
-            getattr(self.world, "close", lambda: None)()
+            self.world.close()
 
     @property
     def scheduler(self):

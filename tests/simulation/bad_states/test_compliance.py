@@ -2,8 +2,8 @@
 
 from holdfast.compliance.evidence import of_data
 from holdfast.core.records.backups import backup_from_json, backup_to_json
-from tests.simulation.backups.services import Kind, Settings
 from tests.simulation.bad_states.of_policy import in_force
+from tests.simulation.parts.backups.services import Kind, Settings
 
 
 def is_of_former_volumes(stage):

@@ -5,7 +5,6 @@ import pytest
 from holdfast.core.conditions.codes import ERROR, Code
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.machine import CRASHES_AFTER
-from tests.simulation.world import World
 
 
 @pytest.mark.slow
@@ -14,7 +13,7 @@ def test_the_loop_of_a_first_installation_without_a_readiness_check(
     min_ready_secs, stage, operator
 ):
     pod = {"count": 1, "min-ready-secs": min_ready_secs}
-    stage.begin(World, 0, definition(pod, {"env": {CRASHES_AFTER: "3"}}))
+    stage.begin(definition(pod, {"env": {CRASHES_AFTER: "3"}}))
     stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
     clock, asked = stage.world.clock, {}
 

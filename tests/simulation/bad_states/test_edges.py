@@ -29,7 +29,6 @@ from holdfast.service.model import Constraint, Operator
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.bad_states import of_data, of_instances, of_scheduler
 from tests.simulation.bad_states.stage import NAME, definition
-from tests.simulation.world import World
 
 
 @pytest.fixture(scope="module")
@@ -184,7 +183,7 @@ def test_a_restart_may_take_two_minutes_and_the_grace_period(stage):
 
 
 def test_an_instance_that_fits_no_agent_is_stalled_after_half_a_minute(stage):
-    stage.begin(World, 0, definition({"count": 1}, {"cpus": 99}))
+    stage.begin(definition({"count": 1}, {"cpus": 99}))
     stage.wait(20.0)
     view = stage.scheduler.view
     moment = view.starting["db-0"] + instances.REFUSED_SECONDS
@@ -333,7 +332,7 @@ def test_a_failing_login_is_an_error_once_the_token_has_expired(healthy):
 
 
 def test_a_missing_secret_is_an_error_if_nothing_serves(stage):
-    stage.begin(World, 0, definition(pod={"secrets": {"p": {"secret": "p", "env-key": "P"}}}))
+    stage.begin(definition(pod={"secrets": {"p": {"secret": "p", "env-key": "P"}}}))
     stage.until(lambda: Code.SECRET_MISSING in stage.codes())
     assert stage.codes()[Code.SECRET_MISSING] is ERROR
     assert health(stage.scheduler.view)[0] < 300

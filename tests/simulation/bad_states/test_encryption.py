@@ -14,9 +14,10 @@ from holdfast.rebuild.framework import rebuild
 from tests.simulation.bad_states.of_encryption import install
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.clock import START
-from tests.simulation.encryption.places import SECRET, VALUE, Places
-from tests.simulation.encryption.world import EncryptionWorld
 from tests.simulation.lost_records import state
+from tests.simulation.parts.encryption import part
+from tests.simulation.parts.encryption.places import SECRET, VALUE, Places
+from tests.simulation.parts.moves.part import Moves
 
 
 def test_a_key_is_shredded_only_by_name_and_the_list_tells(operator, tmp_path):
@@ -118,7 +119,7 @@ def two_volumes(second):
 
 def begin(stage, **keys):
     stage.keyring = (places := Places(random.Random(0))).keyring
-    stage.begin(EncryptionWorld, 0, definition(**keys), places)
+    stage.begin(definition(**keys), 5, part.Encryption(places), Moves())
     stage.world.clock.run_until(60.0, lambda: stage.scheduler.view.pods)
     return stage.agent()
 
@@ -208,7 +209,7 @@ def test_nothing_says_that_data_is_kept_when_older_records_have_a_shredded_volum
     stage.until(lambda: stage.volume() != former and not stage.codes())
     for agent in (source, stage.agent()):
         agent.power_off()
-    world.shred(former)
+    world.keys.shred(former)
     stage.until(lambda: world.shredded)
     stage.scheduler.die()
     world.records.raw.clear()

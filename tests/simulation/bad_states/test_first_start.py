@@ -5,7 +5,6 @@ import pytest
 from holdfast.core.conditions.codes import Code
 from tests.simulation.bad_states.of_instances import READINESS_CHECK
 from tests.simulation.bad_states.stage import definition
-from tests.simulation.world import World
 
 ONE = {"count": 1, "min-ready-secs": 15}
 
@@ -17,7 +16,7 @@ def follow(operator):
 
 def deploy(stage):
     """Stop at the moment at which the plan is complete."""
-    stage.begin(World, 0, definition(pod=ONE, task=READINESS_CHECK), 4)
+    stage.begin(definition(pod=ONE, task=READINESS_CHECK), 4)
     stage.world.clock.run_until(100.0, lambda: stage.scheduler.view.deployed)
     assert stage.scheduler.view.deployed
 

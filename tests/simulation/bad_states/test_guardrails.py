@@ -11,11 +11,10 @@ from holdfast.core.conditions.guardrails import running_breaches
 from holdfast.core.updates.existing import existing
 from holdfast.mesos.machines import AgentState, Machine
 from holdfast.mesos.messages import Offer
-from tests.simulation.backups.services import Kind, Settings
 from tests.simulation.bad_states.of_policy import in_force
 from tests.simulation.bad_states.stage import definition
-from tests.simulation.moves.world import MoveWorld
-from tests.simulation.world import World
+from tests.simulation.parts.backups.services import Kind, Settings
+from tests.simulation.parts.moves.part import Moves
 
 ANYWHERE = {"placement": ""}
 
@@ -37,7 +36,7 @@ def refused(operator, line):
 
 
 def test_instances_wait_for_another_zone_although_svc_yml_has_no_rule(stage):
-    stage.begin(World, 0, definition(pod=ANYWHERE), 4)
+    stage.begin(definition(pod=ANYWHERE), 4)
     others = [agent for agent in stage.world.agents if agent.zone != "zone-1"]
     for agent in others:
         agent.power_off()
@@ -73,7 +72,7 @@ def test_a_plain_volume_restarts_but_gets_no_successor(stage, operator):
 
 
 def test_a_reservation_without_data_is_left_when_its_region_is_forbidden(stage):
-    stage.begin(World, 0, definition(pod={"count": 1}), 4)
+    stage.begin(definition(pod={"count": 1}), 4)
     master = stage.world.master
     launch = master._launch
 
@@ -174,7 +173,7 @@ def test_a_retired_volume_is_judged_by_the_region_that_its_agent_comes_back_in(s
 
 
 def test_an_agent_that_gets_a_region_mends_the_instance_that_runs_there(stage):
-    stage.begin(World, 0, definition(pod={"count": 1}), 1)
+    stage.begin(definition(pod={"count": 1}), 1)
     (agent,) = stage.world.agents
     agent.region, stage.world.judge.placement.target = None, None
     stage.until(lambda: not stage.codes())
@@ -188,7 +187,7 @@ def test_an_agent_that_gets_a_region_mends_the_instance_that_runs_there(stage):
 
 def test_a_lower_count_must_leave_enough_agents(stage):
     elastic = {"placement": "", "allow-decommission": True}
-    stage.begin(World, 0, definition(pod=elastic | {"count": 2}), 2)
+    stage.begin(definition(pod=elastic | {"count": 2}), 2)
     late = stage.world.agents[1]
     late.power_off()
     stage.until(lambda: not stage.codes())
@@ -233,7 +232,7 @@ def with_the_agents_of_the_master(stage):
 
 @pytest.mark.parametrize("rules", [{"regions": ["here"]}, {"min-zones": 2}])
 def test_no_move_to_a_forbidden_host_is_begun_or_proposed(stage, operator, rules):
-    stage.begin(MoveWorld, 0, definition(pod={"count": 2, "placement": "@zone:UNIQUE"}))
+    stage.begin(definition(pod={"count": 2, "placement": "@zone:UNIQUE"}), 5, Moves())
     stage.until(lambda: not stage.codes())
     peer, (rule,) = stage.agent("db-1"), rules
     other = next(a for a in stage.world.agents if a.zone == peer.zone and a is not peer)

@@ -9,7 +9,7 @@ from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.records.moves import MovePhase
 from holdfast_cli import polling
 from tests.simulation.bad_states.of_moves import crash_on_target, host_of, install
-from tests.simulation.moves.transfer import Defect, Moment
+from tests.simulation.parts.moves.transfer import Defect, Moment
 
 READY = {"readiness-check": {"cmd": "test -f ready", "interval": 5, "timeout": 5}}
 
@@ -38,7 +38,7 @@ def test_a_move_says_its_size_target_and_pause_first_and_its_result_last(stage, 
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_normal_move_raises_no_alarm_however_long_its_pause(stage, operator, count):
     install(stage, pod={"count": count}, task=READY)
-    stage.world.network.defects.append(Defect.HANGING_LAST_PASS)
+    stage.world.moves.network.defects.append(Defect.HANGING_LAST_PASS)
     operator.type("holdfast pod move db-0")
     stage.until(lambda: phase(stage) is MovePhase.STOPPED)
     for _ in range(40):
@@ -57,7 +57,7 @@ def test_a_normal_move_raises_no_alarm_however_long_its_pause(stage, operator, c
 def test_a_running_move_is_shown_everywhere(stage, operator):
     install(stage)
     source = host_of(stage)
-    stage.world.network.defects.append(Defect.LONG_ESTIMATE)
+    stage.world.moves.network.defects.append(Defect.LONG_ESTIMATE)
     operator.type("holdfast pod move db-0 --limit 100M")
     move = stage.scheduler.view.moves["db-0"]
     assert move.limit == 100 * 1024**2

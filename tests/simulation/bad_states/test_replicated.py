@@ -10,7 +10,7 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.notify.message import Status
 from tests.simulation.bad_states.of_storage import begin, install, volume_of
 from tests.simulation.bad_states.stage import NAME
-from tests.simulation.replicated.storage import Pool, Trouble
+from tests.simulation.parts.replicated.storage import Pool, Trouble
 
 READS = (
     *("status", "pod status", "pod status db-0", "pod list", "explain", "explain db-0", "recover"),
@@ -26,7 +26,7 @@ def said(operator, line, answer="y"):
 
 def test_an_instance_that_waits_for_its_volume_is_shown_everywhere(stage, operator):
     begin(stage)
-    stage.world.cluster.troubles[Trouble.FULL] = 60.0
+    stage.world.storage.cluster.troubles[Trouble.FULL] = 60.0
     stage.until(lambda: Code.VOLUME_CHANGE_FAILS in stage.codes())
     assert stage.scheduler.view.pods["db-0"].tasks == ()
     for line in READS:
@@ -74,7 +74,7 @@ def test_an_automatic_failover_happens_when_status_says(stage, operator):
 
 def test_a_snapshot_is_taken_restored_and_destroyed_with_its_volume(stage, operator):
     install(stage)
-    first, images = volume_of(stage), stage.world.cluster.images
+    first, images = volume_of(stage), stage.world.storage.cluster.images
     assert said(operator, "volumes snapshot db --name one").startswith(f"Took {first}@one ")
     (taken,) = json.loads(said(operator, "volumes snapshot db-0 --json"))["snapshots"]
     assert [list(image.snapshots) for image in images.values()] == [["one", taken["name"]]]

@@ -21,10 +21,10 @@ from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast_cli import status
-from tests.simulation.backups.services import BACK_UP, REPOSITORY
 from tests.simulation.bad_states import of_data
 from tests.simulation.bad_states.of_instances import READINESS_CHECK, WITH_ROLE
 from tests.simulation.bad_states.stage import NAME
+from tests.simulation.parts.backups.services import BACK_UP, REPOSITORY
 from tests.unit.api.pictures import framework
 
 

@@ -6,8 +6,9 @@ import pytest
 
 from holdfast.state.store import decode, encode
 from tests.simulation.faults import Fault, plan, with_restores
+from tests.simulation.fixed_sets import service_of
 from tests.simulation.judge import Judge
-from tests.simulation.run import run, service_of
+from tests.simulation.run import run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.services import BACKED_UP
 from tests.simulation.world import World

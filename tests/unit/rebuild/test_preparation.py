@@ -1,4 +1,4 @@
-"""First-time work needs proof that a volume is new. tests/simulation/records has further ways."""
+"""First-time work needs proof that a volume is new. simulation/parts/records has further ways."""
 
 from dataclasses import replace
 

@@ -12,7 +12,7 @@ from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import StorageError
 from holdfast.core.storage.fence import change_claim
 from holdfast.core.storage.state import MOST_SNAPSHOTS
-from tests.simulation.replicated.storage import Pool
+from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.replicated.test_instances import Stored, read
 from tests.unit.core.replicated.with_storage import REPLICATED
 

@@ -12,7 +12,7 @@ from holdfast.core.storage.faults import StorageError
 from holdfast.core.storage.fence import change_claim
 from holdfast.storage.ceph import wire
 from tests.simulation.clock import Clock
-from tests.simulation.replicated.storage import Cluster, Pool, Watch
+from tests.simulation.parts.replicated.storage import Cluster, Pool, Watch
 
 OWNER = Owner("db", "f", "db-0", "data")
 CLAIM = Claim(OWNER, 1, encryption=KeyName("a", "disk-key"))

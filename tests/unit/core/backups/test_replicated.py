@@ -17,7 +17,7 @@ from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from holdfast.service.backup_fit import MB
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
-from tests.simulation.replicated import storage
+from tests.simulation.parts.replicated import storage
 from tests.unit.core.backups.saved import listed, restore_backup, run_of, saved
 from tests.unit.core.backups.tasks import (
     PLAN,

@@ -1,6 +1,6 @@
 """Leaders in renewals, in the order of maintenance, in previews, and at the command line.
 
-tests/simulation/leaders has updates, maintenance and the faults of switchovers.
+tests/simulation/parts/leaders has updates, maintenance and the faults of switchovers.
 """
 
 import json

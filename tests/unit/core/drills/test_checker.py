@@ -8,7 +8,7 @@ from holdfast.core.drills.checker import Gap
 from holdfast.core.drills.probe import KEPT_STRETCHES, _fewer
 from holdfast.core.records.drills import Check, Finding, Place, Writer, Writes
 from tests.sampling import examples
-from tests.simulation.drills.executors import as_ranges
+from tests.simulation.parts.drills.executors import as_ranges
 from tests.unit.core.drills.made_up import ran
 
 NUMBER = st.integers(1, 40)

@@ -11,7 +11,7 @@ from holdfast.core.events import Verb
 from holdfast.core.replicated.hanging import STUCK_SECONDS
 from holdfast.core.replicated.supply import why_no_new_volume, why_unusable
 from holdfast.mesos.messages import InverseOffer, Unavailability
-from tests.simulation.replicated.storage import Pool
+from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.replicated.test_conversions import deployed
 from tests.unit.core.replicated.with_storage import REPLICATED
 

@@ -20,7 +20,7 @@ from holdfast.service.load import loads
 from holdfast_executor.contract.causes import Causes
 from holdfast_executor.contract.replicated import CORRUPT, mounted_epochs
 from holdfast_executor.contract.volume_use import VolumeState
-from tests.simulation.replicated.storage import Pool
+from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
 from tests.unit.rebuild.watched import Watched, rebuilt
 

@@ -17,8 +17,8 @@ from holdfast.core.storage.claim import FORGOTTEN, image_name
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.fence import change_claim
 from holdfast.service.model import CloneSpec
-from tests.simulation.replicated import others
-from tests.simulation.replicated.storage import Pool, Trouble
+from tests.simulation.parts.replicated import others
+from tests.simulation.parts.replicated.storage import Pool, Trouble
 from tests.unit.core.replicated import with_storage
 from tests.unit.core.replicated.test_instances import Stored, read
 from tests.unit.core.replicated.test_lost_restores import deployed, reason

@@ -17,7 +17,7 @@ from holdfast.core.storage.claim import decode
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.replicated import mounted_epochs
 from tests import releases
-from tests.simulation.replicated.storage import Image
+from tests.simulation.parts.replicated.storage import Image
 from tests.unit.core.replicated.test_instances import Stored, read
 
 RELEASED = json.loads((Path(releases.__file__).parent / "replicated-0.11.0.json").read_text())

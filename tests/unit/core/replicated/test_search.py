@@ -13,7 +13,7 @@ from holdfast.core.storage import requests as ask
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.claim import decode, image_name
 from holdfast.core.storage.faults import Fault
-from tests.simulation.replicated.storage import Pool
+from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.backups.test_replicated import svc_yml, volume
 from tests.unit.core.replicated import test_lost_restores, with_storage
 from tests.unit.core.replicated.test_lost_restores import deployed, reason

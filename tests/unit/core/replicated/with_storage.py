@@ -6,8 +6,8 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.mesos.messages import AgentFeatures
 from tests.simulation.clock import Clock
-from tests.simulation.replicated.scheduler import carried_out
-from tests.simulation.replicated.storage import Cluster, Pool, Watch
+from tests.simulation.parts.replicated.scheduler import carried_out
+from tests.simulation.parts.replicated.storage import Cluster, Pool, Watch
 from tests.unit.core.framework.test_scheduler import YAML
 from tests.unit.core.world import command_for, status_of
 

@@ -1,0 +1,254 @@
+"""An operator who types the commands on backups, with the listing of the simulated repository."""
+
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from holdfast.core import events as ev
+from holdfast.core.backups.way_back import failing_restore
+from holdfast.core.effects import Reply
+from holdfast.core.errors import Outcome
+from holdfast.core.records.catalog import Backup, Found, Place, Unread, listing
+from holdfast.core.repository import upkeep
+from holdfast.core.repository.trouble import Failed
+from holdfast.mesos.parse import parse_offer
+from holdfast.mesos.room import Room
+from tests.simulation import resources
+from tests.simulation.clock import START
+from tests.simulation.parts.backups import warning_judge
+from tests.simulation.parts.backups.repository import AtOnce, Restic
+from tests.simulation.parts.backups.services import BACK_UP, NAME, POD, REPOSITORY, VERIFY
+from tests.simulation.process import Process
+from tests.simulation.registry import offer_message
+from tests.simulation.victims import chosen
+
+if TYPE_CHECKING:
+    from tests.simulation.world import World
+
+ANSWER_SECONDS = 60.0
+"""How long he waits for the answer to a restore."""
+
+
+class Operator:
+    """Each command reaches the core some time after the listing that it carries."""
+
+    def __init__(self, world: "World") -> None:
+        self.processes: list[Process] = []
+        self.restoring: dict[str, tuple[float, Future[Reply], object]] = {}
+        """By backup, when its restore was last typed, the answer, and the scheduler that got it."""
+        self._world = world
+        self._stopped = False
+        self._starts = 0
+        self._tried: set[str] = set()
+        self._deleting: dict[str, Process] = {}
+        """By backup, its last deletion."""
+
+    def listing(self) -> Found:
+        """Return what the API fetches for a command."""
+        site, folders, unread = self._world.backups.site, [], []
+        for name in site.storage.folders:
+            place = Place(REPOSITORY, name)
+            try:
+                snapshots = Restic(site.storage, name, AtOnce(0.0, site.password)).snapshots()
+                folders.append((place, snapshots or ()))
+            except Failed as error:
+                unread.append(Unread(REPOSITORY, error.trouble, str(error), place.instance))
+        return listing(folders, unread)
+
+    def _with_backup(self, pick: int, command: Callable[[Backup, Found], None]) -> None:
+        found = self.listing()
+        backup = chosen((*found.backups, *found.incomplete), pick if pick % 2 else 0)
+        if backup is not None:
+            self._world.clock.after(pick % 4, lambda: command(backup, found))
+
+    def _order(
+        self, verb: ev.Verb, target: str, then: Callable[[], None] = lambda: None, **fields: Any
+    ) -> "Future[Reply]":
+        """Type a command; `then` follows if it is carried out."""
+
+        def answered(told: "Future[Reply]") -> None:
+            self._world.seen.add(f"{verb}: {told.result().outcome.name}")
+            if told.result().outcome is Outcome.DONE:
+                then()
+
+        answer = self._world.order(verb, target, **fields) or Future()
+        answer.add_done_callback(answered)
+        return answer
+
+    # -- runs -----------------------------------------------------------------------------------
+
+    def back_up(self) -> "Future[Reply]":
+        runs, typed = self._world.backups.runs, self._world.clock.now
+        runs.stopped, self._starts = False, self._starts + 1
+        return self._order(ev.Verb.PLAN_START, BACK_UP, lambda: runs.started(typed))
+
+    def back_up_until_answered(self) -> None:
+        answer = self.back_up()
+
+        def again() -> None:
+            if not answer.done() or answer.result().outcome is not Outcome.DONE:
+                self.back_up_until_answered()
+
+        self._world.clock.after(20.0, again)
+
+    def stop(self, pick: int) -> None:
+        starts = self._starts
+
+        def stopped() -> None:
+            self._world.backups.runs.stopped = self._starts == starts
+
+        if pick % 4 == 0:
+            self._order(ev.Verb.PLAN_STOP, VERIFY)
+        else:
+            self._stopped = True
+            self._order(ev.Verb.PLAN_STOP, BACK_UP, stopped)
+
+    def relies_on_schedule(self) -> bool:
+        """Return whether the schedule alone must bring the next backup. It lets a server rest that
+        was stopped for one."""
+        seen = self._world.seen
+        rests = {"a stop for a backup", "a container ended by its backup"} & seen
+        return bool(self._world.backups.settings.schedule) and not self._stopped and not rests
+
+    def verify(self, pick: int) -> None:
+        def one(backup: Backup, found: Found) -> None:
+            self._order(ev.Verb.BACKUP_VERIFY, backup.instance, backup=NAME, snapshot=backup.id)
+
+        if pick % 3:
+            self._with_backup(pick, one)
+        else:
+            self._order(ev.Verb.PLAN_START, VERIFY)
+
+    # -- restores -------------------------------------------------------------------------------
+
+    def restore(self, pick: int) -> None:
+        self._with_backup(pick, partial(self._restore, force=pick % 5 == 0))
+
+    def _restore(self, backup: Backup, found: Found, force: bool) -> None:
+        """`force` skips the checks. It is never typed for a run of another `count`."""
+        world = self._world
+        run = [
+            each for each in found.backups if world.backups.is_together and each.run == backup.run
+        ]
+        if any(
+            e.manifest and e.manifest.count != world.backups.settings.count for e in (backup, *run)
+        ):
+            force = False
+        world.backups.restores.asked.add(backup.id)
+        if force:
+            world.backups.stops.forced.add(backup.id)
+        answer = self._order(
+            ev.Verb.POD_RESTORE,
+            backup.id,
+            partial(self._must_be_spared, backup.id),
+            found=found,
+            room=self._room(),
+            force=force,
+            all=POD if world.backups.is_together else "",
+            until=world.newest.view.at + ANSWER_SECONDS,
+        )
+        self.restoring[backup.id] = world.clock.now, answer, world.newest
+        world.backups.stops.restores.append((answer, world.clock.now + ANSWER_SECONDS))
+        since = world.newest.runs_since
+        answer.add_done_callback(lambda told: self._must_warn(told.result(), backup, force, since))
+
+    def _must_warn(self, reply: Reply, backup: Backup, force: bool, since: float) -> None:
+        """A scheduler that has been running `since` then has answered a restore."""
+        if reply.outcome is not Outcome.DONE:
+            return
+        world, text = self._world, reply.body["message"]
+        ids = {pod.source.snapshot for pod in world.backups.pods.values() if pod.source}
+        made = [
+            world.backups.repository.made[id_]
+            for id_ in sorted(ids if world.backups.is_together else [backup.id])
+        ]
+        wrong = [*warning_judge.of_secret(text, made, world.secret, since)]
+        wrong += (
+            () if force else warning_judge.of_size(text, made, world.backups.settings.volume_mb)
+        )
+        if wrong:
+            world.judge.violate("WARNED", wrong[0])
+
+    def _must_be_spared(self, id_: str) -> None:
+        """The restore of that backup is accepted."""
+        world = self._world
+        if id_ in self._deleting and self._deleting[id_].alive:
+            world.judge.violate("SPARED", f"{id_} is restored while it is being deleted")
+
+    def _room(self) -> Room:
+        """Return what the master says that the agents have left."""
+        offers = []
+        for known in self._world.master.agents.values():
+            free = {kind: n for kind, n in known.total.items() if not resources.is_reserved(kind)}
+            offers.append(parse_offer(offer_message("", known, free, "", self._world.spec.role)))
+        return Room(tuple(offers))
+
+    def leave_failing_restores(self) -> None:
+        """Type a command that `explain` names for a restore that fails."""
+        world = self._world
+        for name in world.pod_names():
+            failing = failing_restore(world.newest.view, name)
+            if failing is None or not failing.lasting:
+                continue
+            _, noun, *_, volume = failing.commands[0].split()
+            if noun == "volumes" and volume not in self._tried:
+                self._tried.add(volume)
+                self._order(ev.Verb.VOLUMES_RESTORE, volume)
+            elif not self._restore_another(name):
+                world.gives_up = True
+            return
+
+    def _restore_another(self, name: str) -> bool:
+        """Return whether there was a backup left to try."""
+        world, found = self._world, self.listing()
+        for backup in found.backups:
+            if backup.id not in self._tried and (
+                world.backups.is_together or backup.instance == name
+            ):
+                self._tried.add(backup.id)
+                self._restore(backup, found, force=False)
+                return True
+        return False
+
+    # -- deletion -------------------------------------------------------------------------------
+
+    def delete(self, pick: int) -> None:
+        def ask(backup: Backup, found: Found) -> None:
+            last = backup.instance if pick % 3 == 0 else ""
+            fields = {"instance": backup.instance, "last": last, "found": found}
+            then = partial(remove, backup, found, last)
+            self._order(ev.Verb.BACKUP_DELETE, backup.id, then, **fields)
+
+        def remove(backup: Backup, found: Found, last: str) -> None:
+            if backup.stored.good and not last:
+                self._world.backups.repository.deleted_unconfirmed(
+                    backup.id, [b.id for b in found.backups]
+                )
+            self._deleting[backup.id] = _Deletion(self._world, backup)
+            self.processes.append(self._deleting[backup.id])
+
+        self._with_backup(pick, ask)
+
+
+class _Deletion(Process):
+    """The API removes a backup, and ends with its scheduler."""
+
+    def __init__(self, world: "World", backup: Backup) -> None:
+        scheduler, self._world = world.newest, world
+        self.password = world.backups.site.password
+        super().__init__(world.clock, lambda: self._remove(backup), lambda: scheduler.alive)
+
+    def now(self) -> float:
+        return START + self._world.clock.now
+
+    def _remove(self, backup: Backup) -> None:
+        world = self._world
+        try:
+            upkeep.remove(
+                Restic(world.backups.site.storage, backup.stored.folder, self), [backup.stored]
+            )
+        except Failed as error:
+            world.log(f"backup {backup.id} was not deleted: {error}")
+        else:
+            world.backups.repository.deleted(backup.id)

@@ -1,0 +1,224 @@
+"""Single drills with a known end. All rules of the judge apply, too."""
+
+import pytest
+
+from holdfast.core.records.drills import Check
+from tests.simulation.parts.drills.services import DRILLS, SHAPES, Shape
+from tests.simulation.parts.drills.stories import story
+
+long = pytest.mark.long
+
+LASTING = (
+    *("long-freeze", "fill-volume", "take-host-out", "take-zone-out", "crash-agent"),
+    *("power-cut", "partition", "lose-disk", "lose-master", "lose-zookeeper", "stop-machine"),
+)
+NOT_HERE = ("move-instance", "fail-over-volume", "restore-backup", "two-tasks")
+
+
+def runs(faults, service="three", patience=45.0):
+    world = story(faults, service, patience)
+    assert not world.judge.violations, "\n".join(world.trace)
+    return [each.run for each in world.drills.site.judge.runs.values()]
+
+
+def failed(run):
+    return [each.check for each in run.failures]
+
+
+@long
+@pytest.mark.parametrize("name", [n for n in DRILLS if n not in (*NOT_HERE, "watch", "short-cut")])
+def test_a_sound_service_passes(name):
+    (run,) = runs(f"50:run_{name}:0", patience=15.0)
+    assert (run.result, run.lost) == ("passed", ())
+
+
+@long
+@pytest.mark.parametrize(
+    ("name", "service"),
+    [
+        ("move-instance", "movable"),
+        ("fail-over-volume", "replicated"),
+        ("two-tasks", "five"),
+        ("freeze-task", "single"),
+    ],
+)
+def test_other_sound_services_pass(name, service):
+    (run,) = runs(f"90:run_{name}:0", service)
+    assert run.result == "passed"
+
+
+@long
+def test_a_move_outlasts_a_minute_at_the_gate(monkeypatch):
+    monkeypatch.setitem(SHAPES, "movable", Shape(moves=True, check=True))
+    faults = "1:check_refuses:0,89:fault/check_refuses:90,90:run_move-instance:0"
+    (run,) = runs(faults, "movable", patience=180.0)
+    assert (run.result, run.undone_at - run.ordered_at > 90) == ("passed", True)
+
+
+@long
+@pytest.mark.parametrize("name", ["move-instance", "lose-disk"])
+def test_all_is_well_only_after_the_restarts_that_the_fault_entails(monkeypatch, name):
+    """While a disruption check runs, no instance is down, and no condition is open."""
+    monkeypatch.setitem(SHAPES, "movable", Shape(moves=True, restarts=True, check=True))
+    world = story(f"1:check_refuses:0,90:run_{name}:0", "movable", patience=120.0)
+    assert not world.judge.violations, "\n".join(world.trace)
+    (run,) = (each.run for each in world.drills.site.judge.runs.values())
+    stops = [line for line in world.trace if "stopping node" in line and "restarted since" in line]
+    assert (run.result, len(stops)) == ("passed", 2)
+    assert any("no condition is open" in x for x in world.trace[world.trace.index(stops[-1]) :])
+
+
+@long
+def test_a_move_for_which_no_agent_fits_has_no_verdict(monkeypatch):
+    monkeypatch.setitem(SHAPES, "movable", Shape(moves=True, crowded=True, count=4))
+    world = story("120:run_move-instance:0", "movable", patience=90.0)
+    (run,) = (each.run for each in world.drills.site.judge.runs.values())
+    # The judge takes this service for one that can move.
+    assert all("of a sound service is stopped" in each for each in world.judge.violations)
+    assert (run.result, "no other agent fits" in run.stopped) == ("stopped", True)
+
+
+@long
+def test_a_backup_is_restored_beside_the_service():
+    (run,) = runs("20:backup_now:0,70:run_restore-backup:0", "backed up")
+    assert run.result == "passed"
+
+
+@long
+@pytest.mark.parametrize("then", ["", ",1:undoing/kill:0"])
+def test_an_update_removes_the_pod_that_is_hit(then):
+    (run,) = runs(f"60:run_kill-web:0,1:fault/web_removed:3000{then}")
+    assert (run.result, run.stopped) == ("stopped", "the service got another definition")
+
+
+def test_a_store_that_acknowledges_before_it_syncs_fails_with_the_lost_writes_named():
+    world = story("60:run_kill-leader:0", "hasty")
+    ((id_, truth),) = world.drills.site.judge.runs.items()
+    named = {(id_, n) for each in truth.run.lost for n in range(each.first, each.last + 1)}
+    assert (failed(truth.run), world.judge.violations) == ([Check.DATA], [])
+    assert named == world.drills.store.lost.keys()
+
+
+@long
+def test_copies_in_one_zone_fail_without_a_fault():
+    (run,) = runs("60:run_take-zone-out:0", "crowded")
+    assert (failed(run), run.ordered_at) == ([Check.PLACEMENT], None)
+
+
+@long
+@pytest.mark.parametrize("name", LASTING)
+@pytest.mark.parametrize("then", ["scheduler_away@fault:3330", "other_machine@fault:3000"])
+def test_a_fault_ends_in_time_without_its_scheduler(name, then):
+    (run,) = runs(f"50:run_{name}:0,1:{then}", patience=160.0)
+    assert run.ordered_at is not None
+    assert not failed(run)
+
+
+@long
+@pytest.mark.parametrize("phase", ["starting", "fault", "undoing", "recovering", "reading"])
+@pytest.mark.parametrize(
+    "what",
+    [
+        "kill:0",
+        "drill_stop:0",
+        "drills_off:0",
+        "drills_off_by_start:0",
+        "new_version:0",
+        "uninstall:0",
+    ],
+)
+def test_what_meets_a_drill_does_not_fail_it(what, phase):
+    (run,) = runs(f"50:run_take-host-out:0,1:{what.replace(':', f'@{phase}:')}", patience=60.0)
+    assert not failed(run)
+
+
+@long
+@pytest.mark.parametrize(
+    ("trouble", "name", "check"),
+    [
+        ("no_route:0", "freeze-task", Check.TOLD),
+        ("pager_down:199", "freeze-task", Check.TOLD),
+        ("drill_dismiss:0", "short-cut", Check.NOTICED),
+        ("cmd_fails:0", "stop-machine", Check.FAULT),
+        ("undo_fails:149", "stop-machine", Check.UNDONE),
+    ],
+)
+def test_a_check_fails(trouble, name, check):
+    patience = 700.0 if check is Check.UNDONE else 120.0
+    (run,) = runs(f"5:{trouble},50:run_{name}:0", patience=patience)
+    assert failed(run) == [check]
+
+
+@pytest.mark.parametrize("crash", ["1:fault/leader_crashes:0", "54:leader_crashes:0"])
+def test_a_crash_is_no_sign_of_a_freeze(crash):
+    (run,) = runs(f"50:run_freeze-task:0,{crash}")
+    assert (run.result, run.noticed_at) == ("stopped", None)
+    assert "has ended for another reason" in run.stopped
+
+
+def test_an_undo_that_keeps_failing_calls_an_operator():
+    world = story("5:undo_fails:149,50:run_stop-machine:0", patience=240.0)
+    (run,) = (each.run for each in world.drills.site.judge.runs.values())
+    (failure,) = run.failures
+    assert (failure.check, "exit code 1" in failure.text) == (Check.UNDONE, True)
+    assert failure.at < run.deadline + 70
+    paged = [line for line in world.trace if "the pager gets" in line and "[DRILL]" not in line]
+    assert any("needs an operator" in line for line in paged), paged
+
+
+@long
+def test_a_fault_that_is_not_undone_keeps_its_service_and_forbids_other_drills():
+    faults = "5:undo_fails:149,50:run_stop-machine:0,100:uninstall:0,230:run_kill-task:0"
+    world = story(faults, patience=30.0)
+    refused = [line for line in world.trace if "reply 409" in line and "is not undone" in line]
+    assert any("holdfast drill stop" in line for line in refused), world.trace
+    assert [each.run.name for each in world.drills.site.judge.runs.values()] == ["stop-machine"]
+
+
+@long
+def test_a_successor_that_orders_the_fault_itself_gives_a_verdict():
+    (run,) = runs("50:run_stop-machine:0,1:starting/kill:0", patience=150.0)
+    assert run.result == "passed"
+
+
+@long
+def test_a_successor_does_not_order_what_was_stored_and_never_sent():
+    """Its clock is behind, so the fault would outlast its deadline."""
+    world = story("30:run_long-freeze:0,1:starting/unheard:0,1:fault/slow_clock:200", "single", 90)
+    (truth,) = world.drills.site.judge.runs.values()
+    assert (truth.run.result, truth.began, world.judge.violations) == ("stopped", None, [])
+
+
+@long
+@pytest.mark.parametrize(
+    "trouble", ["slow_clock@fault:3200", "master_away@fault:70", "master_away@undoing:70"]
+)
+def test_a_sound_service_is_not_blamed_for_a_clock_or_the_master(trouble):
+    (run,) = runs(f"50:run_long-freeze:0,1:{trouble}", patience=200.0)
+    assert not failed(run)
+
+
+@long
+def test_a_watch_ends_when_drills_are_turned_off():
+    (run,) = runs("30:run_watch:0,1:fault/drills_off:0", "single")
+    assert (run.stopped, run.lost) == ("drills were turned off", ())
+
+
+@long
+def test_a_schedule_takes_its_drills_in_turn_and_waits_after_lost_writes():
+    done = runs("60:drill_dismiss:0", "scheduled", 320.0)
+    assert [(run.name, run.result) for run in done[:2]] == [
+        ("kill-task", "passed"),
+        ("kill-leader", "passed"),
+    ]
+    assert done[1].began - done[0].began >= 120
+    done = runs("60:drill_dismiss:0", "hasty and scheduled", 420.0)
+    assert [run.result for run in done[:2]] == ["passed", "failed"]
+    assert all(run.began > done[0].began + 360 for run in done[2:])
+
+
+@long
+def test_no_drill_takes_the_only_copy_of_another_service_along():
+    world = story("70:run_power-cut:0", "many")
+    assert any("of the service three down, too" in line for line in world.trace)
+    assert (world.drills.site.judge.runs, world.judge.violations) == ({}, [])

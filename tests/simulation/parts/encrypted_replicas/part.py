@@ -1,0 +1,54 @@
+"""Replicated volumes are encrypted, and the local ones beside them. It needs `Storage`."""
+
+from holdfast.core import events as ev
+from holdfast.core.conditions.codes import Code
+from holdfast.core.errors import Outcome
+from tests.simulation.parts.encrypted_replicas.agent import Encrypting
+from tests.simulation.parts.encrypted_replicas.faults import OF_CONVERSIONS
+from tests.simulation.parts.encrypted_replicas.judge import KeyJudge
+from tests.simulation.parts.encryption.part import Keys, after
+
+CAUSES = {
+    Code.ENCRYPTION_PENDING: after("other_encryption", "restored_in_update"),
+    Code.VOLUME_KEY_MISSING: after("short_secret"),
+}
+
+
+class EncryptedReplicas(Keys):
+    faults, causes = OF_CONVERSIONS, CAUSES
+    agent_layer = Encrypting
+
+    def begin(self) -> None:
+        self.key_judge = KeyJudge(self.world)
+
+    def storing(self, writes) -> None:
+        self.key_judge.stored(writes)
+
+    def shred(self, id_: str) -> None:
+        key, volume = (
+            self.world.newest.ledger.keys.known.get(id_),
+            self.world.newest.view.replicas.volumes[id_],
+        )
+        was_named = id_ in self.judge.ordered
+
+        def answered(told) -> None:
+            result = told.result()
+            if result.outcome is Outcome.DONE and key is not None:
+                self.key_judge.shredded.add(key.identifier)
+                self.seen.add("a shredded key")
+                self.key_judge.judge_shredded()
+            elif "has the same key" in str(result.body):
+                self.seen.add("the key of a clone is kept")
+
+        if (answer := self.world.order(ev.Verb.VOLUMES_DESTROY, id_, shred=True)) is not None:
+            answer.add_done_callback(answered)
+        if volume.left is None and not was_named and not self.world.newest.ledger.moves:
+            self.judge.ordered.discard(id_)  # that order names nothing that may go
+
+    def heal(self) -> None:
+        super().heal()
+        for content, policy in self.key_judge.hidden:
+            content.policy = policy
+
+    def look_at_the_end(self) -> None:
+        self.key_judge.at_the_end()

@@ -1,0 +1,97 @@
+"""The scheduler is broken on purpose, in one way at a time, and the judges must find it."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from holdfast.core.effects import DropKey
+from holdfast.core.launch import task_info
+from holdfast.core.moves import launch
+from holdfast.core.replicated import adoption, encryption, runner, shredding, supply
+from holdfast.core.tasks import encryption as proofs
+from tests.simulation.parts.encrypted_replicas.stories import story
+from tests.simulation.parts.encrypted_replicas.test_stories import COPY, NEW_KEY
+from tests.simulation.run import report
+
+
+def orders_a_plain_image(patch):
+    patch.setattr(supply, "asked_for", lambda ledger, name, wanted: None)
+
+
+def mounts_without_keys(patch):
+    patch.setattr(task_info, "mounted_keys", lambda known, executor: ())
+
+
+def converts_without_keys(patch):
+    patch.setattr(launch, "mounted_keys", lambda known, executor: ())
+
+
+def takes_every_mount_for_new(patch):
+    keys = task_info.mounted_keys
+    patch.setattr(
+        task_info, "mounted_keys", lambda *at: tuple(k._replace(new=True) for k in keys(*at))
+    )
+
+
+def ignores_the_key_in_the_claim(patch):
+    patch.setattr(adoption, "in_claim", lambda id_, claim: None)
+
+
+def drops_the_keys_of_clones_too(patch):
+    def drop_key(ledger, id_):
+        ledger.key_orders += [DropKey(each) for each in (id_, *ledger.keys.sharing(id_))]
+
+    patch.setattr(runner, "drop_key", drop_key)
+
+
+def shreds_an_image_in_use(patch):
+    patch.setattr(shredding, "refuse_in_use", lambda ledger, id_: None)
+    patch.setattr(shredding, "give_up", lambda ledger, id_, now: None)
+
+
+def overlooks_the_key_of_a_clone(patch):
+    patch.setattr(shredding, "with_same_key", lambda ledger, id_: [])
+
+
+def stores_no_proof_of_an_image(patch):
+    patch.setattr(proofs, "_proven", lambda its, identifier, now: replace(its, new=False))
+
+
+def forgets_the_origin_of_a_key(patch):
+    """The copy of a snapshot gets a new key."""
+    inherited = encryption._of_snapshot
+    patch.setattr(encryption, "_of_snapshot", lambda *at: replace(inherited(*at), origin=""))
+
+
+PLANTED = [
+    (orders_a_plain_image, "PLAIN", "40:task_crash:0", "single"),
+    (mounts_without_keys, "PLAIN", "40:task_crash:0", "single"),
+    (converts_without_keys, "PLAIN", NEW_KEY, "converted replicated"),
+    (takes_every_mount_for_new, "ANEW", "60:lost_folder:0", "single"),
+    (ignores_the_key_in_the_claim, "REBUILD", "40:rebuild:1", "single"),
+    (drops_the_keys_of_clones_too, "KEY", f"{COPY},90:destroy_volume:0", "single"),
+    (shreds_an_image_in_use, "KEY", "40:shred:3", "single"),
+    (overlooks_the_key_of_a_clone, "SHRED", f"{COPY},90:shred:0", "single"),
+    (stores_no_proof_of_an_image, "PROVEN", "40:task_crash:0", "single"),
+    (forgets_the_origin_of_a_key, "LIVENESS", COPY, "single"),
+]
+"""Each with the rule that it breaks, and the faults and the service that show that."""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
+)
+def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
+    sound = story(faults, service)
+    assert not sound.violations, report(sound)
+    plant(monkeypatch)
+    broken = story(faults, service)
+    assert any(text.startswith(f"{rule}:") for text in broken.violations), broken.violations
+
+
+def test_the_page_lists_the_bugs():
+    page = (Path(__file__).parents[2] / "faults-and-invariants.md").read_text()
+    rows = [f"| `{plant.__name__}` | {rule} |" for plant, rule, *_ in PLANTED]
+    assert "\n".join(rows) in page

@@ -1,0 +1,239 @@
+"""Each way that data takes is opened on purpose, one at a time, and the judge must find it."""
+
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from holdfast.backup import records
+from holdfast.core.backups import choice, run_book, schedule
+from holdfast.core.commands import restore
+from holdfast.core.conditions import guardrails as conditions
+from holdfast.core.moves import offers, target
+from holdfast.core.offers import evaluator, near
+from holdfast.core.records.policy import WITHOUT_POLICY
+from holdfast.core.replicated import guardrails as replicated
+from holdfast.core.replicated import runner, supply
+from holdfast.core.updates import images
+from holdfast.core.view import View
+from holdfast.daemon.policy_file import PolicyFile
+from holdfast.service.admission import guardrails as admission
+from holdfast.service.model import PodSpec
+from holdfast.service.policy.guardrails import Guardrails
+from holdfast.service.policy.model import DataClass, SitePolicy
+from tests.simulation.parts.guardrails.policies import CLASS
+from tests.simulation.parts.guardrails.stories import BACKUPS, CLONE, IMAGES, story
+from tests.simulation.run import report
+
+
+def nothing(*arguments):
+    return None
+
+
+def _places_anywhere(patch, applies):
+    """`applies` gets the record of the instance, which has none before its first place."""
+    right = evaluator.OfferEvaluator._place
+
+    def place(self, owner, wanted, *rest):
+        if applies(self._ledger.pods.get(wanted.name)):
+            owner = replace(owner, guardrails=Guardrails())
+        return right(self, owner, wanted, *rest)
+
+    patch.setattr(evaluator.OfferEvaluator, "_place", place)
+
+
+def places_anywhere(patch):
+    _places_anywhere(patch, lambda pod: pod is None)
+
+
+def trusts_an_agent_without_a_region(patch):
+    right = Guardrails.region
+    patch.setattr(Guardrails, "region", lambda self, region: region and right(self, region))
+
+
+def replaces_anywhere(patch):
+    _places_anywhere(patch, lambda pod: pod and not (pod.source or pod.replicated))
+
+
+def fails_over_anywhere(patch):
+    _places_anywhere(patch, lambda pod: pod and pod.replicated and pod.tasks)
+
+
+def restores_anywhere(patch):
+    _places_anywhere(patch, lambda pod: pod and pod.source)
+
+
+def ends_a_move_that_is_forbidden_by_now(patch):
+    patch.setattr(target, "forbidden_place", nothing)
+    patch.setattr(target, "forbidden_reservation", nothing)
+
+
+def moves_anywhere(patch):
+    def place(right, owner, *rest):
+        return right(replace(owner, guardrails=Guardrails()), *rest)
+
+    patch.setattr(offers, "place", partial(place, offers.place))
+
+
+def rebalances_anywhere(patch):
+    patch.setattr(View, "guardrails", Guardrails())
+
+
+def returns_to_a_volume_outside(patch):
+    patch.setattr(restore, "forbidden_reservation", nothing)
+    patch.setattr(restore.VolumeRestores, "_must_be_seen", nothing)  # its offer is judged, too
+
+
+def replicates_in_any_storage(patch):
+    patch.setattr(supply, "forbidden_volume", nothing)
+    patch.setattr(runner, "forbidden_volume", nothing)
+
+
+def clones_a_stricter_class(patch):
+    patch.setattr(replicated, "forbidden_clone", nothing)
+
+
+def backs_up_to_any_repository(patch):
+    patch.setattr(run_book, "forbidden_backup", nothing)
+
+
+def verifies_a_backup_outside(patch):
+    patch.setattr(run_book, "forbidden_restore", nothing)
+
+
+def begins_a_weaker_service_with_a_backup(patch):
+    patch.setattr(choice, "require_class", nothing)
+
+
+def copies_the_records_anywhere(patch):
+    patch.setattr(records, "forbidden_copy", nothing)
+
+
+def accepts_a_weaker_class(patch):
+    patch.setattr(admission, "_weakened", lambda *arguments: ())
+
+
+def takes_an_unknown_class_for_none(patch):
+    patch.setattr(Guardrails, "unknown", None)
+
+
+def starts_without_rules_on_a_bad_file(patch):
+    right, free = PolicyFile.begin, SitePolicy({CLASS: DataClass(CLASS)})
+
+    def begin(self, stored, now):
+        found = right(self, stored, now)
+        return replace(WITHOUT_POLICY, site=free) if found.trouble else found
+
+    patch.setattr(PolicyFile, "begin", begin)
+
+
+def hides_who_is_outside(patch):
+    patch.setattr(conditions, "_outside", lambda view: ())
+
+
+def forgets_that_data_was_left(patch):
+    patch.setattr(schedule, "note_renewed", nothing)
+
+
+def launches_by_the_tag(patch):
+    patch.setattr(PodSpec, "image_reference", property(lambda pod: pod.image))
+
+
+def follows_the_tag_at_a_start(patch):
+    patch.setattr(images, "kept_pins", lambda definition, earlier: {})
+
+
+def accepts_an_unchecked_image(patch):
+    patch.setattr(images, "image_faults", lambda pod, rules: ())
+
+
+def goes_far_from_the_copies(patch):
+    right = near.remoteness
+    patch.setattr(near, "remoteness", lambda *arguments: -right(*arguments))
+
+
+REPLACE = "40:pod_replace_named:0"
+BACK_UP = "30:backup_now:0"
+MENDED = "40:policy_abroad:0,45:look:0,46:task_crash:0,70:rebalance:0"
+
+PLANTED = [
+    (places_anywhere, "REGIONS", "30:look:0", "abroad", "single"),
+    (trusts_an_agent_without_a_region, "REGIONS", "35:move_out:2", "home", "single"),
+    (replaces_anywhere, "REGIONS", f"35:policy_home:0,{REPLACE}", "abroad", "single"),
+    (moves_anywhere, "REGIONS", "35:move_out:0", "home", "single"),
+    (
+        ends_a_move_that_is_forbidden_by_now,
+        "REGIONS",
+        "35:move_out:1,38:policy_home:0",
+        "both",
+        "single",
+    ),
+    (rebalances_anywhere, "REGIONS", "30:other_host:0,50:rebalance:0", "home", "single"),
+    (returns_to_a_volume_outside, "REGIONS", f"{MENDED},140:return_to_retired:0", "both", "single"),
+    (fails_over_anywhere, "REGIONS", "35:policy_abroad:0,40:pod_failover_forced:0", "home", CLONE),
+    (replicates_in_any_storage, "REGIONS", "30:look:0", "no_stores", "replicated"),
+    (clones_a_stricter_class, "REGIONS", "30:look:0", "no_clone", CLONE),
+    (backs_up_to_any_repository, "REGIONS", BACK_UP, "no_stores", BACKUPS),
+    (
+        verifies_a_backup_outside,
+        "REGIONS",
+        f"{BACK_UP},60:policy_home:0,65:backup_verify:1",
+        "both",
+        BACKUPS,
+    ),
+    (
+        restores_anywhere,
+        "REGIONS",
+        f"{BACK_UP},60:policy_home:0,65:backup_restore:0",
+        "both",
+        BACKUPS,
+    ),
+    (
+        begins_a_weaker_service_with_a_backup,
+        "REGIONS",
+        f"{BACK_UP},70:new_from_backup:0",
+        "home",
+        BACKUPS,
+    ),
+    (copies_the_records_anywhere, "REGIONS", "30:archive_records:0", "no_stores", "single"),
+    (accepts_a_weaker_class, "REGIONS", "30:weaker_class:0", "home", "single"),
+    (
+        takes_an_unknown_class_for_none,
+        "REGIONS",
+        f"30:policy_no_class:0,{REPLACE}",
+        "home",
+        "single",
+    ),
+    (
+        starts_without_rules_on_a_bad_file,
+        "REGIONS",
+        "20:policy_broken:0,21:kill:0,60:move_out:0",
+        "home",
+        "single",
+    ),
+    (hides_who_is_outside, "SHOWN", MENDED, "both", "single"),
+    (forgets_that_data_was_left, "RENEWED", f"{BACK_UP},60:backup_restore:0", "home", BACKUPS),
+    (launches_by_the_tag, "PINNED", "30:tag_moves:0", "home", IMAGES),
+    (follows_the_tag_at_a_start, "PINNED", "30:tag_moves:0,40:other_svc_yml:0", "home", IMAGES),
+    (accepts_an_unchecked_image, "PINNED", "30:unchecked_image:0", "home", IMAGES),
+    (goes_far_from_the_copies, "NEAR", "30:look:0", "home", CLONE),
+]
+"""Each with the rule that it breaks, and the faults, first policy and service that show that."""
+
+
+@pytest.mark.parametrize(
+    ("plant", "rule", "faults", "policy", "name"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
+)
+def test_a_planted_bug_is_seen(plant, rule, faults, policy, name, monkeypatch):
+    sound = story(faults, policy, name)
+    assert not sound.violations, report(sound)
+    plant(monkeypatch)
+    broken = story(faults, policy, name)
+    assert any(text.startswith(f"{rule}:") for text in broken.violations), "\n".join(broken.trace)
+
+
+def test_the_page_lists_the_bugs():
+    page = (Path(__file__).parents[2] / "faults-and-invariants.md").read_text()
+    rows = [f"| `{plant.__name__}` | {rule} |" for plant, rule, *_ in PLANTED]
+    assert "\n".join(rows) in page

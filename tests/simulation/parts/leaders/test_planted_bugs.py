@@ -1,0 +1,80 @@
+"""The rules on leaders are broken on purpose, in one way at a time, and the judge must find it."""
+
+from pathlib import Path
+
+import pytest
+
+from holdfast.core.disruption.leaders.rules import LeaderRules
+from holdfast.core.disruption.leaders.successors import Successors
+from holdfast.core.disruption.leaders.switchovers import Switchovers
+from holdfast.core.plans import coordinator
+from holdfast.core.records.leading import SwitchoverState
+from tests.simulation.parts.leaders.stories import story
+
+UPDATE = "60:new_version:0"
+
+
+def keeps_the_order_of_svc_yml(patch):
+    patch.setattr(coordinator, "leaders_last", lambda *arguments: ())
+
+
+def lets_the_leader_go_first(patch):
+    patch.setattr(LeaderRules, "last", lambda *arguments: None)
+
+
+def does_not_wait_for_the_roles(patch):
+    patch.setattr(LeaderRules, "role", lambda *arguments: None)
+
+
+def never_hands_over(patch):
+    patch.setattr(LeaderRules, "hand_over", lambda *arguments: None)
+
+
+def stops_during_a_switchover(patch):
+    patch.setattr(LeaderRules, "switchover", lambda *arguments: None)
+
+
+def trusts_the_exit_code(patch):
+    def ended(self, event, now):
+        each = self._ledger.switchovers[-1]
+        self._end(each, each.candidates[0], "the lead has moved", now, SwitchoverState.DONE)
+
+    patch.setattr(Switchovers, "ended", ended)
+
+
+def overlooks_maintenance(patch):
+    patch.setattr(Successors, "_stops", lambda *arguments: "")
+
+
+PLANTED = [
+    (keeps_the_order_of_svc_yml, "LAST", UPDATE, "serial"),
+    (lets_the_leader_go_first, "LAST", UPDATE, "parallel"),
+    (does_not_wait_for_the_roles, "ASKED", "59:roles_silent:25,60:new_version:1", "serial"),
+    (never_hands_over, "HANDED", "60:close_host_of:0", "serial"),
+    (stops_during_a_switchover, "STILL", "60:switchover:0,60.5:close_host_of:2", "serial"),
+    (trusts_the_exit_code, "PROVEN", "59:command_of_switchover_lies:0,60:switchover:0", "serial"),
+    (
+        overlooks_maintenance,
+        "FIT",
+        "55:close_host_of:1,56:close_host_of:2,60:switchover:0",
+        "serial",
+    ),
+]
+"""Each with the rule that it breaks, and the faults and the service that show that."""
+
+
+@pytest.mark.parametrize(
+    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
+)
+def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
+    assert not story(faults, service, 45.0).judge.violations
+    plant(monkeypatch)
+    broken = story(faults, service, 45.0)
+    found = broken.judge.violations
+    assert any(text.startswith(f"{rule}:") for text in found), "\n".join(broken.trace)
+
+
+def test_the_page_lists_the_bugs():
+    page = (Path(__file__).parents[2] / "faults-and-invariants.md").read_text()
+    rows = [f"| `{plant.__name__}` | {rule} |" for plant, rule, *_ in PLANTED]
+    assert "\n".join(rows) in page

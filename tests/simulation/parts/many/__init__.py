@@ -1,0 +1,1 @@
+"""The part of the simulation with several services in one framework."""

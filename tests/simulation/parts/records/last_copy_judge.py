@@ -1,0 +1,75 @@
+"""Judges what the scheduler says of unused volumes, by the rows on the simulated disks.
+
+LAST: if a volume has rows that no other one keeps, it is listed as a last copy, its host is not
+called empty, and only an operator has it destroyed.
+"""
+
+from types import SimpleNamespace
+
+from holdfast.api.routes import evacuations, volumes
+from holdfast.api.routes.orphans import roles_of
+from holdfast.core.view import View
+from holdfast.mesos.inventory import parse_state
+from tests.simulation.lost_records import state
+from tests.simulation.parts.replicated.judge import id_of
+from tests.simulation.world import World
+
+LOOK_SECONDS = 2.0
+
+NEWS_SECONDS = 100.0
+"""A volume that is lost with its machine counts for so long: Mesos takes 75 s to notice."""
+
+
+class LastCopyJudge:
+    """It only looks, and draws no random number."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._next = 0.0
+        self._seen: dict[str, float] = {}
+        """When each volume last existed."""
+
+    def after_step(self) -> None:
+        now, scheduler = self._world.clock.now, self._world.newest
+        if now >= self._next and scheduler.alive and not scheduler._busy:
+            self._next = now + LOOK_SECONDS
+            self._look(scheduler.view)
+
+    def _look(self, view: View) -> None:
+        world, now = self._world, self._world.clock.now
+        there = {id_ for agent in world.agents if not agent.removed for id_ in agent.volumes}
+        there.update(map(id_of, world.storage.cluster.images.values() if world.storage else ()))
+        self._seen |= dict.fromkeys(there, now)
+        there -= world.judge.ordered
+        spare = {
+            each["id"]
+            for each in volumes.volumes_body(view, view.at)
+            if each["state"] == "to-be-destroyed"
+            or (each["state"] not in ("in-use", "creating") and "last_copy" not in each)
+        }
+        kept = {id_ for id_, at in self._seen.items() if now - at < NEWS_SECONDS}
+        kept -= spare | world.judge.ordered
+        for id_ in sorted(spare & there):
+            if self._rows({id_}) - self._rows(kept):
+                self._violate(f"volume {id_} has the last copy of rows, and nothing says so")
+        for agent in (known.agent for known in world.master.agents.values()):
+            own = there & agent.volumes.keys()
+            is_needed = self._rows(own) - self._rows(kept - own)
+            if is_needed and self._is_called_empty(view, agent.hostname):
+                self._violate(f"{agent.hostname} has the last copy of rows, and is called empty")
+
+    def _rows(self, ids: set[str]) -> set[int]:
+        """Nothing can start on a half copy, so its rows do not count."""
+        contents = (each for each in map(self._world.moves.data.on, ids) if not each.marked)
+        return {row for each in contents for row in each.writes} & self._world.rebuilds.rows
+
+    def _is_called_empty(self, view: View, host: str) -> bool:
+        if not view.connected or evacuations.emptying(view, host).waits:
+            return False
+        told = state(self._world.master, view.service, {})
+        inventory = parse_state(told, frozenset(roles_of(view)))
+        context = SimpleNamespace(views={"": view}, subject=view, many=False)
+        return not any(evacuations._not_offered(context, inventory, host))
+
+    def _violate(self, text: str) -> None:
+        self._world.judge.violate("LAST", text)

@@ -1,0 +1,43 @@
+"""Each way to a last copy, and the bug that the judge finds if its guard is missing."""
+
+import pytest
+
+from holdfast.api.routes import evacuations as routes
+from holdfast.core.tasks import tracker
+from holdfast.core.work import evacuations, last_copy
+from holdfast.rebuild import older_copy
+from tests.simulation.parts.records.stories import story
+from tests.simulation.run import report
+
+ANY_SUCCESSOR = last_copy, "_is_continued", lambda view, left, retired: left.pod in view.pods
+OUTDATED = "45:copy_records:0,50:pod_move:0,130:restore_records:0"
+RETURNED = "50:pod_move:0,120:copy_records:0,125:go_back:0,180:end_tasks:0,180:restore_records:0"
+
+WAYS = {
+    "a quarantined volume": ("local", OUTDATED, (last_copy, "_unknown", lambda view: ())),
+    "a volume that was not offered": ("local", OUTDATED, (routes, "_not_offered", lambda *_: ())),
+    "a rebuilt record": ("local", "50:start_empty:0,100:rebuild:0", ANY_SUCCESSOR),
+    "a replicated volume": ("replicated", "50:start_empty:0,100:rebuild:0", ANY_SUCCESSOR),
+    "a source whose target burns": (
+        *("local", "49:switched/removed/target:5,50:pod_move:0,120:copy_records:0"),
+        (last_copy, "_serves", lambda view, name: True),
+    ),
+    "a removed instance": ("local", "50:scale:0", (evacuations, "last_copies", lambda view: {})),
+    "a return that the records lack": (
+        *("local", RETURNED),
+        (older_copy, "_has_returned", lambda *_: False),  # the master has forgotten the tasks
+        *((module, "doubt_copies", lambda ledger, name: None) for module in (older_copy, tracker)),
+    ),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_the_rule_holds_and_its_planted_bug_is_found(monkeypatch, way):
+    service, faults, *spare_guards, guard = WAYS[way]
+    for each in spare_guards:
+        monkeypatch.setattr(*each)
+    outcome = story(faults, service)
+    assert not outcome.violations, report(outcome, 40)
+    monkeypatch.setattr(*guard)
+    outcome = story(faults, service)
+    assert any(text.startswith("LAST") for text in outcome.violations), report(outcome, 40)

@@ -1,0 +1,226 @@
+"""Judges plans that start by themselves, by what their tasks did on the agents."""
+
+import hashlib
+import json
+from dataclasses import dataclass
+
+from holdfast.core.records import encode as records
+from holdfast.core.records.causes import has_code
+from holdfast.core.records.triggers import TRIGGER_RECORD, TRIGGERS, Trigger
+from holdfast_executor.contract.launch import TaskLaunch
+from tests.simulation.judge import Judge
+from tests.simulation.machine import pod_of
+from tests.simulation.parts.triggers.services import PERIOD, PLANS, editions
+from tests.simulation.plan_judge import FOR_A_PLAN
+
+SKEW_SECONDS = 5.0
+"""By so much the clocks of two schedulers differ."""
+
+
+@dataclass(frozen=True)
+class Work:
+    """A task that was launched `at` that time, on these volumes."""
+
+    at: float
+    volumes: frozenset
+    given: tuple
+
+
+class TriggerJudge(Judge):
+    """`reasons` has when each plan last got a reason to run, `paused` the plans whose pause was
+    confirmed, and `forced` when an operator last marked steps as complete."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.secret = self.world.secret
+        self.reasons, self.paused, self.forced = {"users": 0.0}, set(), {}
+        self.done = {}
+        """The last work that each task of each instance has finished."""
+        self._work, self._triggers, self._began, self._settled = {}, {}, {}, {}
+        self._target_id = self._deployed = self._count = self._instances = None
+        self._seen = set()
+        self._target_since = 0.0
+        self._repairs_for = []
+        """The instances when the latest repair began."""
+        self._grown_from = None
+        """The count before a growth that was deployed."""
+
+    # -- what is stored
+
+    def stored(self, writes):
+        before, was_calm = dict(self.plans.pods), self._deployed == self._target_id
+        super().stored(writes)
+        for path, data in writes:
+            self._look_for_secrets(path, data)
+            if path == "target" and data is not None:
+                self._new_target(data["id"])
+            elif path == "deployed" and data is not None:
+                self._deployed = data["config"]
+        self._note_instances()
+        for path, data in writes:
+            if path.startswith(TRIGGERS) and data is not None:
+                self._of_plan(TRIGGER_RECORD.from_json(data))
+        for path, data in writes:
+            if path.startswith("pods/") and data is not None:
+                pod = records.pod_from_json(data)
+                self._of_server(before, pod)
+                self._of_leaving(before, pod)
+                self._of_launches(pod, was_calm)
+
+    def _new_target(self, id_):
+        if self._target_id is not None and id_ != self._target_id:
+            old, new = (editions(self._configs[each]) for each in (self._target_id, id_))
+            if old["users"] != new["users"]:
+                self.reasons["users"] = self._clock.now
+        if id_ != self._target_id:
+            self._target_id, self._target_since = id_, self._clock.now
+
+    def _note_instances(self):
+        """Note a growth once it is deployed, and other volumes or servers."""
+        if self._deployed is None:
+            return
+        count = min(editions(self._configs[e])["count"] for e in (self._deployed, self._target_id))
+        if self._count is not None and count > self._count:
+            self.reasons["cleanup"] = self._clock.now
+            self._grown_from = min(self._count, self._grown_from or self._count)
+        if self._grown_from is not None and count <= self._grown_from:
+            self._grown_from = None
+        self._count = count
+        instances = {
+            name: (_volumes(pod), pod.replaced, self._has_former_server(pod))
+            for name, pod in self.plans.pods.items()
+        }
+        if (instances, self._deployed) != self._instances:
+            same = self._instances is not None and instances == self._instances[0]
+            if not same or self._settled.get("users", 0.0) < self.reasons["users"]:
+                self.reasons["users"] = self._clock.now
+            self._instances = instances, self._deployed
+
+    def _has_former_server(self, pod):
+        if not pod.has_live_tasks:
+            return False
+        ids = (pod.launched_with, self._target_id)
+        return not self._have_one_server(ids)
+
+    def _have_one_server(self, ids):
+        first, *others = (editions(self._configs[each])["version"] for each in set(ids))
+        return all(each == first for each in others)
+
+    def _look_for_secrets(self, path, data):
+        text = json.dumps(data)
+        for _, value in self.secret.values:
+            digests = (hashlib.new(kind, value).hexdigest()[:12] for kind in ("sha256", "md5"))
+            if any(each in text for each in (value.decode(), *digests)):
+                self.violate("SECRET", f"{path} tells of the value of a secret")
+
+    def _of_server(self, before, pod):
+        task, former = pod.task("server"), before.get(pod.name)
+        was = former and former.task("server")
+        if not task or not was or was.stopping or self.uninstalling:
+            return
+        if any(has_code(task.stopping, code) for code in FOR_A_PLAN):
+            ids = (task.config_id, self._target_id, self.plans._decided_for)
+            same = self._have_one_server(ids)
+            if same and was.run != "restart" and task.run != "restart":
+                self.violate("BESIDE", f"the server of {pod.name} restarts, which has not changed")
+
+    def _of_leaving(self, before, pod):
+        if (leave := pod.task("leave")) is None or leave.id in self._seen:
+            return
+        for name in self._wanted():
+            was, task = (
+                each[name].task("cleanup") if name in each else None
+                for each in (before, self.plans.pods)
+            )
+            if was and task and was.id == task.id and was.live and task.live:
+                self.violate("APART", f"{pod.name} hands its data over while {name} cleans up")
+
+    def _wanted(self):
+        return [f"db-{n}" for n in range(editions(self._configs[self._target_id])["count"])]
+
+    def _of_launches(self, pod, was_calm):
+        for task in pod.tasks:
+            run = (record := self._triggers.get(task.name)) and record.run
+            is_new = run and task.id not in self._seen and run.trigger is not Trigger.OPERATOR
+            is_early = is_new and not was_calm and self._deployed != self._target_id
+            if is_early and not (task.name == "users" and self._users_may_overtake()):
+                self.violate("CALM", f"{task.name} of {pod.name} starts during an update")
+            self._seen.add(task.id)
+
+    def _users_may_overtake(self):
+        """The update leaves the file of users alone, or has lasted for ten minutes."""
+        ids = (self._deployed, self._target_id)
+        if self._deployed and len({editions(self._configs[each])["users"] for each in ids}) == 1:
+            return True
+        self.reasons["users"] = self._clock.now + 2 * SKEW_SECONDS  # it is due after the update
+        return self._clock.now - self._target_since >= 600.0
+
+    def _of_plan(self, record):
+        name, run, now = record.plan, record.run, self._clock.now
+        former, self._triggers[name] = self._triggers.get(name), record
+        last = former and former.run
+        if record.proven > (former.proven if former else 0.0):
+            for pod in (*self._wanted(), *(self._repairs_for if name == "repair" else ())):
+                work = self.done.get((name, pod))
+                if work is None or work.at < self._began[name]:
+                    self.violate("PROVEN", f"{name} counts as complete without {pod}")
+            if last.trigger is not Trigger.OPERATOR:
+                self._settled[name] = self._began[name]
+        if run is not None and (last is None or last.number != run.number):
+            if run.trigger is not Trigger.OPERATOR:
+                self._starts(name, run, last)
+            self._began[name] = now
+            if name == "repair":
+                self._repairs_for = [each for each in self._wanted() if each in self.plans.pods]
+
+    def _starts(self, name, run, last):
+        if name in self.paused:
+            self.violate("PAUSED", f"{name} starts by itself, although it is paused")
+        if run.trigger is not Trigger.SCHEDULE:
+            reason = self.reasons.get(name)
+            if reason is None or reason < self._settled.get(name, 0.0) - SKEW_SECONDS:
+                self.violate("UNASKED", f"{name} starts, although nothing has grown or changed")
+        elif last is not None and last.whole and last.began // PERIOD == run.began // PERIOD:
+            has_shrunk = not set(self._repairs_for) <= set(self._wanted())
+            if not has_shrunk:
+                self.violate("UNASKED", f"{name} starts twice for one time of its schedule")
+
+    # -- what is done
+
+    def launched(self, info, agent):
+        super().launched(info, agent)
+        pod = pod_of(info)
+        name = info["name"].removeprefix(f"{pod}-")
+        if name in PLANS and pod in self.plans.pods:
+            launch = TaskLaunch.decode(info["data"])
+            given = (*(e.content for e in launch.templates), *(e.content for e in launch.secrets))
+            at = self._records.recorded_tasks[info["task_id"]["value"]]
+            volumes = _volumes(self.plans.pods[pod])
+            self._work[info["task_id"]["value"]] = Work(at, volumes, given)
+
+    def finished(self, task):
+        """A task has done its work."""
+        if (work := self._work.get(task.id)) is not None:
+            self.done[task.info["name"].removeprefix(f"{task.pod}-"), task.pod] = work
+
+    def undone(self):
+        """Yield the work that is missing in a service which is whole."""
+        known = editions(self._configs[self._target_id])
+        wanted = (str(known["users"]), self.secret.values[-1][1])
+        for pod in (self.plans.pods[f"db-{index}"] for index in range(known["count"])):
+            work = self.done.get(("users", pod.name))
+            is_applied = work and (work.given, work.volumes) == (wanted, _volumes(pod))
+            if not is_applied and not self._is_excused("users"):
+                yield f"{pod.name} lacks the present users or password"
+            work = self.done.get(("cleanup", pod.name))
+            is_owed = self._grown_from is not None and not self._is_excused("cleanup")
+            if is_owed and (work is None or work.at < self.reasons["cleanup"]):
+                yield f"{pod.name} had no cleanup after the growth"
+
+    def _is_excused(self, name):
+        return self.forced.get(name, -PERIOD) >= self.reasons[name] - SKEW_SECONDS
+
+
+def _volumes(pod):
+    held = pod.reservation
+    return frozenset((*(each.id for each in held.volumes), *pod.replicated)) if held else None

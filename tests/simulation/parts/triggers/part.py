@@ -1,0 +1,97 @@
+"""The service has a secret, and plans that start by themselves."""
+
+from functools import partial
+
+from holdfast.core import events as ev
+from holdfast.core.errors import Outcome
+from tests.simulation.agent import Agent
+from tests.simulation.part import Part
+from tests.simulation.parts.triggers.faults import OWN
+from tests.simulation.parts.triggers.judge import TriggerJudge
+from tests.simulation.parts.triggers.services import PLANS, with_rare_repairs
+from tests.simulation.world import Reached
+
+CATCH_UP_SECONDS = 1500.0
+"""Once the service is whole, all plans have done their work within so long."""
+
+
+TRIGGERED = "triggered"
+
+
+class WorkingAgent(Agent):
+    """Tells the judge of finished work. Its next `hangs` tasks never end."""
+
+    hangs = 0
+
+    def _started(self, task):
+        super()._started(task)
+        if self._runs(task) and task.info["name"].endswith(PLANS):
+            self.world.reached(TRIGGERED, Reached(task.pod, self.hostname))
+
+    def _finish(self, task):
+        if self.hangs and task.info["name"].endswith(PLANS):  # only these have a `timeout`
+            self.hangs -= 1
+            return
+        if self._runs(task):
+            self._watch.finished(task)
+        super()._finish(task)
+
+
+class Triggers(Part):
+    name = "triggers"
+    faults, moments = OWN, (TRIGGERED,)
+    agent_layer, judge_layer = WorkingAgent, TriggerJudge
+    is_punctual = True
+
+    def begin(self):
+        self._words = dict.fromkeys(PLANS, 0)
+
+    def write_secret(self, value):
+        self.log("operator: the secret is written")
+        self.world.secret.write(value, self.clock)
+        self.judge.reasons["users"] = self.clock.now
+
+    def ordered(self, verb, target, fields, answer):
+        if target not in PLANS:
+            return
+        if verb is ev.Verb.PLAN_FORCE_COMPLETE:
+            self.judge.forced[target] = self.clock.now
+        elif verb is ev.Verb.PLAN_CONTINUE and fields["phase"] is None:
+            self._words[target] += 1
+            self.judge.paused.discard(target)
+        elif verb is ev.Verb.PLAN_INTERRUPT and fields["phase"] is None:
+            answer.add_done_callback(partial(self._paused, target, self._words[target]))
+
+    def _paused(self, plan, words, answer):
+        if answer.result().outcome is Outcome.DONE and words == self._words[plan]:
+            self.judge.paused.add(plan)
+
+    def heal(self):
+        for agent in self.world.agents:
+            agent.hangs = 0
+
+    def let_go(self):
+        for name, record in self.world.newest.view.triggers.items():
+            if record.suspended is not None:
+                self.world.order(ev.Verb.PLAN_CONTINUE, name)
+
+    def prove(self):
+        """All work that is owed gets done. Then the schedule becomes rare, and all is silent."""
+        since, deadline = self.clock.now, None
+        while not self.judge.violations:
+            self.let_go()
+            self.clock.run_until(self.clock.now + 20.0)
+            self.world._become_whole()
+            deadline = deadline or self.clock.now + CATCH_UP_SECONDS
+            if self.judge.violations or not (undone := list(self._undone(since))):
+                break
+            if self.clock.now > deadline:
+                self.judge.violate("OWED", "; ".join(undone))
+        self.world.update_to(with_rare_repairs(self.world.target))
+        self.clock.run_until(self.clock.now + 30.0)
+
+    def _undone(self, since):
+        yield from self.judge.undone()
+        for name in self.world.pod_names():
+            if (work := self.judge.done.get(("repair", name))) is None or work.at < since:
+                yield f"{name} is not repaired any more"

@@ -1,0 +1,116 @@
+"""Chosen faults in the basic world."""
+
+import re
+
+import pytest
+
+from tests.simulation.faults import Fault, plan
+from tests.simulation.run import report, run, shrink
+from tests.simulation.test_planted_bugs import PLANTED
+
+TELLING = sorted({(seed, service or "") for _, _, seed, service in PLANTED})
+"""The seeds that show the planted bugs, each with the service if it is a chosen one."""
+
+
+@pytest.mark.parametrize(("seed", "service"), TELLING)
+def test_the_seeds_that_show_planted_bugs_show_none(seed: int, service: str) -> None:
+    outcome = run(seed, service=service or None)
+    if outcome.violations:
+        pytest.fail(report(shrink(outcome)))
+
+
+def test_one_replaced_before_it_was_deployed_is_made_anew_by_the_deploy_plan_alone() -> None:
+    started = 38.5  # journal-2 is launched, and has not reached its goal yet
+    outcome = run(51623, [Fault(started, "insist", 5)], service="hdfs")
+    made = [line for line in outcome.trace if " LAUNCH journal-2 " in line]
+    assert not outcome.violations
+    assert any("journal-2 is being replaced" in line for line in outcome.trace)
+    assert not any("__journal-2-bootstrap__" in line for line in made)
+
+
+@pytest.mark.parametrize("service", ["serial", "parallel", "elastic", "checked"])
+def test_a_version_that_crashes_takes_down_one_instance(service: str) -> None:
+    for seconds in (1, 6, 12):
+        outcome = run(5, [Fault(100.0, "update_badly", seconds - 1)], 600.0, service)
+        assert not outcome.violations
+        _, _, after = "\n".join(outcome.trace).partition("is started with version 1")
+        failing, _, _ = after.partition("-- all faults end --")
+        launched = set(re.findall(r" LAUNCH (\S+) ", failing))
+        assert len(launched) == 1, launched
+        assert "The update is paused" in failing
+
+
+@pytest.mark.parametrize("service", ["serial", "checked", "elastic"])
+def test_an_update_reaches_first_what_crashes(service: str) -> None:
+    """Soon, and before anything that serves is stopped."""
+    outcome = run(5, [Fault(200.0, "wears_out", 2)], 60.0, service)
+    assert not outcome.violations
+    worn = next(line.split()[3] for line in outcome.trace if "TASK_FAILED" in line)
+    _, _, after = "\n".join(outcome.trace).partition(": a scheduler is started with version 1")
+    first = next(line for line in after.splitlines() if " LAUNCH " in line or " stopping " in line)
+    assert worn.rstrip(":") in first
+    assert float(first.split()[0]) < 260.0 + 60.0
+
+
+def test_what_was_resumed_while_it_was_cut_off_does_not_sleep_on() -> None:
+    faults = [Fault(50.92, "pod_pause", 1310), Fault(69.27, "cut_long", 3819)]
+    outcome = run(50832, faults, service="elastic")
+    assert any("pool-2-node is being resumed" in line for line in outcome.trace)
+    assert not outcome.violations
+
+
+def test_a_pause_that_waits_long_for_its_check_is_resumed_in_the_end() -> None:
+    faults = [
+        Fault(573.85, "pod_pause", 3453),
+        Fault(574.26, "call_lost", 3299),
+        Fault(574.92, "wipe", 5236),
+        Fault(623.41, "pod_pause", 8098),
+        Fault(623.68, "pod_pause", 3955),
+    ]
+    outcome = run(36000637, faults, service="elastic with a check")
+    assert any("no answer yet" in line for line in outcome.trace)
+    assert any("pool-1-node is being resumed" in line for line in outcome.trace)
+    assert not outcome.violations
+
+
+def test_an_order_to_recover_counts_although_its_answer_is_lost() -> None:
+    faults = [Fault(145.0, "cut_long", 3301), Fault(262.0, "commit_unanswered", 0)]
+    outcome = run(
+        9000399, [*faults, Fault(267.0, "recover", 3002)], service="checked with a policy"
+    )
+    assert any("slow-1 is being replaced" in line for line in outcome.trace)
+    assert not outcome.violations
+
+
+def test_what_an_agent_cannot_do_is_never_launched_there() -> None:
+    asked = False
+    for seed in range(10):
+        outcome = run(seed, plan(seed), service="isolated")
+        if outcome.violations:
+            pytest.fail(report(shrink(outcome)))
+        asked |= any("asked agent-3 what it can do" in line for line in outcome.trace)
+        launches = [line for line in outcome.trace if " LAUNCH " in line]
+        assert launches
+        assert not any(line.endswith((" on host-3", " on host-6")) for line in launches)
+    assert asked
+
+
+def test_faults_survive_being_printed() -> None:
+    for fault in plan(3):
+        assert Fault.parse(str(fault)) == fault
+
+
+def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it() -> None:
+    assert not run(3610937).violations
+
+
+def test_an_update_stops_no_half_replaced_instance_before_its_agent_has_offered_room() -> None:
+    assert not run(3611638).violations
+
+
+def test_an_instance_that_never_served_is_down_when_its_agent_is_lost():
+    assert not run(700339).violations
+
+
+def test_the_judge_waits_for_the_master_if_an_agent_that_is_cut_off_stops():
+    assert not run(700152).violations
