@@ -114,6 +114,7 @@ def test_a_copy_is_as_the_volume_was_at_one_moment(
     assert int((tmp_path / "data/one").read_text()) > one
 
 
+@pytest.mark.slow
 @needs_restic
 def test_where_blocks_cannot_be_shared_nothing_pauses(
     server: psutil.Process, tmp_path: Path

@@ -9,6 +9,8 @@ from holdfast_executor.contract.restore_mark import ENV_RESTORES, read_mark
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.archive import Archive, needs_restic, needs_root
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_restore_is_repeated_only_until_it_is_complete(tmp_path, restic):  # noqa: F811
     archive, rows = Archive(tmp_path), tmp_path / "data/rows"
@@ -23,7 +25,6 @@ def test_a_restore_is_repeated_only_until_it_is_complete(tmp_path, restic):  # n
     assert rows.read_text() == "newer\n"
 
 
-@pytest.mark.slow
 @needs_root
 @needs_restic
 def test_what_a_failed_restore_has_mounted_is_not_emptied_with_the_volume(tmp_path):

@@ -11,6 +11,8 @@ import pytest
 from holdfast.backup.agent import lending
 from holdfast.backup.agent.restic_call import BLOCK, widen
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def pipe():

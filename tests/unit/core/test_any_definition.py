@@ -7,6 +7,7 @@ instance has run, and on which volumes. By that each answer is judged.
 from dataclasses import dataclass, replace
 from typing import Any
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -29,6 +30,8 @@ from holdfast.service.model import (
 from tests.sampling import examples
 from tests.unit.core.made_up_offers import UNIQUE_HOST, service
 from tests.unit.core.world import CRASHES, RUNS, Agent, Json, World
+
+pytestmark = pytest.mark.slow
 
 REFUSES = (TaskState.DROPPED,)
 """What becomes of a launch that the agent refuses: nothing of it runs."""

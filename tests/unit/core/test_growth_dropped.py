@@ -10,9 +10,10 @@ from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
-from tests.sampling import sample
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import ENDS, Agent, World
+
+pytestmark = pytest.mark.slow
 
 VOLUMES = (VolumeSpec("data", 100),)
 MORE = VolumeSpec("more", 50)
@@ -108,7 +109,7 @@ MEANWHILE = (nothing, fails_over, pauses, restarts, deploys_anew, rolls_back)
 
 @pytest.mark.parametrize("fate", Fate)
 @pytest.mark.parametrize("volumes", [VOLUMES, ()], ids=["volume", "none"])
-@pytest.mark.parametrize("meanwhile", sample(MEANWHILE))
+@pytest.mark.parametrize("meanwhile", MEANWHILE)
 def test_it_starts_again_on_its_agent_whatever_its_id(
     meanwhile: Callable[[World], None], volumes: tuple[VolumeSpec, ...], fate: Fate
 ) -> None:
@@ -146,7 +147,7 @@ def test_a_volume_that_was_never_made_is_made_and_the_others_kept(
     assert made == ([] if fate is Fate.DONE else ["CREATE"])
 
 
-@pytest.mark.parametrize("fate", sample(Fate))
+@pytest.mark.parametrize("fate", Fate)
 @pytest.mark.parametrize("volumes", [VOLUMES, ()], ids=["volume", "none"])
 def test_it_starts_again_on_an_agent_that_is_back_without_it(
     volumes: tuple[VolumeSpec, ...], fate: Fate
@@ -159,7 +160,7 @@ def test_it_starts_again_on_an_agent_that_is_back_without_it(
     assert runs_again(world)
 
 
-@pytest.mark.parametrize("fate", sample(Fate))
+@pytest.mark.parametrize("fate", Fate)
 @pytest.mark.parametrize("volumes", [VOLUMES, ()], ids=["volume", "none"])
 def test_it_starts_elsewhere_once_its_agent_is_marked_gone(
     volumes: tuple[VolumeSpec, ...], fate: Fate

@@ -10,8 +10,9 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.unrecorded import NOWHERE
 from holdfast.mesos.messages import TaskState, TaskStatus
-from tests.sampling import sample
 from tests.unit.core.framework.test_scheduler import MultiWorld, hosted
+
+pytestmark = pytest.mark.slow
 
 NAMES = ("one", "two", "/team/three")
 
@@ -123,7 +124,7 @@ class Chaos(MultiWorld):
             self.survive(Chaos.round)
 
 
-@pytest.mark.parametrize("seed", sample(range(16)))
+@pytest.mark.parametrize("seed", range(16))
 def test_whatever_happens_services_keep_to_what_is_theirs(seed: int) -> None:
     world = Chaos(seed)
     for _ in range(40):

@@ -12,6 +12,8 @@ from holdfast.service.model import Goal, ResourceSetSpec, ServiceSpec, VolumeSpe
 from tests.unit.core.test_plan_engine import build, changed, deployed, plan, task, with_pod
 from tests.unit.core.world import ENDS, World
 
+pytestmark = pytest.mark.slow
+
 DATA = (VolumeSpec("data", 100),)
 STEPS = (("format",), ("node",))
 
@@ -29,7 +31,6 @@ def running(spec: ServiceSpec) -> World:
 FORMAT, NODE = "db-0-format", "db-0-node"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("deploy", [STEPS, ()], ids=["steps", "one step"])
 @pytest.mark.parametrize(
     "change",

@@ -17,6 +17,8 @@ from tests.unit.executor.fake_agent import eventually
 from tests.unit.executor.test_executor_containers import CONTAINER
 from tests.unit.executor.test_executor_tasks import readiness
 
+pytestmark = pytest.mark.slow
+
 FAMILY = """
 sleep 600 & echo $! > child
 (setsid sh -c 'echo $$ > daemon; exec sleep 600' &)

@@ -15,6 +15,8 @@ from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventuall
 from tests.unit.executor.fake_containers import EXECUTOR_CONTAINER, INSIDE, FakeContainers
 from tests.unit.executor.test_executor_tasks import check, is_alive, pid_in, readiness
 
+pytestmark = pytest.mark.slow
+
 CONTAINER = {
     "type": "MESOS",
     "mesos": {"image": {"type": "DOCKER", "docker": {"name": "busybox"}}},
@@ -289,7 +291,6 @@ def test_a_container_outlives_its_agent(
     assert executor.wait() == 0
 
 
-@pytest.mark.slow
 def test_without_an_agent_that_comes_back_it_is_ended_all_the_same(
     agent: FakeAgent, start_executor: Callable[..., RunningExecutor]
 ) -> None:

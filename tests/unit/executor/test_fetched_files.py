@@ -14,6 +14,8 @@ from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventuall
 from tests.unit.executor.test_unpack import Members, tar
 from tests.unit.executor.test_volume_locks import RESOURCES
 
+pytestmark = pytest.mark.slow
+
 Start = Callable[..., RunningExecutor]
 
 

@@ -16,6 +16,8 @@ from holdfast_executor.contract.start_command import SCRIPT, python_command
 from tests.file_server import FileServer, sha256
 from tests.small_runtimes import PYTHON, bare_path, write_runtimes
 
+pytestmark = pytest.mark.slow
+
 SHOW = "import os; os.system('db; rsync; echo ${SHIPPED-own}; echo $name $folder $file')"
 
 
@@ -65,7 +67,6 @@ def agent(request, tmp_path):
         yield Agent(tmp_path, request.param, server)
 
 
-@pytest.mark.slow
 def test_an_agent_unpacks_each_runtime_once_and_again_if_a_file_is_gone(agent):
     launches = [agent.begin() for _ in range(3)]
     assert [each.communicate() for each in launches] == [RUNS] * 3
@@ -78,7 +79,6 @@ def test_an_agent_unpacks_each_runtime_once_and_again_if_a_file_is_gone(agent):
     assert len(list(agent.store.glob("[a-z]*"))) == 3
 
 
-@pytest.mark.slow
 def test_launches_without_flock_do_not_disturb_each_other(agent):
     (agent.bin / "flock").unlink()
     launches = [agent.begin() for _ in range(3)]

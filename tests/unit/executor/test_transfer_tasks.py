@@ -13,6 +13,8 @@ from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventuall
 from tests.unit.executor.movers import facts, key_pair
 from tests.unit.executor.test_volume_locks import RESOURCES
 
+pytestmark = pytest.mark.slow
+
 STRAY = "(env -i setsid sh -c 'echo $$ >stray; while :; do echo x >>data/log; sleep 0.01; done' &)"
 SERVER = f"{STRAY}; exec sleep 600"
 
@@ -82,7 +84,6 @@ def test_a_sender_joins_the_server_and_finishes_when_nothing_writes(source, targ
     assert not os.path.exists(f"/proc/{stray}")
 
 
-@pytest.mark.slow
 def test_the_seal_ends_a_daemon_that_no_task_owns(source, target, launches):
     source.launch(SERVER.replace("env -i", "env -i HOLDFAST_LAUNCH=other"), "server")
     stray = int(eventually(lambda: source.read("stray"), "the daemon runs"))
@@ -93,7 +94,6 @@ def test_the_seal_ends_a_daemon_that_no_task_owns(source, target, launches):
     assert not os.path.exists(f"/proc/{stray}")
 
 
-@pytest.mark.slow
 def test_a_sender_that_is_alone_seals_its_executor_at_once(source, target, launches):
     source.launch(launches[0], "sender")
     source.launch("touch ran", "server")

@@ -58,6 +58,7 @@ PHASES = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "path", "message"),
     [

@@ -11,8 +11,9 @@ from holdfast.service.encode import with_all_keys
 from holdfast.service.load import load, loads
 from holdfast.service.problems import ServiceError
 from holdfast.service.settings.staying import with_staying
-from tests.sampling import sample
 from tests.unit.services.test_released_definitions import released
+
+pytestmark = pytest.mark.slow
 
 SVC = SERVICES / "kafka" / FILE
 BACKED_UP = {"BACKUP_REPOSITORY": "archive"}
@@ -35,7 +36,6 @@ def told(spec):
     return spec.pods[0].uris[0].rpartition("/")[2], [pod.count for pod in spec.pods]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("given", "archive", "counts"),
     [
@@ -112,7 +112,7 @@ def test_the_definition_has_room_for_a_declared_file(mode, size, tmp_path):
 
 
 @pytest.mark.parametrize("enforce", ["false", "true"])
-@pytest.mark.parametrize("mode", sample([COPY, TRIAL, KRAFT], KRAFT))
+@pytest.mark.parametrize("mode", [COPY, TRIAL, KRAFT])
 def test_controllers_get_the_authorizer_of_the_brokers(mode, enforce):
     """Without it they let each user delete topics."""
     rules = {
@@ -129,7 +129,6 @@ def test_controllers_get_the_authorizer_of_the_brokers(mode, enforce):
         assert left == {"KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["KAFKA_AUTHORIZER_CLASS_NAME", "KAFKA_SUPER_USERS"])
 @pytest.mark.parametrize("mode", [COPY, TRIAL, KRAFT])
 def test_an_empty_variable_for_all_tasks_replaces_no_rule(mode, name):
@@ -140,7 +139,6 @@ def test_an_empty_variable_for_all_tasks_replaces_no_rule(mode, name):
         assert {task.env[name] for task in pod.tasks} == {"own"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mode", [ZOOKEEPER, KRAFT])
 def test_brokers_get_their_own_rule_for_what_has_no_acl(mode):
     name = "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND"

@@ -11,7 +11,8 @@ from holdfast.service.changes import refusals
 from holdfast.service.encode import with_all_keys
 from holdfast.service.load import loads
 from holdfast.service.settings.staying import with_staying
-from tests.sampling import sample
+
+pytestmark = pytest.mark.slow
 
 LOCK = Path(__file__).parents[3] / "universe-package/runtimes.lock.json"
 USED = {
@@ -50,7 +51,7 @@ def test_each_default_is_in_the_lock_file(name):
     assert all(pod.runtimes for pod in spec.pods if pod.uris)
 
 
-@pytest.mark.parametrize("name", sample(USED))
+@pytest.mark.parametrize("name", USED)
 def test_a_service_keeps_the_programs_of_its_agents(name):
     assert not runtimes(defined(name))
     assert updated(defined(name)) == defined(name)

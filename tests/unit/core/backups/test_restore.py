@@ -12,6 +12,8 @@ from tests.unit.core.backups.saved import restore_backup, run_of, saved
 from tests.unit.core.world import ENDS, FAILS, RUNS, World
 from tests.unit.service.definitions import model
 
+pytestmark = pytest.mark.slow
+
 SVC_YML = """\
 name: db
 pods:

@@ -12,6 +12,8 @@ from tests.unit.core.world import CRASHES, ENDS, FAILS, World
 from tests.unit.made_up_backups import backup_of
 from tests.unit.service.definitions import model
 
+pytestmark = pytest.mark.slow
+
 SVC_YML = """\
 name: db
 pods:
@@ -161,7 +163,6 @@ def test_without_a_schedule_one_is_late_after_the_time_that_svc_yml_says(
 WEEKLY = SVC_YML.replace("command: dump", "command: dump, verify: {every: 7d, command: check}")
 
 
-@pytest.mark.slow
 def test_backups_are_restored_on_trial_every_week() -> None:
     world = deployed(WEEKLY)
     launched = [sorted(next_day(world)) for _ in range(8)]
@@ -193,7 +194,6 @@ def test_a_scheduler_that_is_restarted_often_makes_backups_all_the_same() -> Non
     assert world.names_launched() == ALL * 3
 
 
-@pytest.mark.slow
 def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
     world = deployed()
     world.behaviour["nightly"] = CRASHES

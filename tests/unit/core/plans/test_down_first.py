@@ -1,5 +1,7 @@
 """An update changes instances that keep failing as they were before it stops one that serves."""
 
+import pytest
+
 from holdfast.core import events as ev
 from holdfast.core.instances.availability import PATIENCE_SECONDS
 from holdfast.core.records.plan import Status
@@ -7,6 +9,8 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ReadinessCheckSpec, Strategy
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task
 from tests.unit.core.world import CRASHES, FAILS, World
+
+pytestmark = pytest.mark.slow
 
 NODE = task("node", volumes=DATA)
 

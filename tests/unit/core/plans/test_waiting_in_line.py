@@ -13,6 +13,8 @@ from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.waiters import FEW, _may_be_better
 from holdfast.mesos.messages import TaskState
 
+pytestmark = pytest.mark.slow
+
 PODS = 5 * SLICE
 
 

@@ -22,6 +22,8 @@ from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, World
 from tests.unit.test_engine_orders import Link, Noting
 
+pytestmark = pytest.mark.slow
+
 
 class Behind(World):
     """Each step has a backlog from `since` on."""

@@ -11,9 +11,10 @@ from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ReadinessCheckSpec, ServiceSpec, Strategy
-from tests.sampling import sample
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, plan, task, with_pod
 from tests.unit.core.world import World
+
+pytestmark = pytest.mark.slow
 
 VERB = ev.Verb
 LONG = 16
@@ -77,7 +78,7 @@ def test_an_updated_instance_is_complete_once_it_stayed_ready() -> None:
     assert set(versions(world).values()) == {"new"}
 
 
-@pytest.mark.parametrize("strategy", sample(list(Strategy)))
+@pytest.mark.parametrize("strategy", list(Strategy))
 def test_a_version_that_crashes_after_a_while_takes_down_one(strategy: Strategy) -> None:
     spec = three(strategy=strategy)
     world = World(spec, 3)
@@ -118,7 +119,6 @@ def test_going_back_is_possible_at_once() -> None:
     world.until(lambda: world.status() is Status.COMPLETE, rounds=2 * LONG + 2)
 
 
-@pytest.mark.slow
 def test_a_crash_in_longer_and_longer_times_stops_the_update_too() -> None:
     """After each failure an instance must stay ready for longer."""
     spec = three()
