@@ -110,7 +110,7 @@ def backups(mix: Mix) -> None:
         choice((kinds.SHARDS, kinds.COPIES)) if has_copies else kinds.APART,
         mix.pod["count"],
         keep=choice((1, 2)),
-        snapshot=choice(("", "", "stop", "clone")),
+        snapshot=choice(("", "", "stop", "stop" if "encryption" in mix.names else "clone")),
         schedule=choice(("", "", "*/2 * * * *")),
     )
     text = backup_services.definition_text(settings)
