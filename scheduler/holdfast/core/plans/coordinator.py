@@ -248,7 +248,7 @@ class PlanCoordinator:
         queue.look_again(self._headroom.due(now))
         queue.look_again(gate.checks.due(now))
         queue.collect_changes()
-        if not self.behind and not queue.undecided:
+        if not self.behind and not queue.has_more:  # or those in line would never get a turn
             self._waiters.poll(self._outcomes, now)
             if ledger.last and not (self._progress.begun and self._progress.deployed):
                 queue.enqueue(ledger.last)
