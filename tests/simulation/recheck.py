@@ -1,6 +1,6 @@
 """A core that is compared, step by step, with one that remembers nothing it has derived.
 
-The second core is given the same events and ids. Before each step it forgets which instances it has
+The second core is given the same events and ids. In each step it forgets which instances it has
 looked at, and takes the plans as `all_plans` derives them from the records.
 """
 
@@ -15,7 +15,6 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core.backups.restore_results import note_results
 from holdfast.core.core import Core
-from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.disruption.gate import Action
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.framework import inboxes
@@ -148,15 +147,7 @@ class Rechecked(TracedFramework):
         effects = super().step(taken, now)
         self._given = iter(list(self._noted))
         twin = _core(self._twin)
-        gate, followers = twin._parts.gate, twin.ledger._followers
-        former = twin._parts.coordinator.queue._changes, gate.down._unnoted
-        followers[:] = [names for names in followers if all(names is not old for old in former)]
-        gate.down, gate.failing, gate.reconciled = DownInstances(twin.ledger), {}, False
-        gate.leaders.successors._down = gate.down
-        twin._parts.coordinator = twin._parts.commands._coordinator = ForgetfulAgenda(
-            *(twin.ledger, twin._parts.headroom, gate, twin._parts.stopper),
-            *(twin._parts.unreachable, twin._parts.readiness, twin._parts.storage),
-        )
+        twin._catch_up = partial(_catch_up_from_nothing, twin)
         again = self._twin.step(taken, now)
         _same("effects", effects, again)
         assert not list(self._given), "the twin needed fewer ids"
@@ -173,6 +164,25 @@ class Rechecked(TracedFramework):
         _same("plans", tuple(one.plans), tuple(other.plans))
         _same("explanations", dict(one.explanations), dict(other.explanations))
         _same("pods", dict(one.pods), mine.ledger.pods)
+
+
+def _catch_up_from_nothing(twin: Core, now: float) -> bool:
+    """Make the picture anew, in the objects that other parts hold. No record says since when an
+    instance is down, so that is kept."""
+    del twin._catch_up
+    parts, ledger = twin._parts, twin.ledger
+    gate, down = parts.gate, parts.gate.down
+    former = parts.coordinator.queue._changes, down._unnoted
+    ledger._followers[:] = [e for e in ledger._followers if all(e is not old for old in former)]
+    down.serviced, down.by_type, down._unnoted = frozenset(), {}, ledger.follow()
+    gate.failing, gate.reconciled = {}, False
+    parts.coordinator.__class__ = ForgetfulAgenda
+    parts.coordinator.__init__(
+        *(ledger, parts.headroom, gate, parts.stopper),
+        *(parts.unreachable, parts.readiness, parts.storage),
+    )
+    parts.coordinator.queue.look_again(down.names)
+    return twin._catch_up(now)
 
 
 def _core(framework: FrameworkScheduler) -> Core:
