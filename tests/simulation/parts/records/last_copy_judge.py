@@ -11,6 +11,7 @@ from holdfast.api.routes.orphans import roles_of
 from holdfast.core.view import View
 from holdfast.mesos.inventory import parse_state
 from tests.simulation.lost_records import state
+from tests.simulation.parts.moves.data import Content
 from tests.simulation.parts.replicated.judge import id_of
 from tests.simulation.world import World
 
@@ -28,6 +29,19 @@ class LastCopyJudge:
         self._next = 0.0
         self._seen: dict[str, float] = {}
         """When each volume last existed."""
+        self._known: dict[int, set[int]] = {}
+        """By the row with which a server began, the acknowledged rows that it has got since."""
+
+    def server_begins(self, row: int, peers: list[Content] | None) -> None:
+        """`peers` are the volumes of all running servers, this one included, if they replicate.
+
+        Those exchange their rows, and acknowledge none that only one of them has.
+        """
+        self._known[row] = {row} if peers is None else set()
+        if peers and len(peers) > 1:
+            rows = {row} | self._rows({each.volume for each in peers})
+            for each in peers:
+                self._known[max(each.writes & self._known.keys(), default=row)] |= rows
 
     def after_step(self) -> None:
         now, scheduler = self._world.clock.now, self._world.newest
@@ -61,7 +75,7 @@ class LastCopyJudge:
     def _rows(self, ids: set[str]) -> set[int]:
         """Nothing can start on a half copy, so its rows do not count."""
         contents = (each for each in map(self._world.moves.data.on, ids) if not each.marked)
-        return {row for each in contents for row in each.writes} & self._world.rebuilds.rows
+        return set().union(*(self._known.get(row, ()) for each in contents for row in each.writes))
 
     def _is_called_empty(self, view: View, host: str) -> bool:
         if not view.connected or evacuations.emptying(view, host).waits:

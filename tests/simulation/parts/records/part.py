@@ -27,7 +27,7 @@ from tests.simulation.judge import Judge
 from tests.simulation.lost_records import state
 from tests.simulation.machine import VERSION, Executor, Task
 from tests.simulation.part import Part
-from tests.simulation.parts.moves.data import volumes_of
+from tests.simulation.parts.moves.data import Content, volumes_of
 from tests.simulation.parts.records.faults import OWN
 from tests.simulation.parts.records.last_copy_judge import LastCopyJudge
 from tests.simulation.parts.records.services import with_pod
@@ -89,6 +89,7 @@ class Rebuilds(Part):
         self.copy: tuple[Mapping[str, bytes], ServiceSpec] | None = None
         self.is_outdated = False
         self._used: dict[str, set[str]] = {}
+        self._servers: set[str] = set()
         self.last_copies = LastCopyJudge(self.world)
 
     def ordered(self, verb, target, fields, answer) -> None:
@@ -217,13 +218,25 @@ class Rebuilds(Part):
             if content.volume in self.removed and not self.is_outdated:
                 self.judge.violate("DECIDED", f"{name} has {content.volume} of a removed instance")
             if name.endswith(SERVERS):
+                self._servers.add(task.id)
                 self.world.moves.data.write(content)
                 self.rows.add(max(content.writes))
+                self.last_copies.server_begins(max(content.writes), self._replicas())
                 self._used.setdefault(task.pod, set()).add(content.volume)
         if launch.environment.get(VERSION) == WRONG:
             self.judge.violate("DECIDED", f"{name} starts with a version that nobody has confirmed")
         if agent.hostname in self.closed:
             self.judge.violate("DECIDED", f"{name} starts on {agent.hostname}, which was closed")
+
+    def _replicas(self) -> list[Content] | None:
+        """Return the volumes of the running servers, or None if each has its own data."""
+        if self.world.target.pods[0].min_serving_copies is None:
+            return None
+        executors = (each for agent in self.world.agents for each in agent.executors.values())
+        serving = (
+            e for e in executors if any(t.alive and t.id in self._servers for t in e.tasks.values())
+        )
+        return [self.world.moves.data.on(id_) for each in serving for id_ in volumes_of(each)]
 
     def wind_down(self) -> None:
         self.clock.run_until(self.clock.now + OUTAGE_SECONDS)
