@@ -1,6 +1,7 @@
 """Judges what becomes of instances that are replaced, of those around them, and of those that go.
 
-I11: a replaced instance goes by the steps of `replace`, and others are restarted after it.
+I11: a replaced instance goes by the steps of `replace`, and others are restarted after it. One
+that gets a backup runs the restore, and then only its servers.
 I12: an instance that leaves has run first what it should.
 """
 
@@ -10,7 +11,7 @@ from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
-from holdfast.service.model import Goal, ServiceSpec
+from holdfast.service.model import Goal, ServiceSpec, backup_task
 from holdfast.state.store import Writes
 from tests.simulation.machine import Task, label_of
 from tests.simulation.resources import Json
@@ -106,6 +107,10 @@ class ReplacementJudge:
             steps = deploy
         if reached is None or not steps or self.begun_anew:
             return
+        if source := self._pods[pod].source:
+            ends, deploy = service.pod(type_).ends, service.steps_in("deploy", type_, int(index))
+            servers = ([each for each in step if not ends(each)] for step in deploy)
+            steps = ([backup_task(source.backup)], *servers)
         self.replacements += 1
         number = next((n for n, step in enumerate(steps) if name in step), len(steps))
         lacking = [other for step in steps[:number] for other in step if other not in reached]
