@@ -69,6 +69,7 @@ def run(
     faults: Sequence[Fault] | None = None,
     patience: float | None = None,
     service: str | None = None,
+    is_brief: bool = False,
 ) -> Outcome:
     """Play one seed, with its own faults and its basic service unless others are given.
 
@@ -80,6 +81,7 @@ def run(
     scenario = scenario_of(seed, service)
     scenario.faults = tuple(scenario.faults if faults is None else faults)
     scenario.gives_back |= not scenario.parts and any(f.kind in OF_DATA for f in scenario.faults)
+    scenario.is_brief |= is_brief
     world = played(seed, scenario, patience)
     violations, clock = tuple(world.judge.violations), world.clock
     trace = tuple(world.trace) if violations or faults is not None else ()
@@ -191,7 +193,7 @@ def report(outcome: Outcome, lines: int = 60) -> str:
     )
 
 
-def _collect_seldom() -> None:
+def collect_seldom() -> None:
     """With its defaults, the garbage collector takes a sixth of the time."""
     gc.freeze()
     gc.set_threshold(100_000)
@@ -216,7 +218,7 @@ def main() -> int:
     else:
         outcomes = []
         seeds = range(arguments.start, arguments.start + arguments.seeds)
-        with multiprocessing.Pool(arguments.jobs, _collect_seldom) as pool:
+        with multiprocessing.Pool(arguments.jobs, collect_seldom) as pool:
             one = functools.partial(run, service=arguments.service)
             for number, outcome in enumerate(pool.imap_unordered(one, seeds, chunksize=4), 1):
                 outcomes.append(outcome)
