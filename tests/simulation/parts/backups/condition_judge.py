@@ -17,7 +17,6 @@ from tests.simulation.world import World
 
 PERIODS = {"* * * * *": 60.0, "*/2 * * * *": 120.0}
 """The seconds between two runs of each schedule."""
-DEPLOYED = ": the service is deployed"
 
 
 class BackupConditionJudge(ConditionJudge):
@@ -33,7 +32,7 @@ class BackupConditionJudge(ConditionJudge):
         yield from super()._broken(service)
         world, now = self._world, self._world.clock.now
         owners = ["db"] if world.backups.settings.kind is Kind.COPIES else world.pod_names()
-        self._is_deployed = self._is_deployed or any(DEPLOYED in line for line in world.trace)
+        self._is_deployed = self._is_deployed or bool(world.newest.ledger.deployed)
         before = self._wanted if self._is_deployed else {}  # no backup is due before that
         self._wanted = {owner: before.get(owner, now) for owner in owners}
         period = PERIODS.get(service.backups[BACK_UP][1].schedule)
@@ -105,9 +104,7 @@ def _is_late(world: World, machines: Machines, condition: Condition) -> bool:
 
 
 def _was_stopped(world: World, machines: Machines, condition: Condition) -> bool:
-    return any(
-        line.endswith(f"operator: plan stop {condition.subject.name}") for line in world.trace
-    )
+    return condition.subject.name in world.backups.operator.suspended
 
 
 def _has_left_its_data(world: World, machines: Machines, condition: Condition) -> bool:

@@ -43,6 +43,11 @@ class Data:
         """A move copies a volume. Its instance goes on with the same list of writes."""
         self._contents[target] = replace(self.on(source), volume=target)
 
+    def clone(self, source: str, target: str) -> None:
+        """A snapshot is taken, or becomes a volume. It gets none of the later writes."""
+        self.copy(source, target)
+        self.on(target).writes = list(self.on(source).writes)
+
     def start(self, content: Content, copies: Iterable[Content]) -> None:
         """A server starts. With an empty volume it gets the data of one of the `copies`."""
         if not content.used and not content.filled:

@@ -21,6 +21,7 @@ from tests.simulation.parts.backups.repository import AtOnce, Restic
 from tests.simulation.parts.backups.services import BACK_UP, NAME, POD, REPOSITORY, VERIFY
 from tests.simulation.process import Process
 from tests.simulation.registry import offer_message
+from tests.simulation.secret_store import Secret
 from tests.simulation.victims import chosen
 
 if TYPE_CHECKING:
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 
 ANSWER_SECONDS = 60.0
 """How long he waits for the answer to a restore."""
+
+RESUMING = (ev.Verb.PLAN_START, ev.Verb.PLAN_CONTINUE, ev.Verb.PLAN_RESTART)
 
 
 class Operator:
@@ -37,8 +40,9 @@ class Operator:
         self.processes: list[Process] = []
         self.restoring: dict[str, tuple[float, Future[Reply], object]] = {}
         """By backup, when its restore was last typed, the answer, and the scheduler that got it."""
+        self.suspended: set[str] = set()
+        """The plans that were ever stopped or paused."""
         self._world = world
-        self._stopped = False
         self._starts = 0
         self._tried: set[str] = set()
         self._deleting: dict[str, Process] = {}
@@ -80,7 +84,6 @@ class Operator:
 
     def back_up(self) -> "Future[Reply]":
         runs, typed = self._world.backups.runs, self._world.clock.now
-        runs.stopped, self._starts = False, self._starts + 1
         return self._order(ev.Verb.PLAN_START, BACK_UP, lambda: runs.started(typed))
 
     def back_up_until_answered(self) -> None:
@@ -93,23 +96,30 @@ class Operator:
         self._world.clock.after(20.0, again)
 
     def stop(self, pick: int) -> None:
-        starts = self._starts
+        self._order(ev.Verb.PLAN_STOP, BACK_UP if pick % 4 else VERIFY)
 
-        def stopped() -> None:
-            self._world.backups.runs.stopped = self._starts == starts
+    def ordered(self, verb: ev.Verb, plan: str, answer: "Future[Reply]") -> None:
+        """Follow the commands that suspend and resume a schedule, whichever part has sent them."""
+        runs, starts = self._world.backups.runs, self._starts
 
-        if pick % 4 == 0:
-            self._order(ev.Verb.PLAN_STOP, VERIFY)
-        else:
-            self._stopped = True
-            self._order(ev.Verb.PLAN_STOP, BACK_UP, stopped)
+        def stopped(told: "Future[Reply]") -> None:
+            if told.result().outcome is Outcome.DONE:
+                runs.stopped = self._starts == starts
+
+        if verb in (ev.Verb.PLAN_STOP, ev.Verb.PLAN_INTERRUPT):
+            self.suspended.add(plan)
+        if plan == BACK_UP and verb is ev.Verb.PLAN_STOP:
+            answer.add_done_callback(stopped)
+        elif plan == BACK_UP and verb in RESUMING:
+            runs.stopped, self._starts = False, starts + 1
 
     def relies_on_schedule(self) -> bool:
         """Return whether the schedule alone must bring the next backup. It lets a server rest that
         was stopped for one."""
         seen = self._world.seen
         rests = {"a stop for a backup", "a container ended by its backup"} & seen
-        return bool(self._world.backups.settings.schedule) and not self._stopped and not rests
+        is_scheduled = self._world.backups.settings.schedule and BACK_UP not in self.suspended
+        return bool(is_scheduled) and not rests
 
     def verify(self, pick: int) -> None:
         def one(backup: Backup, found: Found) -> None:
@@ -163,7 +173,8 @@ class Operator:
             world.backups.repository.made[id_]
             for id_ in sorted(ids if world.backups.is_together else [backup.id])
         ]
-        wrong = [*warning_judge.of_secret(text, made, world.secret, since)]
+        secret = world.secret if world.target.pod(POD).secrets else Secret()
+        wrong = [*warning_judge.of_secret(text, made, secret, since)]
         wrong += (
             () if force else warning_judge.of_size(text, made, world.backups.settings.volume_mb)
         )

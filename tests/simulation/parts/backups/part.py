@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from holdfast.core import events as ev
 from holdfast.core.records.encode import retired_from_json
 from holdfast.core.records.pods import Pod
 from holdfast.core.repository.work import Mode
@@ -120,6 +121,11 @@ class Backups(Part):
     def happens(self, kind: str, pick: int) -> None:
         if kind not in OF_BACKUPS:
             self.calm_since = max(self.calm_since, self.clock.now)
+
+    def ordered(self, verb, target, fields, answer) -> None:
+        self.operator.ordered(verb, target, answer)
+        if verb is ev.Verb.PLAN_RESTART and fields["step"]:
+            self.restores.restarted_steps.add(fields["step"])
 
     def storing(self, writes: Writes) -> None:
         self._for_restore = set()

@@ -4,11 +4,12 @@ RESTORED: a server starts only on exactly the data of the backup that an operato
 of all instances leaves out no part of the data, and a backup beside a shard that is being removed
 warns of that. No restore or test restore succeeds that leaves all volumes empty, unless the saved
 ones were. One that reads only a part says so. No task that prepares empty volumes runs on restored
-ones.
+ones, unless an operator restarts its step.
 """
 
 from collections.abc import Callable, Mapping
 
+from holdfast.core.records.half_restored import MARKED
 from holdfast.core.records.pods import Pod
 from holdfast.core.repository import caveats
 from holdfast.core.repository.restoring import TRAILER
@@ -34,6 +35,7 @@ class RestoreJudge:
         self.asked: set[str] = set()
         self.parts: dict[Job, set[str]] = {}
         self.beside_leaving: set[Job] = set()
+        self.restarted_steps: set[str] = set()
         self._kind = kind
         self._made = made
         self._violate = violate
@@ -43,7 +45,8 @@ class RestoreJudge:
 
     def stored(self, before: Mapping[str, Pod], pods: Mapping[str, Pod]) -> None:
         """The records of the instances have changed."""
-        sources = {name: self._made[p.source.snapshot] for name, p in pods.items() if p.source}
+        named = (pod for pod in pods.values() if pod.source not in (None, MARKED))
+        sources = {pod.name: self._made[pod.source.snapshot] for pod in named}
         for name, made in sources.items():
             if volume := volume_of(pods[name]):
                 self._chosen[volume] = made
@@ -97,7 +100,7 @@ class RestoreJudge:
             self._note("a restore after a change of the method")
 
     def preparation_starts(self, pod: str, volume: str) -> None:
-        if volume in self._chosen:
+        if volume in self._chosen and f"{pod}:[init]" not in self.restarted_steps:
             self._violate("RESTORED", f"{pod} prepares a volume that has restored data")
 
     def server_starts(self, pod: str, content: Content) -> None:

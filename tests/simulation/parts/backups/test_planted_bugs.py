@@ -1,13 +1,8 @@
-"""The judges of backups can find something: each bug planted here is seen.
-
-It is looked for from the seed on where it was seen first. When a change moves that, `pytest -rP`
-prints where it is seen now. `test_seeds.py` runs the same seeds without the bugs.
-"""
+"""Each story ends well, and breaks a rule of backups once its bug is planted."""
 
 import math
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -15,11 +10,20 @@ from holdfast.core.backups import choice, limits, run_orders, tries
 from holdfast.core.backups.checks import Answer, BackupChecks, Verdict
 from holdfast.core.backups.restore_order import RestoreOrders
 from holdfast.core.backups.run_book import RunBook
+from holdfast.core.launch import backup_facts
+from holdfast.core.plans import actions
 from holdfast.core.repository import backing_up, damage, method, restoring, retention, upkeep
+from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.trouble import Failed
-from tests.simulation.run import run
-
-MOST_SEEDS = 1000
+from tests.simulation.parts.backups.stories import (
+    ALONE,
+    COPIES,
+    MEMBERS,
+    SCHEDULED,
+    SHARDS,
+    STOPS,
+    after_a_backup,
+)
 
 
 def takes_a_failed_command_for_the_end(patch):
@@ -118,44 +122,140 @@ def schedules_after_a_stop(patch):
     patch.setattr(run_orders, "_suspend", suspend)
 
 
+def reads_only_the_last_part_that_is_due(patch):
+    right = damage.due_parts
+    patch.setattr(damage, "due_parts", lambda *times: right(*times)[-1:])
+
+
+def takes_empty_volumes_for_restored(patch):
+    right = restoring._fill
+    patch.setattr(
+        restoring, "_fill", lambda work, *rest: right(work._replace(external=True), *rest)
+    )
+
+
+def keeps_no_damaged_backup_for_its_data(patch):
+    right = retention._uncovered
+    patch.setattr(retention, "_uncovered", lambda all_: right([b for b in all_ if not b.damaged]))
+
+
+def gives_up_the_last_backup_of_its_data(patch):
+    patch.setattr(retention, "is_dispensable", lambda backup, backups: True)
+
+
+def takes_half_a_dump_for_all(patch):
+    patch.setattr(Stored, "failed_lines", ())
+
+
+def takes_an_emptied_volume_for_its_data(patch):
+    patch.setattr(retention, "_has_shrunk", lambda later, earlier: False)
+
+
+def does_not_count_what_restore_reads(patch):
+    patch.setattr(restoring, "TRAILER", 10**9)
+
+
+def keeps_for_each_instance_alone(patch):
+    patch.setattr(backup_facts, "whole_runs", lambda log, own, others: [])
+
+
+def takes_a_killed_server_for_a_stopped_one(patch):
+    patch.setattr(backup_facts, "_killed", lambda spec, pod: [])
+
+
+def overlooks_a_restart_of_the_server(patch):
+    facts = backup_facts.BackupFacts
+    patch.setattr(backup_facts, "BackupFacts", lambda **all_: facts(**all_ | {"servers": []}))
+
+
+def asks_member_after_the_stop(patch):
+    right = tries.set_turn
+
+    def set_turn(book, name, result):
+        right(book, name, replace(result, anyone=False))
+
+    patch.setattr(tries, "set_turn", set_turn)
+
+
+def prepares_restored_volumes(patch):
+    patch.setattr(actions, "is_spared", lambda *_: False)
+
+
+def looks_only_at_the_count_of_the_named_backup(patch):
+    patch.setattr(choice, "_changing_count", lambda *_: [])
+
+
+def overlooks_a_shard_that_leaves(patch):
+    patch.setattr(backup_facts, "_leaving", lambda ledger, spec: [])
+
+
+LOST = "40:replace_empty:0,60:lose_block:2,70:backup_now:0,150:backup_now:0"
+CORRUPT = "40:corrupt_block:0,200:backup_now:0,360:backup_now:0"
+MISPLACED = "40:command_misplaces:500"
+MUCH = "40:write_much:0,41:backup_now:0"
+UNREAD = f"{MUCH},70:command_stops_reading:50,71:backup_verify:0"
+RESTORE = "90:backup_restore:4,110:wait:0"
+UPDATED = f"40:add_preparation:0,{RESTORE},150:change_server:1,200:wait:0"
+SHRUNK = "40:change_count:1,90:backup_now:0,95:change_count:1,170:backup_restore:4,220:wait:0"
+LEAVES = "40:change_count:1,70:change_count:0," + ",".join(
+    f"{at}:backup_now:0" for at in range(71, 86, 2)
+)
+FOREIGN = "40:change_keep:0,70:backup_now:0,90:another_installation:0"
+UNDELETED = "40:forget_fails:900," + ",".join(f"{at}:backup_now:0" for at in range(41, 200, 20))
+HALF = "40:command_loses_line:50,41:backup_now:0,80:replace_empty:0"
+ONE_FAILS = "50:command_fails:9999,51:backup_now:0,120:backup_now:0"
+CUT_SHORT = "60:server_outlasts_grace:300,61:backup_now:0,99:wait:0"
+KILLER = "14:command_exceeds_memory:300,150:wait:0"
+
 PLANTED = [
-    (takes_a_failed_command_for_the_end, "COMPLETE", 18),
-    (rests_on_lost_blocks, "COMPLETE", 11),
-    (marks_no_damaged_backup, "COMPLETE", 117),
-    (trusts_the_end_of_a_read, "RESTORED", 7),
-    (restores_into_fewer_shards, "RESTORED", 82),
-    (restores_by_the_method_of_today, "RESTORED", 15),
-    (keeps_by_age_alone, "KEEP", 4),
-    (removes_for_other_installations, "KEEP", 867),
-    (trusts_forget, "KEEP", 273),
-    (leaves_the_deadline_to_the_task, "DOWN", 28),
-    (stops_without_a_check, "CHECKED", 0),
-    (restores_without_a_check, "CHECKED", 3),
-    (joins_the_run_that_is_under_way, "RUN", 0),
-    (takes_any_success_for_a_backup, "RUN", 7),
-    (waits_for_an_instance_that_hangs, "RUN", 10),
-    (tries_again_what_killed_the_server, "RUN", 166),
-    (schedules_after_a_stop, "RUN", 42),
+    (takes_a_failed_command_for_the_end, "COMPLETE", ALONE, "14:command_fails:50"),
+    (rests_on_lost_blocks, "COMPLETE", ALONE, "40:lose_block:0"),
+    (marks_no_damaged_backup, "COMPLETE", ALONE, LOST),
+    (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
+    (trusts_the_end_of_a_read, "RESTORED", ALONE, "40:read_cut:300,41:backup_restore:0,70:wait:0"),
+    (restores_into_fewer_shards, "RESTORED", SHARDS, f"50:change_count:0,{RESTORE}"),
+    (restores_by_the_method_of_today, "RESTORED", STOPS, f"50:change_method:0,{RESTORE}"),
+    (takes_empty_volumes_for_restored, "RESTORED", ALONE, f"{MISPLACED},41:backup_verify:0"),
+    (takes_empty_volumes_for_restored, "RESTORED", ALONE, f"{MISPLACED},{RESTORE}"),
+    (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
+    (looks_only_at_the_count_of_the_named_backup, "RESTORED", SHARDS, SHRUNK),
+    (overlooks_a_shard_that_leaves, "RESTORED", SHARDS, LEAVES),
+    (prepares_restored_volumes, "RESTORED", ALONE, UPDATED),
+    (keeps_by_age_alone, "KEEP", ALONE, "40:replace_empty:0"),
+    (removes_for_other_installations, "KEEP", ALONE, FOREIGN),
+    (trusts_forget, "KEEP", ALONE, UNDELETED),
+    (keeps_no_damaged_backup_for_its_data, "KEEP", ALONE, LOST),
+    (gives_up_the_last_backup_of_its_data, "KEEP", ALONE, LOST),
+    (takes_half_a_dump_for_all, "KEEP", ALONE, HALF),
+    (takes_an_emptied_volume_for_its_data, "KEEP", ALONE, f"{MUCH},70:wipe_volume:0"),
+    (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
+    (takes_a_killed_server_for_a_stopped_one, "KEEP", STOPS, CUT_SHORT),
+    (overlooks_a_restart_of_the_server, "KEEP", ALONE, "40:command_ends_server:50,41:backup_now:0"),
+    (leaves_the_deadline_to_the_task, "DOWN", STOPS, "1:back-up/storage_freezes:900,250:wait:0"),
+    (stops_without_a_check, "CHECKED", STOPS, ""),
+    (restores_without_a_check, "CHECKED", ALONE, "40:backup_restore:4"),
+    (asks_member_after_the_stop, "CHECKED", MEMBERS, ""),
+    (joins_the_run_that_is_under_way, "RUN", ALONE, "16:backup_now:0"),
+    (takes_any_success_for_a_backup, "RUN", COPIES, ""),
+    (waits_for_an_instance_that_hangs, "RUN", SHARDS, "50:command_hangs:300"),
+    (tries_again_what_killed_the_server, "RUN", SCHEDULED, KILLER),
+    (schedules_after_a_stop, "RUN", SCHEDULED, "30:backup_stop:1,120:wait:0"),
 ]
-"""Each with the rule that it breaks, and the first seed that shows that."""
 
 
-@pytest.mark.parametrize(("plant", "rule", "first"), PLANTED)
-def test_a_planted_bug_is_seen(plant, rule, first, monkeypatch):
+@pytest.fixture(autouse=True)
+def short_grace(monkeypatch):
+    monkeypatch.setattr(damage, "GRACE", 30.0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seed", "story"), sorted({each[2:] for each in PLANTED}))
+def test_a_story_ends_well(seed, story):
+    assert not after_a_backup(seed, story).judge.violations
+
+
+@pytest.mark.parametrize(("plant", "rule", "seed", "story"), PLANTED)
+def test_a_planted_bug_is_seen(plant, rule, seed, story, monkeypatch):
     plant(monkeypatch)
-    for seed in range(first, first + MOST_SEEDS):
-        violations = run(seed, service="backups").violations
-        assert "EXCEPTION: TypeError" not in str(violations), "the bug no longer fits the code"
-        if any(text.startswith(f"{rule}:") for text in violations):
-            print(f"{plant.__name__} is seen at seed {seed}: {violations[0]}")
-            return
-    pytest.fail(f"{MOST_SEEDS} seeds passed with the bug {plant.__name__}")
-
-
-def test_the_page_tells_where_each_is_seen():
-    page = (Path(__file__).parents[2] / "faults-and-invariants.md").read_text()
-    _, _, table = page.partition("| bug of backups | seed | rule |\n| --- | --- | --- |\n")
-    rows = (line.strip("| ").split(" | ") for line in table.partition("\n\n")[0].splitlines())
-    assert [(name.partition(":")[0], seed, rule) for name, seed, rule in rows] == [
-        (f"`{plant.__name__}`", str(seed), rule) for plant, rule, seed in PLANTED
-    ]
+    violations = after_a_backup(seed, story).judge.violations
+    assert [text.partition(":")[0] for text in violations[:1]] == [rule]

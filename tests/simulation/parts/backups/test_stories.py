@@ -1,149 +1,20 @@
-"""Rules that chance seldom comes to. Each has a story that ends well, and a bug that it shows."""
+"""Situations that chance seldom comes to."""
 
 import re
-from dataclasses import replace
 
 import pytest
 
-from holdfast.core.backups import choice, runner, tries
-from holdfast.core.launch import backup_facts
-from holdfast.core.plans import actions
-from holdfast.core.repository import damage, restoring, retention
-from holdfast.core.repository.contents import Stored
+from holdfast.core.backups import runner
+from holdfast.core.repository import damage
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups.faults import DEPLOYED
-from tests.simulation.run import run
-
-ALONE = 44
-"""The seed of one instance with a `command`, `keep: {last: 1}`, and no schedule."""
-STOPS = 28
-"""The same with `snapshot: stop`."""
-SHARDS = 14
-"""The same with two instances that are restored together."""
-MEMBERS = 55
-"""The seed of two copies with `snapshot: stop`, of which `member` chooses the second."""
-
-
-def reads_only_the_last_part_that_is_due(patch):
-    right = damage.due_parts
-    patch.setattr(damage, "due_parts", lambda *times: right(*times)[-1:])
-
-
-def takes_empty_volumes_for_restored(patch):
-    right = restoring._fill
-    patch.setattr(
-        restoring, "_fill", lambda work, *rest: right(work._replace(external=True), *rest)
-    )
-
-
-def keeps_no_damaged_backup_for_its_data(patch):
-    right = retention._uncovered
-    patch.setattr(retention, "_uncovered", lambda all_: right([b for b in all_ if not b.damaged]))
-
-
-def gives_up_the_last_backup_of_its_data(patch):
-    patch.setattr(retention, "is_dispensable", lambda backup, backups: True)
-
-
-def takes_half_a_dump_for_all(patch):
-    patch.setattr(Stored, "failed_lines", ())
-
-
-def takes_an_emptied_volume_for_its_data(patch):
-    patch.setattr(retention, "_has_shrunk", lambda later, earlier: False)
-
-
-def does_not_count_what_restore_reads(patch):
-    patch.setattr(restoring, "TRAILER", 10**9)
-
-
-def keeps_for_each_instance_alone(patch):
-    patch.setattr(backup_facts, "whole_runs", lambda log, own, others: [])
-
-
-def takes_a_killed_server_for_a_stopped_one(patch):
-    patch.setattr(backup_facts, "_killed", lambda spec, pod: [])
-
-
-def overlooks_a_restart_of_the_server(patch):
-    facts = backup_facts.BackupFacts
-    patch.setattr(backup_facts, "BackupFacts", lambda **all_: facts(**all_ | {"servers": []}))
-
-
-def asks_member_after_the_stop(patch):
-    right = tries.set_turn
-
-    def set_turn(book, name, result):
-        right(book, name, replace(result, anyone=False))
-
-    patch.setattr(tries, "set_turn", set_turn)
-
-
-def prepares_restored_volumes(patch):
-    patch.setattr(actions, "is_spared", lambda *_: False)
-
-
-def looks_only_at_the_count_of_the_named_backup(patch):
-    patch.setattr(choice, "_changing_count", lambda *_: [])
-
-
-def overlooks_a_shard_that_leaves(patch):
-    patch.setattr(backup_facts, "_leaving", lambda ledger, spec: [])
-
-
-CORRUPT = ((40.0, "corrupt_block", 0), (200.0, "backup_now", 0), (360.0, "backup_now", 0))
-MISPLACED = (40.0, "command_misplaces", 500)
-LOST = (
-    (40.0, "replace_empty", 0),
-    (60.0, "lose_block", 2),
-    (70.0, "backup_now", 0),
-    (150.0, "backup_now", 0),
+from tests.simulation.parts.backups.stories import (
+    ALONE,
+    MEMBERS,
 )
-HALF = ((40.0, "command_loses_line", 50), (41.0, "backup_now", 0), (80.0, "replace_empty", 0))
-MUCH = ((40.0, "write_much", 0), (41.0, "backup_now", 0))
-WIPED = (*MUCH, (70.0, "wipe_volume", 0), (71.0, "backup_now", 0))
-UNREAD = (*MUCH, (70.0, "command_stops_reading", 50), (71.0, "backup_verify", 0))
-ONE_FAILS = ((50.0, "command_fails", 9999), (51.0, "backup_now", 0), (120.0, "backup_now", 0))
-CUT_SHORT = ((60.0, "server_outlasts_grace", 9999), (61.0, "backup_now", 0), (99.0, "wait", 0))
-TORN = ((40.0, "command_ends_server", 50), (41.0, "backup_now", 0), (80.0, "wait", 0))
-UPDATED = (
-    (40.0, "add_preparation", 0),
-    (90.0, "backup_restore", 4),
-    (150.0, "change_server", 1),
-    (200.0, "wait", 0),
-)
-SHRUNK = ((40.0, "change_count", 1), (90.0, "backup_now", 0), (95.0, "change_count", 1))
-MIXED = (*SHRUNK, (170.0, "backup_restore", 4), (220.0, "wait", 0))
-LEAVES = ((40.0, "change_count", 0), (44.0, "backup_now", 0), (100.0, "wait", 0))
+from tests.simulation.run import briefly, run
 
-STORIES = [
-    (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
-    (takes_empty_volumes_for_restored, "RESTORED", ALONE, (MISPLACED, (41.0, "backup_verify", 0))),
-    (takes_empty_volumes_for_restored, "RESTORED", ALONE, (MISPLACED, (41.0, "backup_restore", 4))),
-    (keeps_no_damaged_backup_for_its_data, "KEEP", ALONE, LOST),
-    (gives_up_the_last_backup_of_its_data, "KEEP", ALONE, LOST),
-    (takes_half_a_dump_for_all, "KEEP", ALONE, HALF),
-    (takes_an_emptied_volume_for_its_data, "KEEP", ALONE, WIPED),
-    (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
-    (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
-    (looks_only_at_the_count_of_the_named_backup, "RESTORED", SHARDS, MIXED),
-    (overlooks_a_shard_that_leaves, "RESTORED", SHARDS, LEAVES),
-    (takes_a_killed_server_for_a_stopped_one, "KEEP", STOPS, CUT_SHORT),
-    (overlooks_a_restart_of_the_server, "KEEP", ALONE, TORN),
-    (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
-    (prepares_restored_volumes, "RESTORED", ALONE, UPDATED),
-]
-"""Each follows a first backup."""
-
-
-@pytest.mark.parametrize(("plant", "rule", "seed", "story"), STORIES)
-def test_a_story_ends_well_unless_its_bug_is_planted(plant, rule, seed, story, monkeypatch):
-    monkeypatch.setattr(damage, "GRACE", 30.0)
-    faults = [Fault(DEPLOYED, "backup_now", 0), *(Fault(*each) for each in story)]
-    assert run(seed, faults, service="backups").violations == ()
-    plant(monkeypatch)
-    violations = run(seed, faults, service="backups").violations
-    assert [text.partition(":")[0] for text in violations[:1]] == [rule]
+pytestmark = pytest.mark.slow
 
 
 def test_a_backup_is_restored_though_its_index_is_lost(monkeypatch):
@@ -230,3 +101,19 @@ def test_a_volume_on_a_machine_that_is_gone_may_have_had_data():
 
 def test_an_instance_is_down_if_its_agent_is_lost_between_a_stop_and_the_next_start():
     assert run(508410, service="backups").violations == ()
+
+
+def since_the_restore(service, faults):
+    world = briefly(1, f"70:backup_now:0,130:backup_restore:4,{faults}", 10.0, service)
+    assert not world.judge.violations
+    return "\n".join(world.trace).partition("ends with 0: restored")[2]
+
+
+def test_a_task_applies_its_own_changed_secret_to_restored_data():
+    trace = since_the_restore("mixed of backups triggers", "110:secret_changes:0")
+    assert "db-0: task users is TASK_FINISHED" in trace.partition("started with version")[0]
+
+
+def test_restored_data_is_prepared_only_if_the_operator_restarts_that_step():
+    assert "db-0-init" not in since_the_restore("mixed of backups triggers", "220:plan_restart:0")
+    assert "db-0-init" in since_the_restore("mixed of backups triggers", "220:plan_restart:7")

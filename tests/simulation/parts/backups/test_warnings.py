@@ -8,7 +8,7 @@ from holdfast.core.backups import changed_secrets, restore_order
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups import services
 from tests.simulation.parts.backups.faults import DEPLOYED
-from tests.simulation.parts.backups.test_stories import ALONE, SHARDS
+from tests.simulation.parts.backups.stories import ALONE, SHARDS
 from tests.simulation.run import run
 
 BACKUP, RESTORE, FORCED = (
@@ -17,6 +17,8 @@ BACKUP, RESTORE, FORCED = (
     (90.0, "backup_restore", 0),
 )
 OUTGROWN, CHANGED = (DEPLOYED, "outgrow_volume", 0), (70.0, "change_secret", 1)
+
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)
@@ -28,7 +30,7 @@ def small_volume_and_secret(monkeypatch):
 
 
 def play(seed, *story):
-    outcome = run(seed, [Fault(*each) for each in story], service="backups")
+    outcome = run(seed, [Fault(*each) for each in story], 30.0, "backups")
     assert "restore: DONE" in outcome.seen
     return outcome
 

@@ -2,7 +2,8 @@
 
 WARNED: the answer has the size of each backup that is larger than the volume, unless the checks
 were skipped. It names a secret that has another value than at the backup, if the scheduler ran when
-that changed, and no secret that has never changed.
+that changed, and no secret that has never changed. Only the pod's secrets count: a task that has
+one of its own runs again after the restore.
 """
 
 from collections.abc import Iterator, Sequence

@@ -234,6 +234,12 @@ class StorageJudge(Judge, Watch):
         if snapshot.startswith("auto-") and not image.content.formatted:
             self.violate("GOOD", f"the schedule takes {snapshot} of {image.name}, which is damaged")
         self._taken.setdefault(image, []).append(snapshot)
+        if self.world.backups:
+            self.world.backups.site.data.clone(id_of(image), f"{image.name}@{snapshot}")
+
+    def cloning(self, image: Image, snapshot: str, made: Image) -> None:
+        if self.world.backups:
+            self.world.backups.site.data.clone(f"{image.name}@{snapshot}", id_of(made))
 
     def dropping(self, image: Image, snapshot: str) -> None:
         if f"{id_of(image)}@{snapshot}" in self.ordered or snapshot.startswith("clone-"):

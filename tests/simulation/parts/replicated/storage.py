@@ -73,6 +73,7 @@ class Watch:
     def blocking(self, client: "Client") -> None: ...
     def removing(self, image: Image, claim: Claim | None) -> None: ...
     def taking(self, image: Image, snapshot: str) -> None: ...
+    def cloning(self, image: Image, snapshot: str, made: Image) -> None: ...
     def dropping(self, image: Image, snapshot: str) -> None: ...
 
 
@@ -294,7 +295,9 @@ class Pool:
         taken, content = source.snapshots[snapshot]
         made = Image(image, next(self._cluster.ids), taken.size_mb, content.copy(), parent)
         made.storage = self.storage
-        self._cluster.images.setdefault(image, made)
+        if image not in self._cluster.images:
+            self._cluster.watch.cloning(source, snapshot, made)
+            self._cluster.images[image] = made
 
     def flatten(self, image: str) -> None:
         self._existing(image, needs_room=True).parent = None
