@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Container, Mapping
 
+from holdfast.core.records.encode import pod_from_json
 from holdfast.service.encode import config_id
 from holdfast.service.model import Operator, ServiceSpec
 from holdfast.state.store import LAST_RECORD, Writes
@@ -105,6 +106,12 @@ class Judge:
             self.violations.append(f"{invariant}: {text}")
 
     def stored(self, writes: Writes) -> None:
+        if self.only is not None:  # the judges below need records without a gap
+            for path, data in writes:
+                if path.startswith("pods/"):
+                    self.plans.pods.pop(name := path.removeprefix("pods/"), None)
+                    self.plans.pods.update({name: pod_from_json(data)} if data else {})
+            return
         self.recovery.stored(writes)
         self.losses.stored(writes)
         self.placement.stored(writes)
@@ -142,6 +149,8 @@ class Judge:
         if executor_id not in self._executors:
             self._executors.add(executor_id)
             self._launched[pod] = self._clock.now
+        if self.only is not None:
+            return
         self._features.launched(info)
         self.plans.launched(info)
         self.replacements.launched(info)
@@ -301,6 +310,8 @@ class Judge:
             self.violate("I3", f"volume {volume.id} of {volume.pod} is lost")
 
     def task_at_goal(self, task: Task) -> None:
+        if self.only is not None:
+            return
         self.plans.task_at_goal(task)
         self.replacements.task_at_goal(task)
         self.restores.task_at_goal(task)

@@ -1,6 +1,6 @@
 """Judges what the scheduler says of unused volumes, by the rows on the simulated disks.
 
-LAST: if a volume has rows that no other one keeps, it is listed as a last copy, its host is not
+LASTCOPY: if a volume has rows that no other one keeps, it is listed as a last copy, its host is not
 called empty, and only an operator has it destroyed.
 """
 
@@ -86,4 +86,4 @@ class LastCopyJudge:
         return not any(evacuations._not_offered(context, inventory, host))
 
     def _violate(self, text: str) -> None:
-        self._world.judge.violate("LAST", text)
+        self._world.judge.violate("LASTCOPY", text)

@@ -9,13 +9,12 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.records.encode import pod_from_json
 from holdfast.rebuild import decisions, older_copy
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild, rebuild_many
 from holdfast.service.encode import from_json
-from holdfast.service.hosted import Hosted
+from holdfast.service.hosted import Hosted, split_path
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import Writes, decode
@@ -34,8 +33,13 @@ from tests.simulation.parts.records.services import with_pod
 from tests.simulation.scheduler import FRAMEWORK
 from tests.simulation.world import NEIGHBOUR
 
-RULES = ("PREPARED", "DECIDED", "LAST", "ONE", "FENCE", "FORMAT", "I1", "REFUSED", "EXCEPTION")
-RULES += ("PLAIN", "ANEW", "COMPLETE")
+RULES = frozenset(
+    (
+        *("PREPARED", "DECIDED", "LASTCOPY", "I1", "FOREIGN", "EMPTIED", "REFUSED", "EXCEPTION"),
+        *("WRITES", "TWO", "HALF", "KEPT", "KIND", "ONE", "FENCE", "FORMAT"),
+        *("PLAIN", "ANEW", "KEY", "SECRET", "COMPLETE", "KEEP", "READ", "RESTORED"),
+    )
+)
 """The rules that count after an exchange. The other judges follow the records."""
 
 WRONG = "wrong"
@@ -47,20 +51,6 @@ SERVERS = ("node", "server")
 
 
 class DiskJudge(Judge):
-    """The rules of plans and of placement follow the records, so they end with an exchange."""
-
-    def launched(self, info, agent) -> None:
-        if self.only is None:
-            super().launched(info, agent)
-
-    def executor_started(self, agent, executor) -> None:
-        if self.only is None:
-            super().executor_started(agent, executor)
-
-    def task_at_goal(self, task: Task) -> None:
-        if self.only is None:
-            super().task_at_goal(task)
-
     def look(self) -> None:
         super().look()
         self.world.rebuilds.last_copies.after_step()
@@ -89,12 +79,16 @@ class Rebuilds(Part):
         self.copy: tuple[Mapping[str, bytes], ServiceSpec] | None = None
         self.is_outdated = False
         self._used: dict[str, set[str]] = {}
+        self._rules = RULES
+        self._has_returned = False
+        """Whether an operator has asked for a retired volume since the copy was made."""
         self._servers: set[str] = set()
         self.last_copies = LastCopyJudge(self.world)
 
     def ordered(self, verb, target, fields, answer) -> None:
         if verb is ev.Verb.VOLUMES_RESTORE:
             self.removed.discard(target)
+            self._has_returned = True
 
     def storing(self, writes: Writes) -> None:
         for path, data in writes:
@@ -102,21 +96,17 @@ class Rebuilds(Part):
                 self.removed |= self._used.pop(path.removeprefix("pods/"), set())
 
     def _follow(self, writes: Writes) -> None:
-        """Note only what faults need to find their victims and their moments."""
-        world, judge = self.world, self.judge
-        self.storing(writes)
+        """After an exchange, any definition of the records may become the target."""
+        self._follow_target(writes)
+        self.world._show_the_records(writes)
+
+    def _follow_target(self, writes: Writes) -> None:
         for path, data in writes:
             if path.startswith("configs/") and data is not None:
-                judge._configs.setdefault(path.removeprefix("configs/"), from_json(data))
-        for path, data in writes:
-            if path == "target" and data is not None:
-                world.target = judge._configs[data["id"]]
-                judge.target(world.target)
-            elif path.startswith("pods/"):
-                judge.plans.pods.pop(name := path.removeprefix("pods/"), None)
-                judge.plans.pods.update({name: pod_from_json(data)} if data else {})
-        judge.stored_moves(writes)
-        world.moves.stored(writes, {})
+                self.judge._configs.setdefault(path.removeprefix("configs/"), from_json(data))
+        if target := dict(writes).get("target"):
+            self.world.target = self.judge._configs[target["id"]]
+            self.judge.target(self.world.target)
 
     # -- the faults -------------------------------------------------------------------------------
 
@@ -128,8 +118,11 @@ class Rebuilds(Part):
         self.clock.after(OUTAGE_SECONDS, lambda: self._rebuild(wrong_file))
 
     def _rebuild(self, wrong_file: bool) -> None:
-        told = self._state()
-        cluster, spec = parse_cluster(told), self.world.target
+        self._stop_scheduler()  # another fault may have started one
+        if not self.world.master.up:
+            self.world._start_again()
+            return
+        cluster, spec = parse_cluster(self._state()), self.world.target
         if wrong_file and any(task.lives and task.name.endswith(SERVERS) for task in cluster.tasks):
             node, *others = spec.pods[0].tasks
             spec = with_pod(spec, tasks=(replace(node, env={VERSION: WRONG}), *others))
@@ -163,15 +156,17 @@ class Rebuilds(Part):
     def _confirm(self) -> None:
         """The operator checks svc.yml, and resumes the deployment if it is the right one."""
         if self.world.target.pods[0].tasks[0].env.get(VERSION) != WRONG:
-            self.world.order(ev.Verb.PLAN_CONTINUE, "deploy")
+            for service in self.world.services:
+                service.order(ev.Verb.PLAN_CONTINUE, "deploy")
 
     def copy_records(self) -> None:
         if self.world.newest.alive and self.world.newest.ledger.framework_id:
             self.copy = dict(self.world.records.raw), self.world.target
+            self._has_returned = False
 
     def restore_records(self) -> None:
         """ZooKeeper is wiped, and the operator returns to the copy with `--restore-records`."""
-        if self.copy is None or not self.world.newest.alive:
+        if self.copy is None or not self.world.newest.alive or not self.world.master.up:
             return
         raw, spec = self.copy
         self._stop_scheduler()
@@ -186,26 +181,31 @@ class Rebuilds(Part):
         self.log("-- older records are restored --")
         self.seen.add("older records")
         self.is_outdated = True
+        if self._has_returned:  # the copy has both volumes, and Mesos may not show that order
+            self._rules -= {"WRITES"}
         self.world.trace += notes
         self._exchange(list(checked.items()), spec)
 
     def _stop_scheduler(self) -> None:
         self.world._starting = True  # its supervisor is stopped
-        self.world.newest.die()
+        if self.world.newest.alive:
+            self.world.newest.die()
 
     def _exchange(self, writes: Writes, spec: ServiceSpec) -> None:
-        self.world.records.raw.clear()
-        MemoryStore(self.world.records.raw).commit(writes)
-        self.world.file = self.world.target = spec
-        self.judge.target(spec)
-        self.judge.moves.clear()
-        self.world.records.watch = self._follow
-        self.world.gives_up = True  # only an operator who knows the disks can make it whole
-        for service in self.world.services:
-            service.judge.only = RULES
-        for tenant in self.world.tenants:
-            tenant.records.watch = lambda writes: None
-        self.world._start_again()
+        world = self.world
+        changes = dict.fromkeys(world.records.raw) | dict(writes)
+        world.records.raw.clear()
+        MemoryStore(world.records.raw).commit(writes)
+        world.file, world.records.watch = spec, self._follow
+        world.gives_up = True  # only an operator who knows the disks can make it whole
+        split = ((*split_path(path), data) for path, data in changes.items())
+        own = [(path, data) for key, path, data in split if key not in world.records.of_tenants]
+        self.judge.only = ()  # no scheduler has decided these changes
+        self._follow_target(own)
+        self.judge.stored(own)
+        for service in world.services:
+            service.judge.only = self._rules
+        world._start_again()
 
     def begins(self, agent: DiskAgent, executor: Executor, task: Task) -> None:
         """The hook and the command of a task begin."""

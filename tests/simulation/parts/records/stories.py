@@ -1,4 +1,4 @@
-"""Plays chosen faults. Both instances serve before 50 s."""
+"""Plays chosen faults. Both instances serve before 50 s, or before 70 s in a storage."""
 
 from tests.simulation.faults import parsed
 from tests.simulation.run import run

@@ -6,8 +6,9 @@ from holdfast.api.routes import evacuations as routes
 from holdfast.core.tasks import tracker
 from holdfast.core.work import evacuations, last_copy
 from holdfast.rebuild import older_copy
+from tests.sampling import sample
 from tests.simulation.parts.records.stories import story
-from tests.simulation.run import report
+from tests.simulation.run import briefly, report
 
 ANY_SUCCESSOR = last_copy, "_is_continued", lambda view, left, retired: left.pod in view.pods
 OUTDATED = "45:copy_records:0,50:pod_move:0,130:restore_records:0"
@@ -31,7 +32,7 @@ WAYS = {
 }
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", sample(WAYS))
 def test_the_rule_holds_and_its_planted_bug_is_found(monkeypatch, way):
     service, faults, *spare_guards, guard = WAYS[way]
     for each in spare_guards:
@@ -40,4 +41,19 @@ def test_the_rule_holds_and_its_planted_bug_is_found(monkeypatch, way):
     assert not outcome.violations, report(outcome, 40)
     monkeypatch.setattr(*guard)
     outcome = story(faults, service)
-    assert any(text.startswith("LAST") for text in outcome.violations), report(outcome, 40)
+    assert any(text.startswith("LASTCOPY") for text in outcome.violations), report(outcome, 40)
+
+
+@pytest.mark.slow
+def test_servers_that_replicate_keep_the_rows_of_one_instance_but_not_of_all(monkeypatch):
+    def replaced(*indexes):
+        faults = ",".join(f"80:start_empty:{index}" for index in indexes)
+        return briefly(1, faults, 30.0, "mixed of records drills")  # drills need three copies
+
+    world = replaced(0)
+    assert not world.judge.violations
+    assert world.newest.view.retired
+    assert not last_copy.last_copies(world.newest.view)
+    assert not replaced(0, 1, 2).judge.violations
+    monkeypatch.setattr(last_copy, "_lack_of_peers", lambda *_: None)
+    assert any(text.startswith("LASTCOPY") for text in replaced(0, 1, 2).judge.violations)

@@ -3,9 +3,11 @@
 import pytest
 
 from holdfast.core.commands import restore
+from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.plans import coordinator
 from holdfast.core.replicated import adoption, changes, supply
 from holdfast.rebuild import decisions, older_copy
+from tests.sampling import sample
 from tests.simulation.parts.records.stories import story
 from tests.simulation.run import report
 
@@ -33,8 +35,16 @@ WAYS = {
         *("PREPARED", "backed_up", "50:start_empty:0,61:restore_backup:0"),
         ("holdfast.core.instances.replace.spared_by_restore", lambda ledger, pod: {}),
     ),
+    "a move that the copy lacks": (
+        *(
+            "WRITES",
+            "local",
+            "45:copy_records:0,50:pod_move:0,130:end_tasks:0,130:restore_records:0",
+        ),
+        (UnexpectedResources, "unrecorded", lambda self, pools: {}),
+    ),
     "a scale-in": (
-        *("DECIDED", "replicated", "50:scale:0,90:rebuild:0,120:scale:0"),
+        *("DECIDED", "replicated", "70:scale:0,100:rebuild:0,120:scale:0"),
         (changes, "is_removed", lambda ledger, name: False),
         (adoption, "_was_removed", lambda ledger, name: False),
     ),
@@ -48,7 +58,7 @@ WAYS = {
 }
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", sample(WAYS, "a copy amid a replacement", "a wrong svc.yml"))
 def test_the_rule_holds_and_its_planted_bug_is_found(monkeypatch, way):
     rule, service, faults, *bugs = WAYS[way]
     outcome = story(faults, service)
@@ -59,6 +69,7 @@ def test_the_rule_holds_and_its_planted_bug_is_found(monkeypatch, way):
     assert any(text.startswith(rule) for text in outcome.violations), report(outcome, 40)
 
 
+@pytest.mark.slow
 def test_a_claim_shows_that_zookeeper_was_restored(monkeypatch):
     monkeypatch.setattr(*AS_COPIED)
     outcome = story("5:copy_records:0,60:end_tasks:0,60:restore_records:0", "replicated")
