@@ -30,7 +30,7 @@ from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
-from holdfast.core.tasks.transfers import move_after, note_current
+from holdfast.core.tasks.transfers import move_after, note_current, note_missed_receiver
 from holdfast.core.tasks.unsettled import other_unsettled_tasks, unsettled_tasks
 from holdfast.core.tasks.volume_faults import note_missing
 from holdfast.frozen import replace
@@ -244,6 +244,7 @@ class TaskTracker:
             self._out.send(*ledger.unrecorded.heard(status))
             if runs(status) and status.source == "SOURCE_MASTER":  # agents may repeat old news
                 self._missed_launch(status.task_id)
+                note_missed_receiver(ledger, status)
         elif self.kill(status.task_id, status.agent_id, now):
             # The write makes sure that no newer scheduler's record knows it either: a scheduler
             # that was fenced without noticing is stopped here, before its kill is sent.

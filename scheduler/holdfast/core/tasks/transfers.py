@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.moves import Move, TransferTask
+from holdfast.core.records.moves import RECEIVER, TRANSFER_PREFIX, Move, TransferTask
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.unrecorded import runs
 from holdfast.core.tasks.encryption import REFUSALS
@@ -49,6 +49,19 @@ def _task_after(task: TransferTask, status: TaskStatus, now: float) -> TransferT
         fault=fault.code if fault else refusal,
         message=(fault.text if fault else status.message)[:LONGEST_MESSAGE],
     )
+
+
+def note_missed_receiver(ledger: Ledger, status: TaskStatus) -> None:
+    """Confirm the target of a move if this task, which no record knows, is a receiver on its agent.
+
+    Offers lack the target while that task holds it, and it must not be reserved a second time.
+    """
+    for move in list(ledger.moves.values()):
+        target, begin = move.target, f"{ledger.task_prefix}{TRANSFER_PREFIX}{move.pod}-{RECEIVER}"
+        if target is None or target.confirmed or target.agent_id != status.agent_id:
+            continue
+        if status.task_id.startswith(begin):
+            ledger.put_move(replace(move, target=target.proven()))
 
 
 def note_current(ledger: Ledger, status: TaskStatus) -> None:
