@@ -10,6 +10,7 @@ from tests.runner import ROOT
 from tests.runner.tiers import HEAVY_FOLDERS, group_of
 
 SEEDS = {
+    "mixed": 10_000,
     "basic": 20_000,
     "backups": 10_000,
     "moves": 10_000,
@@ -48,9 +49,8 @@ def parts(day, folder):
         workers = ["-n", "3", "--dist", "loadfile"] if name in LIGHT else []
         found[name] = ["pytest", "--timeout=1800", "--hypothesis-profile=random", *workers, *paths]
     for name, count in SEEDS.items():
-        service = [] if name == "basic" else ["--service", name]
         seeds = ["--seeds", str(count), "--start", f"{day}00000"]
-        found[f"seeds-{name}"] = ["tests.simulation.run", *service, *seeds]
+        found[f"seeds-{name}"] = ["tests.simulation.run", "--service", name, *seeds]
     return found | {
         "killed-schedulers": ["tests.cluster.stages", "1", "26"],
         "failovers": ["tests.storage.failovers", "--count", "100", "--start", f"{day}00"],

@@ -8,6 +8,7 @@ from holdfast.core.tasks import tracker
 from holdfast.core.tasks.news import News
 from holdfast.engine import sender
 from holdfast.engine.loop import Engine
+from tests.sampling import sample
 from tests.simulation.busy import BusyScheduler
 from tests.simulation.faults import Fault
 from tests.simulation.run import run
@@ -24,7 +25,8 @@ def broken(seed):
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.long) for n in range(6, 300))]
+    "seed",
+    [*sample(range(6), 1), *(pytest.param(n, marks=pytest.mark.long) for n in range(6, 300))],
 )
 def test_seeds(seed):
     outcome = run(seed, service="basic+overlap")

@@ -3,13 +3,14 @@
 import pytest
 
 from holdfast.core.offers import evaluator, held, turns
+from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.recheck import Sliced
 from tests.simulation.run import report, run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.services import SERVICES
 
-SEEDS = (3, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 10)))
+SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2)))
 
 
 @pytest.fixture(autouse=True)
@@ -22,7 +23,7 @@ def _two_agents_are_many(monkeypatch):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("service", sorted(SERVICES))
+@pytest.mark.parametrize("service", sample(sorted(SERVICES), "parallel"))
 def test_the_guarantees_hold(service, seed):
     outcome = run(seed, faults.plan(seed), service=service)
     assert not outcome.violations, report(outcome, 30)

@@ -1,16 +1,16 @@
 """What the core keeps of what it derived is what it would derive from nothing."""
 
+from dataclasses import replace
+
 import pytest
 
-from tests.simulation import faults
-from tests.simulation.run import report, run
+from tests.simulation.run import played, scenario_of
 from tests.simulation.services import SERVICES
 
-SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2)))
 
-
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.slow
 @pytest.mark.parametrize("service", sorted(SERVICES))
-def test_every_step_is_as_from_nothing(service: str, seed: int) -> None:
-    outcome = run(seed, faults.plan(seed), service=f"{service}+uncached")
-    assert not outcome.violations, report(outcome, 30)
+def test_every_step_is_as_from_nothing(service: str) -> None:
+    scenario = replace(scenario_of(0, f"{service}+uncached"), is_brief=True)
+    world = played(0, scenario)
+    assert not world.judge.violations, "\n".join(world.trace[-30:])

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.simulation import pairs
+from tests.simulation.digests import digest_of
 from tests.simulation.faults import KINDS
 from tests.simulation.fixed_sets import MANY, name_of, service_of
 from tests.simulation.parts.backups import faults as backup_faults
@@ -99,10 +100,14 @@ def sound(seed, service):
 
 
 @pytest.mark.parametrize("service", SETS)
-def test_a_seed_passes_and_always_gives_the_same_run(service):
-    one, other = (run(2, scenario_of(2, service).faults, service=service) for _ in range(2))
-    assert not one.violations, report(one)
-    assert one.trace == other.trace
+def test_one_seed_of_each_set(service):
+    assert sound(3, service).steps
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("service", SETS)
+def test_a_seed_always_gives_the_same_writes_and_calls(service):
+    assert digest_of(2, service) == digest_of(2, service)
 
 
 @pytest.mark.slow

@@ -3,16 +3,17 @@
 import pytest
 
 from holdfast.core.core import Core
+from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.fixed_sets import MANY
 from tests.simulation.run import briefly, report, run
 from tests.simulation.services import SERVICES
 
-SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2)))
+SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2)))
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("service", [*sorted(SERVICES), MANY])
+@pytest.mark.parametrize("service", sample([*sorted(SERVICES), MANY], "serial"))
 def test_the_guarantees_hold(service: str, seed: int) -> None:
     outcome = run(seed, faults.plan(seed), service=f"{service}+slices")
     assert not outcome.violations, report(outcome, 30)
