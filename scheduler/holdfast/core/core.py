@@ -405,6 +405,8 @@ class Core:
             return
         self.unfinished |= parts.recovery.unfinished or parts.coordinator.queue.has_more
         soon = parts.countdown.look(parts.offers.values(), now)
+        if parts.countdown.keeps_offers:
+            parts.news.is_confirmed(now)  # asks now for the echo that the failover will need
         may_start = self.ledger.unrecorded.settled(now) or not parts.coordinator.starts_instances
         if may_start and not (parts.countdown.keeps_offers or parts.relabelling.holds_offers(now)):
             # Those of moves are read after the offers were used: a target may be new by then.
