@@ -129,7 +129,8 @@ class BusyScheduler(Scheduler):
             self._cycle_soon(0.0, 0.01)
         if self.alive and self.engine._backlog.since is not None:
             self.world.seen.add("a backlog")
-            self._cycle_soon(0.0, 0.01)  # as the engine ticks then
+            self._inbox = self._inbox or [ev.Tick()]  # as the engine ticks then
+            self._cycle_soon(0.0, 0.01)
 
 
 class Overlap(Part):
