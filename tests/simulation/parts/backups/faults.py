@@ -155,9 +155,9 @@ def change_server(world: World, pick: int) -> None:
 
 
 def change_method(world: World, pick: int) -> None:
-    world.backups.change(
-        snapshot="" if world.backups.settings.snapshot else chosen(("stop", "clone"), pick)
-    )
+    """The loader refuses `clone` for an encrypted volume."""
+    methods = ("stop",) if world.keys else ("stop", "clone")
+    world.backups.change(snapshot="" if world.backups.settings.snapshot else chosen(methods, pick))
 
 
 TROUBLES: dict[str, Action] = {

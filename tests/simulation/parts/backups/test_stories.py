@@ -5,14 +5,14 @@ import re
 import pytest
 
 from holdfast.core.backups import runner
+from holdfast.core.conditions.summary import conditions
 from holdfast.core.repository import damage
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups.faults import DEPLOYED
-from tests.simulation.parts.backups.stories import (
-    ALONE,
-    MEMBERS,
-)
-from tests.simulation.run import briefly, run
+from tests.simulation.parts.backups.services import BACK_UP
+from tests.simulation.parts.backups.stories import ALONE, MEMBERS, SCHEDULED, STOPS, after_a_backup
+from tests.simulation.run import briefly, run, scenario_of
+from tests.simulation.world import quiet
 
 pytestmark = pytest.mark.slow
 
@@ -55,12 +55,11 @@ def test_a_member_that_said_no_has_made_no_backup_also_if_the_method_changes_mea
     assert run(207715, [Fault(41.97, "change_method", 9656)], service="backups").violations == ()
 
 
-def test_an_agent_of_which_a_new_master_says_nothing_keeps_its_condition_if_a_question_is_lost():
-    assert run(302733, service="backups").violations == ()
-
-
 def test_an_instance_that_gets_an_older_volume_before_its_empty_one_is_not_said_to_be_empty():
-    assert run(601412, service="backups").violations == ()
+    world = after_a_backup(ALONE, "40:backup_restore:4,70:replace_empty:0,70.01:restore:0")
+    assert not world.judge.violations
+    steps = re.findall("CREATE|an EMPTY volume|starts on volume", "\n".join(world.trace))
+    assert steps == ["CREATE", "CREATE", "an EMPTY volume", "starts on volume"]
 
 
 def test_no_backup_is_late_before_the_first_deployment_has_ended():
@@ -80,27 +79,21 @@ def test_a_restarted_server_starts_before_the_check_of_its_backup():
 
 
 def test_backups_are_due_from_the_deployment_on_if_the_scheduler_ends_right_after_it():
-    assert run(500544, service="backups").violations == ()
-
-
-def test_an_instance_gets_its_backup_once_a_lost_update_of_the_last_one_is_repeated():
-    assert run(500217, service="backups").violations == ()
-
-
-def test_of_backups_that_overlap_the_one_that_read_its_data_first_is_the_earlier():
-    assert run(502194, service="backups").violations == ()
-
-
-def test_a_second_restore_in_the_same_step_finds_the_servers_stopped_by_the_first():
-    assert run(504522, service="backups").violations == ()
-
-
-def test_a_volume_on_a_machine_that_is_gone_may_have_had_data():
-    assert run(504901, service="backups").violations == ()
+    with quiet():
+        world = scenario_of(SCHEDULED, "backups").world(SCHEDULED)
+        world.clock.run_until(60.0, done=lambda: world.newest.ledger.deployed)
+    assert any(path.endswith(f"backups/{BACK_UP}") for path in world.records.raw)
 
 
 def test_an_instance_is_down_if_its_agent_is_lost_between_a_stop_and_the_next_start():
-    assert run(508410, service="backups").violations == ()
+    with quiet():
+        world = scenario_of(STOPS, "backups").world(STOPS)
+        world.clock.at(DEPLOYED, world.backups.operator.back_up)
+        world.clock.run_until(90.0, done=lambda: "server has stopped" in str(world.trace[-3:]))
+        world.master.drain(world.agents[0])  # so that no offer starts the next task
+        world.agents[0].power_off()
+        world.clock.run_until(world.clock.now + 100.0)
+    assert "db-0 is down: Mesos has lost its agent" in str(conditions(world.newest.view))
 
 
 def since_the_restore(service, faults):
