@@ -6,6 +6,7 @@ from holdfast.compliance.evidence import of_data
 from holdfast.compliance.findings import Status
 from holdfast.core.backups.faults import last_made
 from holdfast.core.records.encode import pod_from_json
+from holdfast.core.records.moves import MovePhase, move_from_json
 from holdfast.service.policy.breach import Rule
 
 SKEW_SECONDS = 5.0
@@ -13,8 +14,6 @@ SKEW_SECONDS = 5.0
 
 
 class EvidenceJudge:
-    """It is for services that make backups and no moves."""
-
     def __init__(self, world):
         self._world = world
         self._served_on, self._left = {}, {}
@@ -26,13 +25,14 @@ class EvidenceJudge:
                 continue
             name, pod = path.removeprefix("pods/"), data and pod_from_json(data)
             held = pod.reservation if pod else None
-            volume = held.volumes[0].id if held and held.volumes else None
-            if self._served_on.get(name, volume) != volume:
+            volumes = {each.id for each in held.volumes} if held else set()
+            volumes.update(pod.replicated if pod else ())
+            if name in self._served_on and volumes.isdisjoint(self._served_on[name]):
                 del self._served_on[name]
-                if rules.regions:
+                if rules.regions and not _takes_its_data_along(name, writes):
                     self._left[name] = self._world.newest._time()
-            if volume and any(task.running for task in pod.tasks):
-                self._served_on[name] = volume
+            if volumes and any(task.running for task in pod.tasks):
+                self._served_on[name] = volumes
 
     def audit(self):
         """`holdfast compliance`, just after the scheduler has looked at the repository."""
@@ -49,3 +49,8 @@ class EvidenceJudge:
                 made = last_made(backup, view.backups[plan], each.subject)
                 if made < self._left.get(each.subject, 0.0) - SKEW_SECONDS:
                     world.judge.violate("RENEWED", f"{each.subject} has other data: {each.text}")
+
+
+def _takes_its_data_along(name, writes):
+    move = dict(writes).get(f"moves/{name}")
+    return move is not None and move_from_json(move).phase is MovePhase.SWITCHED

@@ -13,7 +13,6 @@ from holdfast.core.conditions.summary import conditions
 from holdfast.core.errors import CannotRestore
 from holdfast.core.moves.rebalance import propose
 from holdfast.mesos.parse import parse_offer
-from holdfast.service.hosted import Hosted
 from holdfast.service.model import Constraint, Operator
 from tests.simulation import resources
 from tests.simulation.faults import Fault
@@ -29,9 +28,9 @@ def _write(name, world, pick):
 
 def _rules_in_force(world):
     """Return the rules once the scheduler has decided under the last ones; else None."""
-    scheduler = world.newest
-    is_current = scheduler.listens and scheduler.decided_at > world.guardrails.history[-1][0]
-    return world.guardrails.rules if is_current else None
+    scheduler, rules = world.newest, world.guardrails.rules
+    is_shown = scheduler.listens and not scheduler.engine._unstored
+    return rules if is_shown and scheduler.framework.rules is rules else None
 
 
 def move_out(world, pick):
@@ -49,9 +48,7 @@ def weaker_class(world, pick):
     """A policy without rules would allow it."""
     if (rules := _rules_in_force(world)) and rules.regions is not None and not world.uninstalling:
         spec = replace(world.target, data_class=WEAK)
-        world.newest.order(
-            ev.DefineService(world.clock.new_id(), Hosted(spec.name, "", {}, {}), spec)
-        )
+        world.order_update(spec)
 
 
 def other_host(world, pick):

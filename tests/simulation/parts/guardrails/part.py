@@ -17,7 +17,18 @@ from tests.simulation.parts.guardrails.evidence_judge import EvidenceJudge
 from tests.simulation.parts.guardrails.faults import OWN
 from tests.simulation.parts.guardrails.judge import RegionJudge
 from tests.simulation.parts.guardrails.policies import BROKEN, OUTSIDE, POLICIES
-from tests.simulation.scheduler import Scheduler
+from tests.simulation.scheduler import Scheduler, TracedFramework
+
+
+class GuardedFramework(TracedFramework):
+    """`rules` are those of its last step. The engine stores all earlier steps before one with
+    another policy, so these are also the rules of whatever is being stored."""
+
+    rules = next_rules = None
+
+    def step(self, events, now):
+        self.rules = self.next_rules
+        return super().step(events, now)
 
 
 class GuardedScheduler(Scheduler):
@@ -29,10 +40,16 @@ class GuardedScheduler(Scheduler):
             part.text = part.rules.text
         return super()._core_options(stored) | {"policy": self.policy.begin(kept, self._time())}
 
+    def _batch(self):
+        """The next step gets the policy, even if other events have to wait."""
+        self.framework.next_rules = self.world.guardrails.rules
+        batch = super()._batch() + [e for e in self._inbox if isinstance(e, ev.PolicyRead)]
+        self._inbox = [e for e in self._inbox if not isinstance(e, ev.PolicyRead)]
+        return batch
+
     def _ask(self, question):
         if isinstance(question, ef.AskStorage):
-            part = self.world.guardrails
-            part.regions.asked(question, part.rules_at(self.decided_at))
+            self.world.guardrails.regions.asked(question, self.framework.rules)
         super()._ask(question)
 
 
@@ -43,15 +60,15 @@ class GuardedJudge(Judge):
 
 
 class Guardrails(Part):
-    """`text` is that of the file, and `history` has each valid one with its time."""
+    """`text` is that of the file, and `rules` are those of the last valid one."""
 
     name = "guardrails"
     faults = OWN
-    judge_layer, scheduler_layer = GuardedJudge, GuardedScheduler
+    judge_layer, scheduler_layer, framework_layer = GuardedJudge, GuardedScheduler, GuardedFramework
 
     def __init__(self, policy, wants_backups=True):
         self._policies = {n: replace(p, wants_backups=wants_backups) for n, p in POLICIES.items()}
-        self.text, self.history = self._policies[policy].text, [(-1.0, self._policies[policy])]
+        self.text, self.rules = self._policies[policy].text, self._policies[policy]
 
     def begin(self):
         for number, region in OUTSIDE.items():
@@ -63,14 +80,11 @@ class Guardrails(Part):
             self.judge.failovers.allows = self._is_allowed
 
     @property
-    def rules(self):
-        return self.history[-1][1]
-
-    def rules_at(self, time):
-        return next(rules for since, rules in reversed(self.history) if since <= time)
+    def _decided_under(self):
+        return self.world.newest.framework.rules or self.rules
 
     def _is_allowed(self, agent):
-        return self.rules_at(self.world.newest.decided_at).has(agent.region)
+        return self._decided_under.has(agent.region)
 
     def write_policy(self, name):
         """The operator saves a valid file, or with None a broken one."""
@@ -82,16 +96,15 @@ class Guardrails(Part):
         self.log(f"operator: the policy is {name or 'broken'}")
         self.text = self._policies[name].text if name else BROKEN
         if name:
-            self.history.append((self.clock.now, self._policies[name]))
+            self.rules = self._policies[name]
         for scheduler in (each for each in self.world.schedulers if each.alive):
             first, second = (scheduler.policy.look(scheduler._time()) for _ in range(2))
             if first or second:
                 scheduler.post(ev.PolicyRead(scheduler.policy.in_force))
 
     def storing(self, writes):
-        rules = self.rules_at(self.world.newest.decided_at)
-        self.regions.stored(writes, rules)
-        self.evidence.stored(writes, rules)
+        self.regions.stored(writes, self._decided_under)
+        self.evidence.stored(writes, self._decided_under)
 
     def heal(self):
         """Whatever the policy has held back must go on."""

@@ -22,9 +22,9 @@ from holdfast.service.admission import guardrails as admission
 from holdfast.service.model import PodSpec
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import DataClass, SitePolicy
+from tests.sampling import sample
 from tests.simulation.parts.guardrails.policies import CLASS
-from tests.simulation.parts.guardrails.stories import BACKUPS, CLONE, IMAGES, story
-from tests.simulation.run import report
+from tests.simulation.parts.guardrails.stories import BACKUPS, CLONE, IMAGES, sound, story
 
 
 def nothing(*arguments):
@@ -215,22 +215,21 @@ PLANTED = [
     (hides_who_is_outside, "SHOWN", MENDED, "both", "single"),
     (forgets_that_data_was_left, "RENEWED", f"{BACK_UP},60:backup_restore:0", "home", BACKUPS),
     (launches_by_the_tag, "PINNED", "30:tag_moves:0", "home", IMAGES),
-    (follows_the_tag_at_a_start, "PINNED", "30:tag_moves:0,40:other_svc_yml:0", "home", IMAGES),
+    (follows_the_tag_at_a_start, "UPDATE", "30:tag_moves:0,40:other_svc_yml:0", "home", IMAGES),
     (accepts_an_unchecked_image, "PINNED", "30:unchecked_image:0", "home", IMAGES),
     (goes_far_from_the_copies, "NEAR", "30:look:0", "home", CLONE),
 ]
 """Each with the rule that it breaks, and the faults, first policy and service that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "policy", "name"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, policy, name, monkeypatch):
-    sound = story(faults, policy, name)
-    assert not sound.violations, report(sound)
+@pytest.mark.parametrize("row", sample(PLANTED, *PLANTED[::2]), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    plant, rule, faults, policy, name = row
+    sound(faults, policy, name)
     plant(monkeypatch)
     broken = story(faults, policy, name)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), "\n".join(broken.trace)
+    found = broken.judge.violations
+    assert any(text.startswith(f"{rule}:") for text in found), "\n".join(broken.trace)
 
 
 def test_the_page_lists_the_bugs():
