@@ -130,7 +130,8 @@ def of_the_loss(
         yield Obstacle(Kind.IMPOSSIBLE, str(exceeded))
     elif spec.fault is Fault.LOSE_DISK and (alone := only_copies(view, names, data=True)):
         name, because = next(iter(alone.items()))
-        yield Obstacle(Kind.IMPOSSIBLE, f"no drill takes the only copy of {name} away: {because}")
+        text = f"no drill takes the only copy of {name} away: {because}"
+        yield Obstacle(_lack_of_copies(view, alone), text)
     elif unnamed := {n: why for n, why in only_copies(view, names).items() if n not in named}:
         name, because = next(iter(unnamed.items()))
         options = " ".join(f"--only-copy {each}" for each in unnamed)
@@ -157,6 +158,13 @@ def only_copies(view: View, names: Sequence[str], data: bool = False) -> dict[st
     return found
 
 
+def _lack_of_copies(view: View, alone: Collection[str]) -> Kind:
+    """Return NOT_NOW if these are the only copies only until the other instances serve."""
+    hit = ((view.service.pod(t), len(names)) for t, names in wanted(view.service, alone).items())
+    lasts = any(only_copy(spec, spec.count - number) for spec, number in hit)
+    return Kind.IMPOSSIBLE if lasts else Kind.NOT_NOW
+
+
 def bystanders(
     views: Mapping[str, View], service: str, spec: DrillSpec, hosts: Sequence[str], zone: str
 ) -> dict[str, list[str]]:
@@ -180,10 +188,10 @@ def of_other_services(
     hit = bystanders(views, service, spec, targets.hosts, targets.zone)
     for name, names in hit.items():
         view = views[name]
-        why = too_many(view.service, lambda _: {}, names)
-        if text := why or next(iter(only_copies(view, names).values()), None):
+        why, alone = too_many(view.service, lambda _: {}, names), only_copies(view, names)
+        if text := why or next(iter(alone.values()), None):
             text = f"it would take {', '.join(names)} of the service {name} down, too: {text}"
-            yield Obstacle(Kind.IMPOSSIBLE, text)
+            yield Obstacle(Kind.IMPOSSIBLE if why else _lack_of_copies(view, alone), text)
     for name in views if spec.fault in kinds.OF_THE_FRAMEWORK else hit:
         if name != service:
             yield from moments.of(name)

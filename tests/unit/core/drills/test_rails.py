@@ -134,6 +134,16 @@ def test_a_replacement_is_work_under_way_although_its_server_is_ready():
     assert "not-now" in kinds(asked(view, "kill-task"))
 
 
+def test_a_copy_that_is_being_replaced_delays_a_drill_and_does_not_make_it_impossible():
+    """`drill run --all` would skip an impossible drill, and pass."""
+    view = healthy()
+    new = replace(view.pods["db-2"], replaced=Predecessor("10.0.0.9", "host-9"))
+    view = replace(view, pods={**view.pods, "db-2": new})
+    other = replace(view, service=replace(view.service, name="other"))
+    assert set(kinds(asked(view, "lose-disk", instance="db-0"))) == {"not-now"}
+    assert set(kinds(asked(healthy(), "power-cut", other, instance="db-0"))) == {"not-now"}
+
+
 def test_one_drill_runs_at_a_time_and_a_failed_one_forbids_none(lonely):
     busy = replace(lonely, drills=(ran(1, result="running"),))
     assert kinds(asked(healthy(), "watch", busy)) == ["not-now"]
