@@ -45,6 +45,7 @@ from holdfast.core.tasks import reconciler, tracker
 from holdfast.core.tasks.kills import AGAIN_SECONDS
 from holdfast_executor.contract.report import READINESS
 from tests.simulation.part import Part
+from tests.simulation.promises import has_runs
 from tests.simulation.scheduler import TracedFramework
 
 STOPS_OF_PLANS = (Action.CORDON, Action.UPDATE, Action.PENDING_RESTART)
@@ -98,7 +99,7 @@ class ForgetfulAgenda(PlanCoordinator):
     def note_progress(self, errors: tuple[str, ...]) -> bool:
         for plan in self._plans:
             orders = self._ledger.orders.get(plan.name)
-            if plan.name in BUILT_IN or orders is None or orders.run == 0:
+            if plan.name in BUILT_IN or has_runs(plan.name) or orders is None or orders.run == 0:
                 continue
             done = {
                 (phase.name, step.name)

@@ -103,13 +103,13 @@ def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
 
 @pytest.mark.parametrize(
     ("fault", "what"),
-    [(Fault(104.0, "pod_restart", 1), "a command"), (Fault(135.0, "schedule", 901), "an agent")],
+    [(Fault(131.0, "pod_restart", 1), "a command"), (Fault(135.0, "schedule", 905), "an agent")],
 )
 def test_nothing_may_stop_before_the_master_has_told_of_the_others(monkeypatch, fault, what):
     faults = [Fault(100.0, "master_failover", 900), fault]
 
     def seen():
-        outcome = run(3, faults, service="serial+overlap")
+        outcome = run(3, faults, 30.0, service="serial+overlap")
         return " ".join(outcome.violations)
 
     assert ":" not in seen()
