@@ -6,6 +6,7 @@ from holdfast_executor.contract import drill
 from holdfast_executor.contract.volume_use import VolumeUse
 from holdfast_executor.drills.numbers import Numbers
 from tests.simulation.machine import Task
+from tests.simulation.parts.moves.data import volumes_of
 
 WRITES_AT_ONCE = 4
 """A writer makes so many each second, and reports then."""
@@ -158,7 +159,9 @@ class DrillExecutor:
         sizes = (
             {v.id: v.size_mb for v in held.reservation.volumes} if held and held.reservation else {}
         )
-        volume = self.executor.volumes[0]
+        for volume in held.replicated if held else ():
+            sizes[volume] = self._service.newest.ledger.replicated.volumes[volume].size_mb
+        volume = volumes_of(self.executor)[0]
         use = VolumeUse(sizes.get(volume, 100) * percent / 100, 9000.0, 5000.0)
         self.agent.reports.use[volume] = use
         self.agent._report(self.executor)
@@ -167,7 +170,7 @@ class DrillExecutor:
         """Its process is gone, and with it what filled its volume."""
         faults = (each for work in self._drills.values() for each in work.faults.values())
         if any(f.order.kind == drill.FILL and f.state.ended is None for f in faults):
-            self.agent.reports.use.pop(self.executor.volumes[0], None)
+            self.agent.reports.use.pop(volumes_of(self.executor)[0], None)
 
     # -- jobs -------------------------------------------------------------------------------------
 

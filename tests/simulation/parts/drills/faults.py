@@ -16,7 +16,7 @@ from tests.simulation.services import with_version
 from tests.simulation.victims import chosen, seconds_of
 
 PATIENCE_SECONDS = 150.0
-"""So long an operator repeats `drill run` while something is open."""
+"""So long an operator repeats `drill run` while something is open, or a backup is missing."""
 
 
 def run_drill(name, service, pick, deadline=None):
@@ -27,7 +27,8 @@ def run_drill(name, service, pick, deadline=None):
     answer = service.order(ev.Verb.DRILL_RUN, name, only_copy=named, instance=instance)
 
     def again(told=None):
-        waits = told is None or told.result().body.get("obstacle") == "not-now"
+        body = told.result().body if told else {"obstacle": "not-now"}
+        waits = body.get("obstacle") == "not-now" or "no backup was made yet" in body["message"]
         if waits and service.clock.now < deadline and not service.is_healed:
             service.clock.after(5.0, partial(run_drill, name, service, pick, deadline))
 

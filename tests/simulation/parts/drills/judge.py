@@ -3,6 +3,8 @@
 The records of drills are the claims. faults-and-invariants.md has the rules.
 """
 
+import re
+from collections import Counter
 from dataclasses import dataclass, field
 
 from holdfast.core import effects as ef
@@ -159,6 +161,9 @@ class DrillJudge:
         truth = self.runs.get(id_)
         if truth is None or (is_fault and truth.run.ordered_at is None):
             self._world.judge.violate("STORED", f"an order of {id_} is sent before it is stored")
+        elif is_fault:  # it may come minutes after the operator's first try
+            for part in self._world.parts:
+                part.happens(f"run_{truth.run.name}", 0)
 
     # -- what happens -----------------------------------------------------------------------------
 
@@ -174,7 +179,7 @@ class DrillJudge:
         truth.began = self._clock.now if truth.began is None else truth.began
         for each in self._world.services:
             each.faultless = False
-        if any(self._holds(self.runs[other]) for other in self._in_effect() - {id_}):
+        if any(map(self._holds, filter(None, map(self.runs.get, self._in_effect() - {id_})))):
             self._violate("ONE", truth, "begins while the fault of another drill holds")
         if truth.says_undone and not truth.gave_up:
             self._violate("UNDONE", truth, "says that it is over, and then a fault begins")
@@ -214,6 +219,8 @@ class DrillJudge:
     def look(self) -> None:
         """Each second."""
         keepers = self._site.keepers
+        if self._world.judge.only is not None:
+            self.runs.clear()  # they were those of other records
         for truth in (each for each in self._running() if not each.disturbed):
             run = truth.run
             most = (run.spec.seconds or USUAL_SECONDS) + UNDO_SECONDS
@@ -324,7 +331,7 @@ class DrillJudge:
         shape, run = truth.service.drills.shape, truth.run
         is_refused = shape.check and run.result is Result.STOPPED
         is_short = 0 < run.spec.seconds < 20 and run.spec.fault is not Fault.WATCH
-        in_one_zone = shape.crowded and run.spec.fault is Fault.TAKE_ZONE_OUT
+        in_one_zone = run.spec.fault is Fault.TAKE_ZONE_OUT and _is_crowded(truth.service, run)
         return self._site.has_route and not (is_refused or is_short or in_one_zone)
 
     def _judge_the_proof(self, truth: Truth) -> None:
@@ -338,7 +345,7 @@ class DrillJudge:
             ]
             happened = not set(kept) - (left if truth.disturbed else set())
         elif fault is Fault.RESTORE_BACKUP:
-            ended = (line for line in truth.service.trace if "  verify of db-0 ends with 0" in line)
+            ended = filter(re.compile(r"  verify of \S+ ends with 0").search, truth.service.trace)
             happened = any(float(line.split()[0]) > truth.ordered for line in ended)
         elif fault is Fault.FAIL_OVER_SCHEDULER:
             happened = len(self._world.schedulers) > truth.schedulers
@@ -349,6 +356,13 @@ class DrillJudge:
             happened = True
         if not happened:
             self._violate("PROVEN", truth, "has passed, and its fault has not happened")
+
+
+def _is_crowded(service, run: DrillRun) -> bool:
+    """Return whether the drill's zone has more instances of a pod than may be down."""
+    places = Machines(service).running()
+    there = Counter(type_of(name) for name, its in places.items() if its[0][0].zone == run.zone)
+    return any(there[pod.type] > pod.max_unavailable for pod in service.target.pods)
 
 
 def _last_number(stretches) -> int:

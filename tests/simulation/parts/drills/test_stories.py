@@ -3,8 +3,10 @@
 import pytest
 
 from holdfast.core.records.drills import Check
+from tests.sampling import sample
 from tests.simulation.parts.drills.services import DRILLS, SHAPES, Shape
 from tests.simulation.parts.drills.stories import story
+from tests.simulation.run import briefly
 
 long = pytest.mark.long
 
@@ -105,9 +107,26 @@ def test_copies_in_one_zone_fail_without_a_fault():
     assert (failed(run), run.ordered_at) == ([Check.PLACEMENT], None)
 
 
+@pytest.mark.slow
+def test_copies_that_share_a_zone_by_chance_fail_too():
+    world = briefly(1055, "70:run_take-zone-out:0", 30.0, "mixed of drills")
+    (truth,) = world.drills.site.judge.runs.values()
+    assert (failed(truth.run), world.judge.violations) == ([Check.PLACEMENT], [])
+    assert sum(len(a.executors) for a in world.agents if a.zone == truth.run.zone) == 2
+
+
+@long
+@pytest.mark.parametrize("name", ["fill-volume", "move-instance", "power-cut", "restore-backup"])
+def test_a_sound_service_with_many_capabilities_passes(name):
+    service = "mixed of drills replicated backups leaders encryption"
+    world = briefly(5, f"70:backup_now:0,80:run_{name}:0", 70.0, service)
+    (truth,) = world.drills.site.judge.runs.values()
+    assert (truth.run.result, world.judge.violations) == ("passed", [])
+
+
 @long
 @pytest.mark.parametrize("name", LASTING)
-@pytest.mark.parametrize("then", ["scheduler_away@fault:3330", "other_machine@fault:3000"])
+@pytest.mark.parametrize("then", ["fault/scheduler_away:3330", "fault/other_machine:3000"])
 def test_a_fault_ends_in_time_without_its_scheduler(name, then):
     (run,) = runs(f"50:run_{name}:0,1:{then}", patience=160.0)
     assert run.ordered_at is not None
@@ -128,7 +147,7 @@ def test_a_fault_ends_in_time_without_its_scheduler(name, then):
     ],
 )
 def test_what_meets_a_drill_does_not_fail_it(what, phase):
-    (run,) = runs(f"50:run_take-host-out:0,1:{what.replace(':', f'@{phase}:')}", patience=60.0)
+    (run,) = runs(f"50:run_take-host-out:0,1:{phase}/{what}", patience=60.0)
     assert not failed(run)
 
 
@@ -149,13 +168,15 @@ def test_a_check_fails(trouble, name, check):
     assert failed(run) == [check]
 
 
-@pytest.mark.parametrize("crash", ["1:fault/leader_crashes:0", "54:leader_crashes:0"])
-def test_a_crash_is_no_sign_of_a_freeze(crash):
-    (run,) = runs(f"50:run_freeze-task:0,{crash}")
+@pytest.mark.parametrize("pick", sample([0, 3000]))
+def test_a_crash_is_no_sign_of_a_freeze(pick):
+    """The task crashes as the freeze is ordered, or just after it has begun."""
+    (run,) = runs(f"50:run_freeze-task:0,1:fault/leader_crashes:{pick}")
     assert (run.result, run.noticed_at) == ("stopped", None)
     assert "has ended for another reason" in run.stopped
 
 
+@pytest.mark.slow
 def test_an_undo_that_keeps_failing_calls_an_operator():
     world = story("5:undo_fails:149,50:run_stop-machine:0", patience=240.0)
     (run,) = (each.run for each in world.drills.site.judge.runs.values())
@@ -191,7 +212,7 @@ def test_a_successor_does_not_order_what_was_stored_and_never_sent():
 
 @long
 @pytest.mark.parametrize(
-    "trouble", ["slow_clock@fault:3200", "master_away@fault:70", "master_away@undoing:70"]
+    "trouble", ["fault/slow_clock:3200", "fault/master_away:70", "undoing/master_away:70"]
 )
 def test_a_sound_service_is_not_blamed_for_a_clock_or_the_master(trouble):
     (run,) = runs(f"50:run_long-freeze:0,1:{trouble}", patience=200.0)
