@@ -63,7 +63,7 @@ class RestoreJudge:
                 self._violate("RESTORE", f"{short} of {name} starts before {other.name} has data")
 
     def _lacks(self, pod: Pod) -> bool:
-        return self._filled.isdisjoint(_volumes(pod))
+        return self._filled.isdisjoint({*_volumes(pod), *pod.replicated})
 
     def task_at_goal(self, task: Task) -> None:
         pod = self._pods.get(task.pod)
@@ -71,7 +71,7 @@ class RestoreJudge:
         if pod is None or pod.source is None or not _is_of(pod, short, task.id):
             return
         if short == backup_task(pod.source.backup):
-            self._filled |= _volumes(pod)
+            self._filled |= {*_volumes(pod), *pod.replicated}
             self.restored += 1
 
 

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 ANSWER_SECONDS = 60.0
 """How long he waits for the answer to a restore."""
 
+WAIT = "Wait until it is up"
+
 RESUMING = (ev.Verb.PLAN_START, ev.Verb.PLAN_CONTINUE, ev.Verb.PLAN_RESTART)
 
 
@@ -133,9 +135,22 @@ class Operator:
     # -- restores -------------------------------------------------------------------------------
 
     def restore(self, pick: int) -> None:
-        self._with_backup(pick, partial(self._restore, force=pick % 5 == 0))
+        """The operator waits for a first backup, and whenever the answer says so."""
+        world = self._world
 
-    def _restore(self, backup: Backup, found: Found, force: bool) -> None:
+        def later() -> None:
+            world.clock.after(15.0, lambda: world.is_healed or self.restore(pick))
+
+        def type_it(backup: Backup, found: Found) -> None:
+            answer = self._restore(backup, found, force=pick % 5 == 0)
+            answer.add_done_callback(lambda told: WAIT in str(told.result().body) and later())
+
+        if world.backups.repository.made:
+            self._with_backup(pick, type_it)
+        else:
+            later()
+
+    def _restore(self, backup: Backup, found: Found, force: bool) -> "Future[Reply]":
         """`force` skips the checks. It is never typed for a run of another `count`."""
         world = self._world
         run = [
@@ -162,6 +177,7 @@ class Operator:
         world.backups.stops.restores.append((answer, world.clock.now + ANSWER_SECONDS))
         since = world.newest.runs_since
         answer.add_done_callback(lambda told: self._must_warn(told.result(), backup, force, since))
+        return answer
 
     def _must_warn(self, reply: Reply, backup: Backup, force: bool, since: float) -> None:
         """A scheduler that has been running `since` then has answered a restore."""
