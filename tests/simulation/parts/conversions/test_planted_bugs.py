@@ -7,10 +7,9 @@ import pytest
 
 from holdfast.core.records import kept_kind
 from holdfast.core.replicated import changes, orders, runner
-from tests.simulation.parts.conversions.stories import story
-from tests.simulation.parts.conversions.test_stories import CONVERT
+from tests.simulation.parts.conversions.stories import CONVERT, story
+from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.moves.test_planted_bugs import switches_without_equal_digests
-from tests.simulation.run import report
 
 
 def takes_the_kind_of_svc_yml(patch):
@@ -48,15 +47,9 @@ PLANTED = [
 """Each with the rule that it breaks, and the faults and the service that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
-    sound = story(faults, service)
-    assert not sound.violations, report(sound)
-    plant(monkeypatch)
-    broken = story(faults, service)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), "\n".join(broken.trace)
+@pytest.mark.parametrize("row", one_in(6, PLANTED), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    assert_is_found(monkeypatch, story, *row)
 
 
 def test_the_page_lists_the_bugs():

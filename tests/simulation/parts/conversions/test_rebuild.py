@@ -8,6 +8,7 @@ from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
 from holdfast.state.memory import MemoryStore
+from tests.sampling import sample
 from tests.simulation.clock import START
 from tests.simulation.lost_records import state
 from tests.simulation.parts.conversions import part
@@ -53,6 +54,7 @@ def serving(world):
     return [bool(e.volumes) for e in executors if any(task.alive for task in e.tasks.values())]
 
 
+@pytest.mark.slow
 def test_a_converted_instance_that_runs_keeps_its_replicated_volume():
     world = converting()
     wait(world, 90)
@@ -88,6 +90,7 @@ def before_the_way_back():
     return world
 
 
+@pytest.mark.slow
 def test_an_instance_is_found_in_another_class_than_svc_yml_names():
     world = before_the_way_back()
     (id_,) = world.newest.view.pods["db-0"].replicated
@@ -97,6 +100,7 @@ def test_an_instance_is_found_in_another_class_than_svc_yml_names():
     assert serving(world) == [False]
 
 
+@pytest.mark.slow
 def test_without_that_search_the_judge_finds_lost_writes(monkeypatch):
     monkeypatch.setattr(runner, "classes_of", lambda service, classes: set())
     world = before_the_way_back()
@@ -104,7 +108,7 @@ def test_without_that_search_the_judge_finds_lost_writes(monkeypatch):
     assert any(text.startswith("WRITES:") for text in world.judge.violations)
 
 
-@pytest.mark.parametrize("stopped", [False, True])
+@pytest.mark.parametrize("stopped", sample([True, False]))
 def test_a_half_copy_is_kept_and_not_started_on(stopped):
     world, copies = converting(), []
     world.when(Moment.COPYING, copies.append)

@@ -2,11 +2,11 @@
 
 import pytest
 
-from tests.simulation.parts.conversions.stories import story
-from tests.simulation.parts.moves.test_stories import assert_ends_well
+from tests.sampling import sample
+from tests.simulation.parts.conversions.stories import CONVERT, story
+from tests.simulation.parts.moves.stories import assert_ends_well, one_in
 from tests.simulation.parts.moves.transfer import Moment
 
-CONVERT = "35:convert:0"
 SLOWLY = "35:convert:10"
 """With a limit, the first pass is not the last before the stop."""
 TO_ANOTHER_CLASS = "35:convert:4"
@@ -41,22 +41,25 @@ FROM_REPLICATED = {
 }
 
 
-@pytest.mark.parametrize(("faults", "words"), TO_REPLICATED.values(), ids=TO_REPLICATED)
-def test_a_local_volume_is_converted(faults, words):
+@pytest.mark.parametrize("name", one_in(4, TO_REPLICATED))
+def test_a_local_volume_is_converted(name):
+    faults, words = TO_REPLICATED[name]
     assert_ends_well(story(faults), words)
 
 
-@pytest.mark.parametrize(("faults", "words"), FROM_REPLICATED.values(), ids=FROM_REPLICATED)
-def test_a_replicated_volume_is_converted(faults, words):
+@pytest.mark.parametrize("name", one_in(4, FROM_REPLICATED))
+def test_a_replicated_volume_is_converted(name):
+    faults, words = FROM_REPLICATED[name]
     assert_ends_well(story(faults, "replicated"), words)
 
 
-@pytest.mark.parametrize("service", ["single", "replicated"])
-@pytest.mark.parametrize("moment", Moment)
+@pytest.mark.parametrize("service", sample(["single", "replicated"]))
+@pytest.mark.parametrize("moment", sample(Moment, Moment.SEALED))
 def test_the_scheduler_is_killed_and_the_volume_is_converted(moment, service):
     assert_ends_well(story(f"20:{moment}/kill:0,{CONVERT}", service), PROVEN)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("faults", "service"),
     [
@@ -73,7 +76,7 @@ def test_old_records_start_nothing_on_the_source(faults, service):
     assert_ends_well(story(faults, service), "old records")
 
 
-@pytest.mark.parametrize("service", ["single", "replicated"])
+@pytest.mark.parametrize("service", sample(["single", "replicated"]))
 def test_an_instance_keeps_its_kind_until_it_is_converted(service):
     outcome = story("35:other_storage:0,45:task_crash:0,60:update:0", service)
     assert_ends_well(outcome, "again on its volumes")
@@ -86,6 +89,7 @@ def test_old_records_destroy_no_image_that_was_switched_to_and_never_started_on(
     assert_ends_well(outcome, "so it is kept")
 
 
+@pytest.mark.slow
 def test_a_conversion_that_waits_in_old_records_does_not_copy_the_source_again():
     faults = "35:convert:9841,37:reserved/old_records:3432,40:pod_convert:6858"
     assert_ends_well(story(faults, "pair"), "db-0 is cancelled: it has used volume")

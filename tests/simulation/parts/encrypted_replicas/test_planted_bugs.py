@@ -10,9 +10,8 @@ from holdfast.core.launch import task_info
 from holdfast.core.moves import launch
 from holdfast.core.replicated import adoption, encryption, runner, shredding, supply
 from holdfast.core.tasks import encryption as proofs
-from tests.simulation.parts.encrypted_replicas.stories import story
-from tests.simulation.parts.encrypted_replicas.test_stories import COPY, NEW_KEY
-from tests.simulation.run import report
+from tests.simulation.parts.encrypted_replicas.stories import COPY, NEW_KEY, story
+from tests.simulation.parts.moves.stories import assert_is_found, one_in
 
 
 def orders_a_plain_image(patch):
@@ -79,16 +78,9 @@ PLANTED = [
 """Each with the rule that it breaks, and the faults and the service that show that."""
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
-    sound = story(faults, service)
-    assert not sound.violations, report(sound)
-    plant(monkeypatch)
-    broken = story(faults, service)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), broken.violations
+@pytest.mark.parametrize("row", one_in(5, PLANTED), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    assert_is_found(monkeypatch, story, *row)
 
 
 def test_the_page_lists_the_bugs():

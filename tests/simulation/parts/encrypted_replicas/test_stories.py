@@ -2,14 +2,10 @@
 
 import pytest
 
-from tests.simulation.parts.encrypted_replicas.stories import story
+from tests.sampling import sample
+from tests.simulation.parts.encrypted_replicas.stories import COPY, NEW_KEY, story
 from tests.simulation.parts.replicated.stories import POWER_LOST
 from tests.simulation.run import report
-
-pytestmark = pytest.mark.long
-
-COPY = "40:snapshot:0,55:restore_snapshot:1"
-NEW_KEY = "40:new_key:0"
 
 
 def sound(faults, service="single", patience=90.0):
@@ -22,36 +18,41 @@ def has(outcome, words):
     return any(words in line for line in outcome.trace)
 
 
-@pytest.mark.parametrize("by", ["own", "secret"])
+@pytest.mark.slow
+@pytest.mark.parametrize("by", sample(["own", "secret"]))
 def test_the_key_follows_a_failover(by):
     assert sound(POWER_LOST, f"single by {by}", 200.0).counts["failovers"] == 1
 
 
+@pytest.mark.slow
 def test_without_its_key_an_instance_does_not_fail_over():
     outcome = sound(f"35:short_secret:0,{POWER_LOST}", "single by secret", 200.0)
     assert not has(outcome, "starts on another agent with its data")
 
 
+@pytest.mark.slow
 def test_an_agent_without_the_ciphers_is_left():
     outcome = sound("35:cannot_encrypt:0,40:task_crash:0")
     assert has(outcome, "could not attach its volume: the kernel lacks AES-XTS")
 
 
-@pytest.mark.parametrize("by", ["own", "secret"])
+@pytest.mark.parametrize("by", sample(["own", "secret"]))
 def test_the_copy_of_a_snapshot_outlives_its_original_and_the_records(by):
     outcome = sound(f"{COPY},90:destroy_volume:0,150:task_crash:0,151:rebuild:1", f"single by {by}")
     assert outcome.counts["destroyed"] == 1
     assert "rebuilt records" in outcome.seen
 
 
+@pytest.mark.slow
 def test_a_key_is_shredded_only_after_its_clones():
     outcome = sound(f"{COPY},90:shred:0")
     assert "the key of a clone is kept" in outcome.seen
     assert "a shredded key" not in outcome.seen
-    outcome = sound(f"{COPY},90:pod_replace_named:0,130:destroy_volume:1,131:shred:0")
+    outcome = sound(f"{COPY},90:pod_replace_named:0,130:destroy_volume:1,130:shred:0")
     assert "a shredded key" in outcome.seen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("faults", "by"),
     [

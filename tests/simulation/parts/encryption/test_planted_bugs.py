@@ -12,9 +12,8 @@ from holdfast.core.tasks import encryption
 from holdfast.core.volumes import shred
 from holdfast.secrets.keyring import Keyring
 from holdfast.secrets.sealing import unsealed
-from tests.simulation.parts.encryption.stories import story
-from tests.simulation.parts.encryption.test_stories import LOCKED_AND_LOST, MOVE, SHRED
-from tests.simulation.run import report
+from tests.simulation.parts.encryption.stories import LOCKED_AND_LOST, MOVE, SHRED, story
+from tests.simulation.parts.moves.stories import assert_is_found, one_in
 
 
 def follows_the_definition(patch):
@@ -70,6 +69,8 @@ def keeps_the_former_seal(patch):
     patch.setattr(Keyring, "_opened", opened)
 
 
+WITH_POLICY = "pair by secret with a policy"
+
 PLANTED = [
     (follows_the_definition, "PLAIN", "25:other_encryption:2,40:task_crash:0", "single"),
     (copies_without_keys, "PLAIN", MOVE, "single"),
@@ -77,23 +78,22 @@ PLANTED = [
     (does_not_store_keys, "KEY", MOVE, "single"),
     (shreds_a_volume_in_use, "KEY", "35:shred:3", "single"),
     (takes_a_failed_removal_for_done, "SHRED", f"88:folder_away:9999,{SHRED}", "single"),
-    (replaces_what_waits_for_its_key, "WAITS", LOCKED_AND_LOST, "pair by secret with a policy"),
+    (
+        replaces_what_waits_for_its_key,
+        "WAITS",
+        LOCKED_AND_LOST,
+        WITH_POLICY,
+        400.0,
+    ),
     (stores_no_proof, "PROVEN", MOVE, "single"),
     (keeps_the_former_seal, "COPY", "30:other_state_key:0", "single"),
 ]
 """Each with the rule that it breaks, and the faults and the service that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
-    patience = 400.0 if rule == "WAITS" else 90.0
-    sound = story(faults, service, patience)
-    assert not sound.violations, report(sound)
-    plant(monkeypatch)
-    broken = story(faults, service, patience)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), "\n".join(broken.trace)
+@pytest.mark.parametrize("row", one_in(4, PLANTED), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    assert_is_found(monkeypatch, story, *row)
 
 
 def test_the_page_lists_the_bugs():

@@ -2,13 +2,10 @@
 
 import pytest
 
-from tests.simulation.parts.encryption.stories import story
-from tests.simulation.run import report
+from tests.simulation.parts.encryption.stories import MOVE, SHRED, story
+from tests.simulation.parts.moves.stories import assert_ends_well, one_in
 
-MOVE = "35:pod_move_in_place:0"
-SHRED = f"{MOVE},90:shred:0"
 NO_DISK_CAN = ",".join(f"0:cannot_encrypt:{pick}" for pick in range(5))
-LOCKED_AND_LOST = "30:other_secret:0,70:removed:5"
 
 STORIES = {
     "a move encrypts": (f"25:other_encryption:0,{MOVE}", "single by nothing", "gets encrypted"),
@@ -68,11 +65,10 @@ STORIES = {
 }
 
 
-@pytest.mark.parametrize(("faults", "service", "told"), STORIES.values(), ids=STORIES)
-def test_a_story_ends_well(faults, service, told):
-    outcome = story(faults, service)
-    assert not outcome.violations, report(outcome)
-    assert any(told in line for line in outcome.trace), "\n".join(outcome.trace)
+@pytest.mark.parametrize("name", one_in(3, STORIES))
+def test_a_story_ends_well(name):
+    faults, service, told = STORIES[name]
+    assert_ends_well(story(faults, service), told)
 
 
 def test_a_change_of_encryption_restarts_nothing_and_runs_nothing_again():

@@ -16,8 +16,7 @@ from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import DestroyIntent
 from holdfast.core.tasks import tracker
 from holdfast.mesos.messages import TaskState
-from tests.simulation.parts.moves.stories import MOVE, story
-from tests.simulation.run import report, run
+from tests.simulation.parts.moves.stories import MOVE, assert_is_found, one_in, story
 
 
 def switches_without_equal_digests(patch):
@@ -112,6 +111,12 @@ def ignores_max_pause(patch):
     patch.setattr(runner, "SETTLE_SECONDS", 1000.0)
 
 
+def trusts_a_silent_target(patch):
+    patch.setattr(UnreachableAgents, "has_offered", lambda *arguments: True)
+
+
+GONE_UNSEEN = "20:sealed/cut_short:300,20:proven/kill:29,20:proven/gone_while_cut/target:996"
+"""The target is marked gone after its proof, while no scheduler runs."""
 OLD_RECORDS = f"20:sealed/old_records:3,{MOVE}"
 HALF_COPY_WANTED = f"20:cannot_copy:0,{MOVE},60:restore:1"
 
@@ -127,26 +132,14 @@ PLANTED = [
     (ignores_the_doubt, "KEPT", OLD_RECORDS, "single"),
     (takes_unreachable_for_news, "KEPT", OLD_RECORDS, "single"),
     (ignores_max_pause, "PAUSE", "20:hanging_last_pass:0,25:pod_move_limited:15", "single"),
+    (trusts_a_silent_target, "LASTS", f"{GONE_UNSEEN},{MOVE}", "single", 400.0),
 ]
 """Each with the rule that it breaks, and the faults and the service that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
-    sound = story(faults, service)
-    assert not sound.violations, report(sound)
-    plant(monkeypatch)
-    broken = story(faults, service)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), "\n".join(broken.trace)
-
-
-def test_a_switch_to_a_target_that_nobody_has_heard_of_is_seen(monkeypatch):
-    """It needs the rare moment of that seed, which passes in `test_seeds`."""
-    monkeypatch.setattr(UnreachableAgents, "has_offered", lambda *arguments: True)
-    broken = run(302399, service="moves")
-    assert any(text.startswith("LASTS:") for text in broken.violations), report(broken)
+@pytest.mark.parametrize("row", one_in(4, PLANTED), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    assert_is_found(monkeypatch, story, *row)
 
 
 def test_the_page_lists_the_bugs():

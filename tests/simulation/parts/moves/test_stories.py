@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.sampling import sample
 from tests.simulation.parts.moves.services import SERVICES
-from tests.simulation.parts.moves.stories import MOVE, story
+from tests.simulation.parts.moves.stories import MOVE, assert_ends_well, one_in, story
 from tests.simulation.parts.moves.transfer import Moment
-from tests.simulation.run import report
 
 MOVED = "db-0 has moved to"
 STAYS = "It stays on host-1 with all its data"
@@ -87,33 +87,30 @@ OF_SERVICES = {
 }
 
 
-def assert_ends_well(outcome, words):
-    assert not outcome.violations, report(outcome, 80)
-    assert any(words in line for line in outcome.trace), "\n".join(outcome.trace)
-
-
-@pytest.mark.parametrize(("faults", "words"), STORIES.values(), ids=STORIES)
-def test_what_comes_in_between_ends_well(faults, words):
+@pytest.mark.parametrize("name", one_in(3, STORIES))
+def test_what_comes_in_between_ends_well(name):
+    faults, words = STORIES[name]
     assert_ends_well(story(faults), words)
 
 
-@pytest.mark.parametrize(("faults", "service", "words"), OF_SERVICES.values(), ids=OF_SERVICES)
-def test_the_work_of_a_service_comes_in_between(faults, service, words):
+@pytest.mark.parametrize("name", one_in(3, OF_SERVICES))
+def test_the_work_of_a_service_comes_in_between(name):
+    faults, service, words = OF_SERVICES[name]
     assert_ends_well(story(faults, service), words)
 
 
-@pytest.mark.parametrize("service", SERVICES)
+@pytest.mark.parametrize("service", one_in(5, SERVICES))
 def test_each_service_moves_without_a_warning(service):
     assert_ends_well(story(MOVE, service, 60.0), "the copy is proven equal")
 
 
-@pytest.mark.parametrize("moment", Moment)
+@pytest.mark.parametrize("moment", sample(Moment, Moment.SEALED))
 def test_the_scheduler_is_killed_and_the_instance_moves(moment):
     assert_ends_well(story(f"20:{moment}/kill:0,{MOVE}"), "starting db-0 on host-2")
 
 
-@pytest.mark.parametrize("moment", [Moment.RESERVED, Moment.SEALED])
-@pytest.mark.parametrize("meanwhile", range(4))
+@pytest.mark.parametrize("moment", sample([Moment.SEALED, Moment.RESERVED]))
+@pytest.mark.parametrize("meanwhile", sample(range(4), 3))
 def test_old_records_destroy_no_volume_that_has_served(moment, meanwhile):
     assert_ends_well(story(f"20:{moment}/old_records:{meanwhile},{MOVE}"), "old records")
 

@@ -19,9 +19,9 @@ from holdfast.core.replicated import (
 )
 from holdfast.core.storage import attach, fence
 from holdfast.core.tasks import cause
+from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.replicated.storage import Pool
 from tests.simulation.parts.replicated.stories import POWER_LOST, story
-from tests.simulation.run import report
 
 
 def mounts_without_a_fence(patch):
@@ -221,15 +221,9 @@ PLANTED = [
 """Each with the rule that it breaks, and the faults and the service that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
-    sound = story(faults, service)
-    assert not sound.violations, report(sound)
-    plant(monkeypatch)
-    broken = story(faults, service)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), broken.violations
+@pytest.mark.parametrize("row", one_in(6, PLANTED), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    assert_is_found(monkeypatch, story, *row)
 
 
 def test_the_page_lists_the_bugs():

@@ -3,6 +3,7 @@
 import pytest
 
 from holdfast.core.conditions.codes import Code
+from tests.sampling import sample
 from tests.simulation.parts.replicated.condition_judge import StorageConditionJudge
 from tests.simulation.parts.replicated.driver import Moment
 from tests.simulation.parts.replicated.stories import POWER_LOST, story
@@ -36,12 +37,13 @@ def test_a_failover_is_launched_in_the_step_that_decides_it():
     assert len(times(outcome, "LAUNCH db-0 sim__db-0-init")) == outcome.counts["fenced"] == 1
 
 
-@pytest.mark.parametrize("fault", ["frozen", "cut_from_master"])
+@pytest.mark.parametrize("fault", sample(["frozen", "cut_from_master"]))
 def test_a_machine_that_still_has_the_volume_is_fenced(fault):
     outcome = told(f"40:on/{fault}:900")
     assert (hosts(outcome), outcome.counts["fenced"]) == (["host-1", "host-2"], 1)
 
 
+@pytest.mark.slow
 def test_a_lost_zone_is_left():
     assert hosts(told("40:on/zone_lost:900")) == ["host-1", "host-2"]
 
@@ -60,7 +62,8 @@ def test_nothing_fails_over_in_a_disaster():
     assert all(at >= over for at in times(outcome, " leaves host-"))
 
 
-@pytest.mark.parametrize("moment", ["lost", "failed_over", "launched", "fenced", "mounted"])
+@pytest.mark.slow
+@pytest.mark.parametrize("moment", sample(["lost", "failed_over", "launched", "fenced", "mounted"]))
 def test_the_scheduler_may_die_at_any_moment_of_a_failover(moment):
     outcome = told(f"30:{Moment(moment)}/kill:0,{POWER_LOST}")
     assert (hosts(outcome), outcome.counts["failovers"]) == (["host-1", "host-2"], 1)
@@ -72,6 +75,7 @@ def test_an_agent_without_the_driver_is_passed_over():
     assert hosts(outcome)[-1] in ("host-4", "host-5")
 
 
+@pytest.mark.slow
 def test_nothing_is_mounted_while_the_fence_is_not_confirmed():
     outcome = told("39:on/short_block:0,40:on/frozen:900", patience=300.0)
     assert times(outcome, "does not confirm that it blocks")
@@ -84,6 +88,7 @@ def test_a_slow_replay_is_waited_for_on_its_agent():
     assert hosts(outcome) == ["host-1", "host-2"]
 
 
+@pytest.mark.slow
 def test_a_cut_from_the_storage_alone_fails_nothing_over():
     assert hosts(told("40:on/cut_from_storage:500")) == ["host-1"]
 
@@ -91,14 +96,15 @@ def test_a_cut_from_the_storage_alone_fails_nothing_over():
 # -- moves ----------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("order", ["pod_move", "empty_host"])
+@pytest.mark.parametrize("order", sample(["pod_move", "empty_host"]))
 def test_a_move_only_detaches_and_attaches(order):
     outcome = told(f"40:{order}:0")
     assert (hosts(outcome), outcome.counts["fenced"]) == (["host-1", "host-2"], 0)
     assert not [word for word in ("copy", "copied", "rsync", "kept") if times(outcome, word)]
 
 
-@pytest.mark.parametrize("moment", ["stopped", "switched"])
+@pytest.mark.slow
+@pytest.mark.parametrize("moment", sample(["stopped", "switched"]))
 def test_a_move_outlasts_its_scheduler(moment):
     assert hosts(told(f"30:{moment}/kill:0,40:pod_move:0")) == ["host-1", "host-2"]
 
@@ -122,12 +128,13 @@ def test_a_clone_is_not_prepared_again():
     assert not times(told("40:on/power_lost:0", "clone"), "LAUNCH db-0 sim__db-0-init")
 
 
-@pytest.mark.parametrize("fault", ["image_deleted", "claim_deleted"])
+@pytest.mark.parametrize("fault", sample(["image_deleted", "claim_deleted"]))
 def test_nothing_starts_in_place_of_a_missing_volume(fault):
     outcome = told(f"39:{fault}:0,{POWER_LOST}")
     assert times(outcome, " mounts ")[1] > times(outcome, "operator: pod replace db-0")[0]
 
 
+@pytest.mark.slow
 def test_the_remedy_for_another_image_names_the_class():
     outcome = told(f"39:image_replaced:0,40:snapshot:0,{POWER_LOST}")
     assert times(outcome, "`holdfast storage accept fast holdfast.sim.")
@@ -138,7 +145,7 @@ def test_the_volume_of_another_installation_needs_a_decision():
     assert times(outcome, " mounts ")[0] > times(outcome, "operator: volumes forget twin-1")[0]
 
 
-@pytest.mark.parametrize("pick", range(3), ids=["running", "stopped", "cut off"])
+@pytest.mark.parametrize("pick", sample(range(3), 1), ids=["running", "stopped", "cut off"])
 def test_lost_records_are_rebuilt(pick):
     outcome = told(f"40:rebuild:{pick}", "single", patience=10.0)
     assert "rebuilt records" in outcome.seen
@@ -155,6 +162,7 @@ def test_an_uninstall_destroys_the_volumes_also_of_a_lost_machine():
     assert outcome.counts["destroyed"] == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slow", ["", "199:slow_replays:0,"])
 def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch, slow):
     judged, texts = StorageConditionJudge._judge, []
