@@ -435,6 +435,9 @@ class World:
             if any(each.id == volume for each in left.reservation.volumes):
                 together = left.group is not None and not alone
                 return left.pod, left.former.type if together else ""
+        known = self.newest.view.replicas.volumes.get(volume)
+        if known and known.group is not None and not alone:
+            return known.pod, known.pod.rpartition("-")[0]
         return (self.storage.owner(volume) if self.storage else ""), ""
 
     def _given_back(self, pod: str, volume: str, told: "Future[ef.Reply]") -> None:
