@@ -203,6 +203,8 @@ class Rebuilds(Part):
         self.judge.only = ()  # no scheduler has decided these changes
         self._follow_target(own)
         self.judge.stored(own)
+        if world.backups:  # only the records tell `keep` which runs have all instances
+            world.backups.runs.told_made.clear()
         for service in world.services:
             service.judge.only = self._rules
         world._start_again()
