@@ -32,8 +32,8 @@ def crash_on_target(stage):
                 agent.end_task(agent.tasks[known.id], "TASK_FAILED", "exited with status 1: no")
             stage.world.clock.after(0.2, crash)
 
-    def begin(name):
-        crashing.append(name)
+    def begin(reached):
+        crashing.append(reached.instance)
         stage.world.clock.after(0.2, crash)
 
     stage.world.when(Moment.SWITCHED, begin)

@@ -1,6 +1,5 @@
 """Bad states of replicated volumes and of their storage."""
 
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 from math import inf
@@ -22,19 +21,11 @@ STATES = Table()
 
 VOLUME = {"path": "data", "type": "REPLICATED", "size": 1000, "storage": "fast"}
 
-_TIME = ThreadPoolExecutor(1, "simulated-time")
-"""Attaches and requests are greenlets, which stay in one thread. Both tests and the API let time
-pass."""
-
 
 def begin(stage, pod=None, **of_volume):
     """Begin to install one instance with a replicated volume."""
     spec = definition(pod={"count": 1, **(pod or {})}, task={"volume": {**VOLUME, **of_volume}})
     stage.begin(spec, 6, Storage())
-    run_until = stage.world.clock.run_until
-    stage.patch.setattr(
-        stage.world.clock, "run_until", lambda *until: _TIME.submit(run_until, *until).result()
-    )
 
 
 def install(stage, pod=None, **of_volume):

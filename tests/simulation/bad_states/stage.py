@@ -7,12 +7,17 @@ the answers of instances and the look at the repository are made up.
 
 import datetime
 import queue
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from types import SimpleNamespace
 
 import yaml
 
+from holdfast.api.routes import hosts
+from holdfast.api.routes.hosts import CATCH_UP_SECONDS
 from holdfast.core import events as ev
 from holdfast.core.conditions.summary import conditions
 from holdfast.daemon.vitals import Monitor
@@ -43,6 +48,8 @@ NAME = "sim"
 
 TICK_SECONDS, LONG_TICK_SECONDS = 5.0, 25.0
 """The second is for waits of an hour. It is less than a stalled scheduler needs."""
+
+_TIME = ThreadPoolExecutor(1, "simulated-time")
 
 ROUTES = Routes(
     (
@@ -78,6 +85,13 @@ def definition_text(pod=None, task=None, tasks=None, **top):
         **top,
     }
     return yaml.dump(whole, Dumper=yaml.CSafeDumper, sort_keys=False)
+
+
+def _in_one_thread(function, *arguments):
+    """Simulated processes are greenlets, which stay in one thread. Tests and the API run them."""
+    if threading.current_thread().name.startswith("simulated-time"):
+        return function(*arguments)
+    return _TIME.submit(function, *arguments).result()
 
 
 def soon(done):
@@ -211,6 +225,7 @@ class Stage:
             patch.setattr(module, "sleep", self.wait)
         for module in (move, polling, watch):
             patch.setattr(module, "monotonic", steady.monotonic)
+        patch.setattr(hosts, "CATCH_UP_SECONDS", 0.0)  # `Source.post` waits instead
         patch.setattr(announcer, "time", steady)
         patch.setattr(sender, "time", steady)
         patch.setattr(sender, "FIRST_RETRY_SECONDS", 0.002)
@@ -236,11 +251,12 @@ class Stage:
     def begin(self, spec, machines=6, *parts):
         """Start a world with these parts."""
         self.world = World(0, spec, machines, parts=[_Staged(self), *parts])
+        self.world.clock.run_until = partial(_in_one_thread, self.world.clock.run_until)
 
     def close(self):
         if self.world is not None:
             self.scheduler.stop()
-            self.world.close()
+            _in_one_thread(self.world.close)
 
     @property
     def scheduler(self):
@@ -290,7 +306,7 @@ class Stage:
 
 class Source:
     """The engine of the present stage, for one API that serves all stages. While the API waits
-    for the answer to a command, the simulated time goes on."""
+    for an echo or the answer to a command, the simulated time goes on."""
 
     stage: Stage
 
@@ -307,6 +323,11 @@ class Source:
         world = self.stage.world
         told = state(world.master, world.target, world.records.recorded_tasks)
         return parse_state(told, frozenset(roles))
+
+    def post(self, event):
+        clock, since = self.stage.world.clock, self.vitals().now
+        self.stage.scheduler.post(event)
+        clock.run_until(clock.now + CATCH_UP_SECONDS, lambda: self.view.heard_until >= since)
 
     def command(self, command):
         return self.order(lambda id_: replace(command, id=id_))

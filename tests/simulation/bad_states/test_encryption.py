@@ -210,7 +210,7 @@ def test_nothing_says_that_data_is_kept_when_older_records_have_a_shredded_volum
     for agent in (source, stage.agent()):
         agent.power_off()
     world.keys.shred(former)
-    stage.until(lambda: world.shredded)
+    stage.until(lambda: world.keys.shredded)
     stage.scheduler.die()
     world.records.raw.clear()
     world.records.raw.update(older)
