@@ -17,7 +17,7 @@ def refusal(line):
     command, context = main, None
     try:
         while isinstance(command, click.Group) and arguments:
-            context = click.Context(command, context, name)
+            context = click.Context(command, context, name, **command.context_settings)
             name, command, arguments = command.resolve_command(context, arguments)
         command.make_context(name, arguments, context)
     except click.ClickException as error:

@@ -59,11 +59,12 @@ def parse(words: list[str], whole: bool) -> None:
     """Raise UsageError unless `holdfast` has this command. If not `whole` it may lack arguments."""
     command: click.Command = main
     rest = words[1 : words.index("--") if "--" in words else None]
+    context = click.Context(main, **main.context_settings)  # click caches the options for help
     while isinstance(command, click.Group):
-        context = click.Context(command, allow_interspersed_args=False)
+        context = click.Context(command, context, allow_interspersed_args=False)
         _, rest, _ = command.make_parser(context).parse_args(rest)
         _, command, rest = command.resolve_command(context, rest)
-    context = click.Context(command, **command.context_settings)
+    context = click.Context(command, context, **command.context_settings)
     values, extra, _ = command.make_parser(context).parse_args(rest)
     lacking = [
         each.name
