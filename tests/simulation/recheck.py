@@ -27,7 +27,7 @@ from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.plans import waiters
 from holdfast.core.plans.by_name import PlansByName
-from holdfast.core.plans.claims import is_recoverys
+from holdfast.core.plans.claims import is_recoverys, turn_shares
 from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
 from holdfast.core.plans.due_stops import DueStops
@@ -94,7 +94,15 @@ class ForgetfulAgenda(PlanCoordinator):
                 [step for step in self._candidates[plan.name] if step.pod == name],
             )
             for plan in self._plans
-        ]
+            if not has_runs(plan.name)
+        ] + self._turns(name)
+
+    def _turns(self, name: str) -> list[Share]:
+        """Return the shares of backups and their checks, which no plan decides on."""
+        pod = self._ledger.pods.get(name)
+        has_turn = name in self._ledger.turns and pod is not None and pod.tasks
+        shares = turn_shares(self._ledger, pod) if has_turn else ()
+        return [(plan, [] if is_recoverys(self._ledger, name) else steps) for plan, steps in shares]
 
     def note_progress(self, errors: tuple[str, ...]) -> bool:
         for plan in self._plans:

@@ -491,7 +491,8 @@ class Scheduler:
     # -- the loop -----------------------------------------------------------------------------
 
     def post(self, event: ev.Event) -> None:
-        self._last_event = self._clock.now
+        if not isinstance(event, ev.RoleAnswered | ev.Tick):  # these also come when all is quiet
+            self._last_event = self._clock.now
         self._inbox.append(event)
         self._cycle_soon(0.001, 0.05)
 
