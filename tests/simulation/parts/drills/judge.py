@@ -250,6 +250,9 @@ class DrillJudge:
                 self._judge_stops(truth, service, pods_before)
 
     def _stored(self, service, run: DrillRun) -> None:
+        self._world.reached(run.phase, Reached(delay=lambda pick: DELAYS[pick // 1000 % 5]))
+        if self._world.judge.only is not None:
+            return
         truth = self.runs.get(run.id)
         was_running = truth is None or truth.run.is_running
         truth = truth or self._new(service, run)
@@ -260,7 +263,6 @@ class DrillJudge:
             self._violate("UNDONE", truth, "says that its fault is over, which still holds")
         if was_running and not run.is_running:
             self._judge_the_verdict(truth)
-        self._world.reached(run.phase, Reached(delay=lambda pick: DELAYS[pick // 1000 % 5]))
 
     def _new(self, service, run: DrillRun) -> Truth:
         drills, others = service.target.drills, self._running()
