@@ -131,6 +131,14 @@ class ByExecutor(Means):
             scene.judge(Check.UNDONE, False, text)
         return scene.has(Check.UNDONE)
 
+    def conclude(self) -> None:
+        """A move, a backup or an operator may have stopped the target, which is no failure."""
+        scene, run = self.scene, self.scene.run
+        is_unseen = run.expects_failure and run.noticed_at is None and not scene.is_cut_short
+        is_early = (run.undone_at or scene.now) < (run.deadline or 0.0) - REBOOT_SECONDS
+        if is_unseen and is_early and not any(map(scene.tasks_at, run.targets)):
+            scene.stop("its target was stopped for another reason, before the fault could show")
+
     def _reboots(self) -> bool:
         scene, run = self.scene, self.scene.run
         in_time = scene.now < run.phase_at + REBOOT_SECONDS and run.phase_at < (run.deadline or 0.0)
