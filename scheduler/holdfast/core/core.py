@@ -80,6 +80,7 @@ class Core:
             self._parts.reconciler.take_over(former._parts.reconciler)
         self._parts.gate.leaders.switchovers.take_over(former._parts.gate.leaders.switchovers)
         self._parts.gate.drilled = former._parts.gate.drilled
+        self._parts.gate.drill_pauses_growth = former._parts.gate.drill_pauses_growth
         self._parts.gate.overdue.take_over(former._parts.gate.overdue)
         self._parts.tasks.take_over(former._parts.tasks)
         self._inherited = former._viewed
@@ -435,7 +436,7 @@ class Core:
         parts.gate.leaders.step(parts.gate.reconciled, now)
         if session.connected:
             parts.renewal.step(now)
-            if not parts.gate.drilled:  # a drill may have filled a volume
+            if not parts.gate.drill_pauses_growth:  # it may have filled a volume
                 parts.growth.step(now)
         give_way_to_restores(self.ledger, now)
         if parts.storage.prepare(now):

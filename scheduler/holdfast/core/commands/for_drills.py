@@ -42,9 +42,10 @@ class ForDrills:
         for name in names:
             self._gate.checks.done(name)
 
-    def hold(self, names: frozenset[str]) -> None:
+    def hold(self, names: frozenset[str], pauses_growth: bool) -> None:
         """Keep other instances from being stopped on purpose while a drill has taken these."""
         self._gate.drilled = names
+        self._gate.drill_pauses_growth = pauses_growth or bool(names)
         if not names:
             for name in self._ledger.instance_names():
                 self._ledger.look_again(name)

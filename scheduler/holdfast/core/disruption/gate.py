@@ -178,6 +178,7 @@ class Gate:
         self.deactivated: Mapping[str, float] = {}
         self.drilled: frozenset[str] = frozenset()
         """The instances that the fault of a drill has taken. Their tasks may still look well."""
+        self.drill_pauses_growth = False
 
     def denial(self, request: StopRequest, now: float) -> Denial | None:
         """Return why the instance must not stop. After None, stop it and call `checks.done`."""

@@ -42,11 +42,15 @@ class Drill:
     def holds(self) -> bool:
         """Whether the targets count as down for the gate, whatever their tasks report."""
         run = self.scene.run
-        if run.spec.fault is Fault.FILL_VOLUME and run.phase is Phase.RECOVERING:
-            return True  # a rule must not grow the volume by its last measurement
         if run.phase is Phase.RECOVERING and self.scene.services and self.means.why_unsettled():
             return True
         return run.phase in (Phase.FAULT, Phase.UNDOING) and run.spec.fault not in kinds.WORK
+
+    @property
+    def has_filled(self) -> bool:
+        """Whether a volume is free again, but a rule could grow it by its last measurement."""
+        run = self.scene.run
+        return run.spec.fault is Fault.FILL_VOLUME and run.phase is Phase.RECOVERING
 
     def stop(self, by: str) -> str:
         """Carry out `drill stop`, and return the answer."""

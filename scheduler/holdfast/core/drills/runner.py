@@ -106,9 +106,14 @@ class DrillRunner:
             hit = rails.bystanders(self._views(now), scene.name, run.spec, run.hosts, run.zone)
             held = {name: frozenset(names) for name, names in hit.items()}
             held[scene.name] = frozenset(run.instances)
+        elif self._drill is not None and self._drill.has_filled:
+            held = {self._drill.scene.name: frozenset()}
+        if held == self._held:
+            return set()
         changed = {name for name in (*held, *self._held) if name in self._services}
+        has_filled = self._drill is not None and self._drill.has_filled
         for name in changed:
-            self._services[name].core.drills.hold(held.get(name, frozenset()))
+            self._services[name].core.drills.hold(held.get(name, frozenset()), has_filled)
         self._held = held
         return changed
 

@@ -46,6 +46,7 @@ class Shape:
     check: bool = False
     moves: bool = False
     restarts: bool = False
+    grows: bool = False
     drills: bool = True
     optional: bool = False
     hours: str = ""
@@ -80,6 +81,7 @@ class Shape:
             "volume": {"path": "data", "type": "ROOT", "size": 100},
             "readiness-check": {"cmd": "ready", "interval": 5, "delay": 0, "timeout": 5},
         }
+        node["volume"] |= {"grow": {"up-to": 1000}} if self.grows else {}
         zones = ["@zone", "LIKE", "zone-[12]"] if self.crowded else ["@zone", "MAX_PER", self.most]
         rules = [["hostname", "UNIQUE"], list(map(str, zones))]
         return {

@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.core.records.drills import Check
 from tests.sampling import sample
+from tests.simulation.parts.drills.executors import DrillExecutor
 from tests.simulation.parts.drills.services import DRILLS, SHAPES, Shape
 from tests.simulation.parts.drills.stories import story
 from tests.simulation.run import briefly
@@ -174,6 +175,32 @@ def test_a_crash_is_no_sign_of_a_freeze(pick):
     (run,) = runs(f"50:run_freeze-task:0,1:fault/leader_crashes:{pick}")
     assert (run.result, run.noticed_at) == ("stopped", None)
     assert "has ended for another reason" in run.stopped
+
+
+@pytest.mark.slow
+def test_a_frozen_task_that_is_stopped_on_purpose_fails_no_drill():
+    (run,) = runs("30:run_long-freeze:0,1:fault/restart_other:3000", "single")
+    assert (run.result, "before the fault could show" in run.stopped) == ("stopped", True)
+
+
+@pytest.mark.slow
+def test_a_drill_that_has_filled_a_volume_does_not_block_the_work_that_it_waits_for():
+    (run,) = runs("70:run_fill-volume:0,1:fault/pod_move:0", "movable")
+    assert (run.result, run.instances) == ("passed", ("db-1",))
+
+
+@pytest.mark.slow
+def test_no_rule_grows_a_filled_volume_before_it_is_measured_again(monkeypatch):
+    real = DrillExecutor._measure
+
+    def late(self, percent):
+        self._clock.after(0.0 if percent else 20.0, lambda: real(self, percent))
+
+    monkeypatch.setattr(DrillExecutor, "_measure", late)
+    monkeypatch.setitem(SHAPES, "three", Shape(grows=True))
+    world = story("50:run_fill-volume:0")
+    (truth,) = world.drills.site.judge.runs.values()
+    assert (truth.run.result, world.newest.ledger.sizes) == ("passed", {})
 
 
 @pytest.mark.slow
