@@ -7,9 +7,19 @@ from tests.simulation.parts.encrypted_replicas.agent import Encrypting
 from tests.simulation.parts.encrypted_replicas.faults import OF_CONVERSIONS
 from tests.simulation.parts.encrypted_replicas.judge import KeyJudge
 from tests.simulation.parts.encryption.part import Keys, after
+from tests.simulation.parts.replicated.judge import id_of
+
+
+def _is_pending(world, machines, condition) -> bool:
+    """svc.yml has changed, or an instance has the plain data of another installation."""
+    used = {id_ for pod in world.newest.view.pods.values() for id_ in pod.replicated}
+    images = (each for each in world.storage.cluster.images.values() if id_of(each) in used)
+    is_adopted = world.judge.foreign and any(not each.content.policy for each in images)
+    return is_adopted or after("other_encryption", "restored_in_update")(world)
+
 
 CAUSES = {
-    Code.ENCRYPTION_PENDING: after("other_encryption", "restored_in_update"),
+    Code.ENCRYPTION_PENDING: _is_pending,
     Code.VOLUME_KEY_MISSING: after("short_secret"),
 }
 

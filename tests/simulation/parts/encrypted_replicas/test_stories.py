@@ -70,3 +70,9 @@ def test_a_failover_and_a_new_key():
     outcome = sound(f"{NEW_KEY},90:pod_failover_forced:0,100:shred:0", "converted replicated")
     assert {"replicated to replicated", "a shredded key"} <= outcome.seen
     assert outcome.counts["failovers"] == 1
+
+
+@pytest.mark.slow
+def test_the_plain_volume_of_another_installation_is_adopted_with_a_warning():
+    outcome = sound("0.1:twin:1,30:restore_volume:1")
+    assert has(outcome, "db-0 starts on volume twin-1. WARNING: it is NOT encrypted")
