@@ -116,7 +116,7 @@ def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
     """
     ledger = book.ledger
     record = ledger.backups.get(book.task)
-    last = {left.pod: left for left in sorted(_left(ledger), key=lambda left: left.at)}
+    last = {left.pod: left for left in sorted(_left(ledger, now), key=lambda left: left.at)}
     for name, left in last.items():
         wanted = record is not None and name in record.made and ledger.rank(name) is not None
         if left.code in STARTS_EMPTY and left.volume and wanted:
@@ -138,7 +138,7 @@ class _Left(NamedTuple):
     volume: str
 
 
-def _left(ledger: Ledger) -> Iterator[_Left]:
+def _left(ledger: Ledger, now: float) -> Iterator[_Left]:
     for each in ledger.retired.values():
         if each.reason.code not in OF_MOVES and not each.former.replicated:
             volumes = each.reservation.volumes if each.former.source is None else ()
@@ -146,4 +146,5 @@ def _left(ledger: Ledger) -> Iterator[_Left]:
     for id_, volume in sorted(ledger.replicas.volumes.items()):
         if (left := volume.left) is not None and not volume.foreign:
             has_data = volume.used and not (left.partial or volume.destroy)
-            yield _Left(volume.pod, left.at, left.reason.code, id_ if has_data else "")
+            at = left.at or now  # it gets its time only later in the step
+            yield _Left(volume.pod, at, left.reason.code, id_ if has_data else "")

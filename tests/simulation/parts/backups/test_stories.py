@@ -110,3 +110,10 @@ def test_a_task_applies_its_own_changed_secret_to_restored_data():
 def test_restored_data_is_prepared_only_if_the_operator_restarts_that_step():
     assert "db-0-init" not in since_the_restore("mixed of backups triggers", "220:plan_restart:0")
     assert "db-0-init" in since_the_restore("mixed of backups triggers", "220:plan_restart:7")
+
+
+def test_a_replicated_volume_that_is_left_in_this_step_has_not_been_left_since_1970():
+    story = "70:backup_now:0,170:replace_empty:0,170:backup_now:0"
+    world = briefly(2, story, 10.0, "mixed of backups replicated")
+    assert not world.judge.violations
+    assert "db-0 was replaced with empty volumes" in str(conditions(world.newest.view))
