@@ -164,6 +164,10 @@ class StandbyWorld(World):
         self.clock.run_until(self.clock.now + 0.06)
         self.newest.seals = False  # type: ignore[attr-defined]
 
+    def lose_calls(self) -> None:
+        """The leader's first questions do not reach the master."""
+        self.newest.faults.calls += [("lost", 0.0)] * 100
+
     def end_tasks(self) -> None:
         """All tasks fail, so that only offers can tell of their volumes."""
         for agent in self.agents:

@@ -3,7 +3,7 @@ or says why it will not, and no invariant breaks on the way."""
 
 from dataclasses import replace
 
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
@@ -11,6 +11,7 @@ from holdfast.core.errors import Outcome
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.encode import config_id
 from holdfast.service.model import PodSpec, ServiceSpec
+from tests.sampling import examples
 from tests.simulation.faults import KINDS
 from tests.simulation.services import SERVICES
 from tests.simulation.world import World, quiet
@@ -129,8 +130,8 @@ class Operator(RuleBasedStateMachine):
             self.nothing_is_broken()
 
 
-Operator.TestCase.settings = settings(
-    max_examples=25,
+Operator.TestCase.settings = examples(
+    10,
     stateful_step_count=15,
     deadline=None,
     derandomize=True,

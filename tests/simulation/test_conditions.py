@@ -9,6 +9,7 @@ from holdfast.core.conditions import backups, checks, cluster, instances, plans,
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.records.backups import FindingKind
 from holdfast.core.tasks import reports
+from tests.sampling import sample
 from tests.simulation.condition_judge import ConditionJudge
 from tests.simulation.faults import Fault
 from tests.simulation.fixed_sets import MANY
@@ -113,28 +114,40 @@ def told(name, patch):
     patch.setattr(ConditionJudge, "closely_until", story[-1][0] + 30.0)
     faults = [Fault(*each) for each in story if each[1] != "wait"]
     patience = story[-1][0] - faults[-1].at + 30.0
-    return run(SCHEDULED if service == "backups" else 5, faults, patience, service)
+    return run(SCHEDULED if service == "backups" else 5, faults, patience, service, is_brief=True)
 
 
-@pytest.mark.parametrize("story", STORIES)
+@pytest.mark.parametrize("story", sample(STORIES, "outage", "forced", "no backups"))
 def test_a_story_ends_well(story, monkeypatch):
     outcome = told(story, monkeypatch)
     assert not outcome.violations, report(outcome, 40)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("plant", "story", "rule"), PLANTED)
 def test_planted_bug_is_found(plant, story, rule, monkeypatch):
+    def end_the_run(judge, invariant, text):
+        if invariant == rule:
+            judge._world.judge.violate(invariant, text)
+
+    monkeypatch.setattr(ConditionJudge, "_violate", end_the_run)
     plant(monkeypatch)
     assert rule in [text.partition(":")[0] for text in told(story, monkeypatch).violations]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("service", [*SERVICES, *DATABASES, MANY])
+@pytest.mark.parametrize(
+    "service",
+    [
+        each if each in ("sidecar", "canary") else pytest.param(each, marks=pytest.mark.long)
+        for each in (*SERVICES, *DATABASES, MANY)
+    ],
+)
 def test_updates_and_restarts_on_request_need_nobody(service, monkeypatch):
     monkeypatch.setattr(ConditionJudge, "closely_until", 700.0)
     kinds = ("update", "pod_restart") * 3
     faults = [Fault(200.0 + 70.0 * n, kind, 1237 * n) for n, kind in enumerate(kinds)]
-    outcome = run(1, faults, 120.0, service)
+    outcome = run(1, faults, 30.0, service, is_brief=True)
     assert not outcome.violations, report(outcome, 40)
 
 

@@ -18,7 +18,7 @@ def launches(trace: tuple[str, ...], since: float) -> list[str]:
 
 def after(service: str, *faults: Fault, seed: int = 3) -> list[str]:
     """What is launched once the first fault has come, up to the end of the run."""
-    outcome = run(seed, faults, patience=400.0, service=service)
+    outcome = run(seed, faults, patience=60.0, service=service, is_brief=True)
     assert not outcome.violations, outcome.violations
     return launches(outcome.trace, faults[0].at if faults else 0.0)
 
@@ -39,6 +39,7 @@ def test_hdfs_is_deployed_in_the_order_of_its_plan() -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pick", "launched"),
     [
@@ -56,6 +57,7 @@ def test_hdfs_replaces_by_its_steps(pick: int, launched: list[str], crash: int |
     assert after("hdfs", *faults) == launched
 
 
+@pytest.mark.slow
 def test_name_nodes_lost_together_come_back_each_in_its_way() -> None:
     """One for good, while an agent's failure takes the other along for a while."""
     found = after("hdfs", Fault(AT, "pod_replace", NAME_1), Fault(AT + 1.0, "task_crash", 3))
@@ -64,6 +66,7 @@ def test_name_nodes_lost_together_come_back_each_in_its_way() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_an_update_of_hdfs_takes_the_second_name_node_first() -> None:
     """Without formatting or bootstrapping anything again."""
     found = after("hdfs", Fault(AT, "update", 21))  # of all pods, in their environment
@@ -78,6 +81,7 @@ def test_cassandra_is_deployed_one_node_after_the_other() -> None:
     assert after("cassandra") == [f"node-{n}-server" for n in range(4)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("crash", [None, 4])
 def test_a_new_seed_restarts_the_others_one_after_the_other(crash: int | None) -> None:
     faults = [Fault(AT, "pod_replace", NODE_0)]
@@ -86,6 +90,7 @@ def test_a_new_seed_restarts_the_others_one_after_the_other(crash: int | None) -
     assert after("cassandra", *faults) == [f"node-{n}-server" for n in range(4)]
 
 
+@pytest.mark.slow
 def test_another_new_node_restarts_nobody() -> None:
     assert after("cassandra", Fault(AT, "pod_replace", NODE_3)) == ["node-3-server"]
 

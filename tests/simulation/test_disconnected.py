@@ -1,5 +1,6 @@
 """An agent is away, and Mesos takes long to say so: no further instance is stopped meanwhile."""
 
+import pytest
 from immutables import Map
 
 from holdfast.core.conditions.cluster import of_cluster
@@ -7,6 +8,8 @@ from holdfast.core.disruption.overdue import OverdueReports
 from tests.simulation import broken_guarantees, faults, mesos
 from tests.simulation.faults import Fault
 from tests.simulation.run import report, run
+
+pytestmark = pytest.mark.slow
 
 
 def run_disconnected(monkeypatch):

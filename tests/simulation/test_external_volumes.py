@@ -97,6 +97,7 @@ class Storage(Cluster):
         self.until(lambda: self.launches(name) > before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "pod", [DB, replace(DB, replacement=None), replace(DB, tasks=(WITH_DATA,))], ids=range(3)
 )
@@ -118,12 +119,14 @@ def test_it_goes_on_by_itself_when_the_agent_is_back():
     assert cluster.launches() == 1
 
 
+@pytest.mark.slow
 def test_naming_it_to_give_up_its_data_confirms_it_too():
     cluster = Storage(DB).cut()
     assert cluster.answer(Verb.POD_REPLACE, empty=("db-0",))[0] == 200
     cluster.until(lambda: cluster.launches() == 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("volume", [FENCED, replace(PLAIN, mode=AccessMode.RO)])
 def test_the_policy_replaces_what_cannot_write(volume):
     assert Storage(replace(DB, external_volumes=(volume,))).cut().launches() == 2
@@ -151,6 +154,7 @@ def test_a_replacement_ordered_before_mesos_misses_the_agent_waits():
     cluster.until(lambda: cluster.launches() == 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("task", [BARE, WITH_DATA])
 @pytest.mark.parametrize("replaced_before", [False, True])
 def test_an_agent_back_with_another_id_proves_nothing(task, replaced_before):
@@ -166,6 +170,7 @@ def test_an_agent_back_with_another_id_proves_nothing(task, replaced_before):
     cluster.end()
 
 
+@pytest.mark.slow
 def test_a_confirmation_is_void_once_the_task_is_seen_again():
     cluster = Storage(replace(DB, replacement=None)).cut()
     cluster.old.kill = lambda task_id: None  # it outlasts the restart
@@ -175,6 +180,7 @@ def test_a_confirmation_is_void_once_the_task_is_seen_again():
     cluster.cut().waits()
 
 
+@pytest.mark.slow
 def test_count_lowered_and_raised_again():
     cluster = Storage(DB).cut()
     cluster.change(replace(DB, count=0))
@@ -184,6 +190,7 @@ def test_count_lowered_and_raised_again():
     cluster.goes_on()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after"),
     [
@@ -200,6 +207,7 @@ def test_an_update_does_not_excuse_an_unreachable_task(before, after):
     cluster.waits()
 
 
+@pytest.mark.slow
 def test_fenced_applies_to_running_tasks_without_a_restart():
     cluster = Storage(replace(DB, external_volumes=(UNDECLARED,))).deployed()
     cluster.change(replace(DB, external_volumes=(FENCED,)))
@@ -213,6 +221,7 @@ NAMED = replace(DB, external_volumes=(replace(PLAIN, volume_name="data"),), min_
 RENAMED = replace(NAMED, type="new")
 
 
+@pytest.mark.slow
 def test_a_renamed_pod_waits_for_the_unreachable_instance_with_its_volume():
     cluster = Storage(NAMED).cut()
     cluster.change(RENAMED)
@@ -238,6 +247,7 @@ def test_pods_that_one_definition_lets_share_a_volume_do_not_wait(monkeypatch):
     assert set(cluster.deployed().tasks()) == {"db-0-node", "new-0-node"}
 
 
+@pytest.mark.slow
 def test_a_task_that_runs_once_is_a_writer_too():
     cluster = Storage(replace(DB, tasks=(replace(BARE, goal=Goal.ONCE),)))
     cluster.old.cut_off()
@@ -267,6 +277,7 @@ def test_a_return_to_a_former_volume_waits():
     cluster.goes_on(Verb.POD_RESTART)
 
 
+@pytest.mark.slow
 def test_an_instance_replaced_without_a_confirmation_on_record_still_restarts(monkeypatch):
     """As the records of a release that did not ask."""
     with monkeypatch.context() as patch:
@@ -278,7 +289,9 @@ def test_an_instance_replaced_without_a_confirmation_on_record_still_restarts(mo
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, 4))]
+)
 def test_seeds(seed):
     outcome = run(seed, service=services.EXTERNAL)
     assert not outcome.violations, report(outcome)

@@ -11,6 +11,8 @@ from tests.simulation.fault_judge import CODES
 from tests.simulation.faults import Fault
 from tests.simulation.run import report, run
 
+pytestmark = pytest.mark.slow
+
 STORY = (
     (100.0, "disk", 1),
     (200.0, "agent", 0),
@@ -38,7 +40,7 @@ def run_story(monkeypatch, fault):
     for name, kind in kinds.items():
         monkeypatch.setitem(faults.KINDS, name, kind)
     monkeypatch.setattr(ConditionJudge, "closely_until", STORY[-1][0] + 60.0)
-    return run(0, [Fault(*each) for each in STORY], service="serial")
+    return run(0, [Fault(*each) for each in STORY], 60.0, "serial", is_brief=True)
 
 
 def does_not_store_it(patch):

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.sampling import sample
 from tests.simulation.faults import Fault
 from tests.simulation.fixed_sets import MANY
 from tests.simulation.run import run
@@ -47,8 +48,8 @@ SERIAL = {
     # is back with another id. The new volume is made there, and the former one kept.
     "added-volume-never-made": [
         Fault(60.0, "update", 15),
-        Fault(84.512, "link_reset", 5),
-        Fault(84.6, "power_loss_new_id", 5),
+        Fault(67.626, "link_reset", 5),
+        Fault(67.7, "power_loss_new_id", 5),
     ],
     # The new version crashes four seconds after it is ready. Later the operator goes back.
     "update-that-crashes": [Fault(60.0, "update_badly", 3)],
@@ -95,21 +96,31 @@ SEVERAL = {
     "many-services": [Fault(60.0, "uninstall", 31)],
 }
 
-SCENARIOS = [
-    (name, service, faults)
+NEEDED = {
+    "crash-between-store-and-send": {"nothing was reserved": 1},
+    "added-volume-never-made": {"CREATE on host-6": 3},
+    "growth-dropped": {"dropped RESERVE": 1},
+}
+"""How often the stories that depend on exact times must have these words, also when rewritten."""
+
+SCENARIOS = {
+    name: (service, faults)
     for service, of_it in (
         *(("serial", SERIAL), ("elastic", ELASTIC), ("replacing", REPLACING)),
         *(("volumes", VOLUMES), (MANY, SEVERAL)),
     )
     for name, faults in of_it.items()
-]
+}
 
 
-@pytest.mark.parametrize(("name", "service", "faults"), SCENARIOS, ids=[n for n, *_ in SCENARIOS])
-def test_trace_is_as_recorded(name: str, service: str, faults: list[Fault]) -> None:
+@pytest.mark.parametrize("name", sample(SCENARIOS, "restore", "resize", "uninstall"))
+def test_trace_is_as_recorded(name: str) -> None:
+    service, faults = SCENARIOS[name]
     outcome = run(SEED, faults, patience=300.0, service=service)
     assert not outcome.violations
     trace = "".join(f"{line}\n" for line in outcome.trace)
+    for text, times in NEEDED.get(name, {}).items():
+        assert trace.count(text) >= times, "a fault has missed its moment; give it another time"
     path = GOLDEN / f"{name}.txt"
     if os.environ.get("HOLDFAST_REWRITE_GOLDEN"):
         path.write_text(trace)

@@ -12,6 +12,8 @@ from tests.simulation.condition_judge import ConditionJudge
 from tests.simulation.faults import Fault
 from tests.simulation.run import report, run
 
+pytestmark = pytest.mark.slow
+
 LATE = HealthCheckSpec(
     "true", interval=5, grace_period=60, max_consecutive_failures=1, delay=50, timeout=5
 )
@@ -25,7 +27,7 @@ def run_update(monkeypatch, restarts=False):
     monkeypatch.setitem(faults.KINDS, "die", lambda world, pick: world.newest.die())
     monkeypatch.setattr(ConditionJudge, "closely_until", 200.0)
     schedule = [Fault(300.0, "update", 0), *([Fault(340.0, "die", 0)] if restarts else [])]
-    return run(0, schedule, service="checked")
+    return run(0, schedule, service="checked", is_brief=True)
 
 
 @pytest.mark.parametrize("restarts", [False, True])

@@ -9,6 +9,8 @@ from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.run import report, run
 
+pytestmark = pytest.mark.slow
+
 SECONDS = 300.0
 
 
@@ -40,7 +42,7 @@ def run_lagging(monkeypatch, seed, pods, restarts=False):
         Fault(435.0, "update", 0),
         Fault(400.0 + SECONDS, "lag", 0),
     ]
-    return run(seed, schedule, service="checked"), seen
+    return run(seed, schedule, service="checked", is_brief=True), seen
 
 
 @pytest.mark.parametrize(

@@ -49,10 +49,19 @@ def names(records: Iterable[str], folder: str) -> set[str]:
     return {path.removeprefix(folder) for path in records if path.startswith(folder)}
 
 
-def test_what_was_told_is_what_is_on_record(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        pytest.param(SEEDS[:4], marks=pytest.mark.slow),
+        pytest.param(SEEDS[4:], marks=pytest.mark.long),
+    ],
+)
+def test_what_was_told_is_what_is_on_record(
+    seeds: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(World, "scheduler_type", Telling)
     incidents = 0
-    for seed in SEEDS:
+    for seed in seeds:
         monkeypatch.setattr(Telling, "arrived", [], raising=False)
         outcome = run(seed)
         assert not outcome.violations, report(outcome, 40)
@@ -66,4 +75,4 @@ def test_what_was_told_is_what_is_on_record(monkeypatch: pytest.MonkeyPatch) -> 
         open_ = {key for key, statuses in told.items() if statuses[-1] is Status.FIRING}
         assert waiting or open_ == names(Telling.records, INCIDENTS), seed
         incidents += len(told)
-    assert incidents > 5
+    assert incidents > len(seeds) / 4

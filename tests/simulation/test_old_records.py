@@ -3,6 +3,7 @@
 import pytest
 
 from holdfast.core.records import ledger, load
+from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.run import Outcome, report, run
@@ -38,7 +39,7 @@ def run_with_copies(monkeypatch: pytest.MonkeyPatch, service: str) -> Outcome:
     return run(0, SCHEDULE, service=service, patience=100.0)
 
 
-@pytest.mark.parametrize("service", ["goals", "parallel", "serial"])
+@pytest.mark.parametrize("service", sample(["serial", "goals", "parallel"]))
 def test_what_older_records_do_not_know_is_left_alone(
     monkeypatch: pytest.MonkeyPatch, service: str
 ) -> None:

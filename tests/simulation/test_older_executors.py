@@ -5,6 +5,7 @@ import pytest
 from holdfast.core.plans import actions
 from holdfast.core.plans.older_executor import NO_LACK
 from tests.older_executors import executors_of
+from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.faults import Fault, plan
 from tests.simulation.run import report, run
@@ -26,7 +27,7 @@ def run_upgraded(monkeypatch, version, seed, schedule, service):
         return run(seed, [Fault(UPGRADE, "upgrade", 0), *schedule], service=service)
 
 
-@pytest.mark.parametrize("version", ["0.1.0", "0.2.0"])
+@pytest.mark.parametrize("version", sample(["0.1.0", "0.2.0"]))
 def test_updates_give_no_executor_what_it_would_skip(monkeypatch, version):
     outcome = run_upgraded(monkeypatch, version, 0, UPDATES, "steps")
     assert not outcome.violations, report(outcome, 40)
@@ -34,7 +35,9 @@ def test_updates_give_no_executor_what_it_would_skip(monkeypatch, version):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize(
+    "seed", [0, 1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 8))]
+)
 def test_with_the_faults_of_a_seed(monkeypatch, seed):
     later = [Fault(fault.at + UPGRADE, fault.kind, fault.pick) for fault in plan(seed)]
     schedule = sorted([*UPDATES, *later], key=lambda fault: fault.at)

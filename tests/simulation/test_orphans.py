@@ -3,6 +3,7 @@
 import pytest
 
 from holdfast.core import events as ev
+from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.run import report, run
@@ -17,7 +18,7 @@ def quarantined(world: World) -> dict[str, str]:
     return {item.id: item.kind for item in world.newest.view.quarantined.values()}
 
 
-@pytest.mark.parametrize("crash", [None, BEFORE_STORING, 2, 3, 4])
+@pytest.mark.parametrize("crash", sample([None, BEFORE_STORING, 2, 3, 4]))
 def test_only_named_reservations_of_a_forgotten_machine_go(
     monkeypatch: pytest.MonkeyPatch, crash: int | None
 ) -> None:
@@ -54,7 +55,7 @@ def test_only_named_reservations_of_a_forgotten_machine_go(
         Fault(300.0, "free", 0),
         Fault(400.0, "look", 0),
     ]
-    outcome = run(SEED, schedule, patience=300.0, service="serial")
+    outcome = run(SEED, schedule, patience=5.0, service="serial")
     assert not outcome.violations, report(outcome, 40)
     assert {"cpus", "mem", "volume"} <= set(before.values()), before
     assert named

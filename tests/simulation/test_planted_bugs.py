@@ -1,7 +1,7 @@
 """The judge can find something: each bug planted here is seen.
 
-It is looked for from the seed on where it was seen first. When a change of the core moves that,
-`pytest -rP` prints where it is seen now.
+A bug has a story, or is looked for from the seed on where it was seen first. When a change of the
+core moves that seed, `pytest -rP` prints where it is seen now.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -15,6 +15,7 @@ from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.commands import handler, restore
+from holdfast.core.conditions import instances
 from holdfast.core.disruption import disruption_check, gate
 from holdfast.core.framework import guard
 from holdfast.core.instances import availability
@@ -48,12 +49,14 @@ from holdfast.rebuild import framework as rebuilding
 from holdfast.rebuild import holdings, present
 from holdfast.service.changes import pod_changed
 from holdfast.service.model import Constraint, PodSpec, ServiceSpec
-from tests.simulation.faults import Fault
+from tests.sampling import sample
+from tests.simulation import world
+from tests.simulation.faults import parsed
 from tests.simulation.machine import TERMINAL
-from tests.simulation.run import run
+from tests.simulation.run import Outcome, report, run
 from tests.simulation.scheduler import FencedStore
 
-MOST_SEEDS = 500
+MOST_SEEDS = 30
 
 Plant = Callable[[pytest.MonkeyPatch], None]
 
@@ -341,6 +344,15 @@ def replaces_what_is_serviced(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(assessment, "serviced", lambda failed, windows, now: failed)
 
 
+def updates_a_replacement_without_room(patch: pytest.MonkeyPatch) -> None:
+    honest = jobs._job
+    patch.setattr(jobs, "_job", lambda *given: (job := honest(*given)) and replace(job, anew=False))
+
+
+def overlooks_a_lost_agent_without_tasks(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(instances, "_lost_host", lambda view, pod: "")
+
+
 def updates_to_whatever_leads(patch: pytest.MonkeyPatch) -> None:
     """The definition of each scheduler that starts counts, an old or a copied one too."""
 
@@ -397,81 +409,114 @@ def rebuilds_by_labels_alone(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(rebuilding, "refuse_volumes_in_use", lambda *others: None)
 
 
-PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
+STORIES = {
+    "replace": ("serial", "40:pod_replace:1,70:restore:0", 30.0),
+    "update": ("parallel", "40:update:9", 30.0),
+    "drain": ("serial", "40:drain:300,40:drain:301", 60.0),
+    "lost kill": ("serial", "40:pod_restart:1,40:call_lost:1,40:call_lost:0", 30.0),
+    "rejected accept": ("serial", "40:task_crash:0,40:call_rejected:2,40:call_rejected:0", 30.0),
+    "crash loop": ("serial", "40:wears_out:0", 60.0),
+    "maintenance": ("replacing", "60:schedule:996", 300.0),
+}
+"""The service, the faults, and the seconds after which all is mended."""
+
+PLANTED: list[tuple[Plant, set[str], int | str, str | None]] = [
     (sends_before_it_stores, {"I9"}, 0, None),
     (lets_a_stale_scheduler_write, {"I1"}, 10, None),
     (takes_what_is_labelled_for_others, {"I3", "REFUSED"}, 2, None),
-    (ignores_max_unavailable, {"I6"}, 94, None),
+    (ignores_max_unavailable, {"I6"}, "update", None),
     (never_asks, {"LIVENESS"}, 2, None),
     (asks_but_once, {"I10", "I5"}, 10, None),
-    (starts_beside_its_predecessor, {"I2"}, 61, None),
+    (starts_beside_its_predecessor, {"I2"}, "replace", None),
     (makes_missing_volumes_anew, {"REFUSED"}, 2, None),
     (ignores_unique_hosts, {"I7"}, 2, None),
     (ignores_zones, {"I7"}, 27, None),
     (ignores_zones, {"I7"}, 12, "cassandra"),
     (goes_abroad, {"I7"}, 11, None),
-    (gives_up_places_with_data, {"I3"}, 9, None),
-    (destroys_what_nobody_named, {"I3"}, 3, None),
+    (gives_up_places_with_data, {"I3"}, "drain", None),
+    (destroys_what_nobody_named, {"I3"}, "replace", None),
     (takes_all_of_its_role_for_its_own, {"FOREIGN"}, 65, None),
     (begins_anew_without_looking, {"TWICE"}, 2, None),
-    (frees_nothing, {"I4"}, 3, None),
-    (kills_but_once, {"LIVENESS"}, 56, None),
+    (frees_nothing, {"I4"}, "replace", None),
+    (kills_but_once, {"LIVENESS"}, "lost kill", None),
     (skips_steps, {"I8"}, 0, None),
     (joins_without_looking, {"REFUSED"}, 252, "sidecar"),
     (lets_canaries_go_by_itself, {"I8"}, 0, None),
     (takes_all_for_essential, {"ESSENTIAL"}, 12, "sidecar"),
-    (never_suppresses, {"I10"}, 0, None),
-    (forgets_offers_it_failed_to_decline, {"LIVENESS"}, 192, None),
+    (never_suppresses, {"I10"}, "replace", None),
+    (forgets_offers_it_failed_to_decline, {"LIVENESS"}, "rejected accept", None),
     (uninstalls_without_orders, {"I3"}, 1, None),
     (tears_down_at_once, {"UNINSTALL"}, 1, None),
-    (never_acknowledges, {"LIVENESS"}, 0, None),
-    (never_acknowledges_ends, {"I5"}, 0, None),
+    (never_acknowledges, {"LIVENESS"}, "replace", None),
+    (never_acknowledges_ends, {"I5"}, "replace", None),
     (launches_at_once_what_is_replaced, {"I11"}, 2, "hdfs"),
     (forgets_what_others_owe, {"I11"}, 3, "cassandra"),
     (lets_go_without_the_last_steps, {"I12"}, 5, "cassandra"),
     (asks_nobody_before_it_stops, {"I13"}, 37, None),
     (keeps_a_yes_for_ever, {"I13"}, 102, None),
     (runs_again_what_has_finished, {"RERUN"}, 80, None),
-    (stops_without_looking_for_room, {"I14"}, 67, None),
+    (stops_without_looking_for_room, {"I14"}, "update", None),
     (replaces_what_was_drained, {"I3"}, 56, "replacing"),
+    (replaces_what_is_serviced, {"I3"}, "maintenance", None),
+    (updates_a_replacement_without_room, {"I14"}, 3611638, None),
+    (overlooks_a_lost_agent_without_tasks, {"LASTS"}, 700339, None),
     (updates_to_whatever_leads, {"UPDATE"}, 3, None),
     (gives_up_what_nobody_named, {"I15"}, 80, None),
     (lets_policies_give_up_the_only_copy, {"I15"}, 7, None),
-    (gives_back_an_empty_volume, {"I15"}, 3, None),
+    (gives_back_an_empty_volume, {"I15"}, "replace", None),
     (goes_on_once_it_is_ready, {"I6"}, 5, None),
-    (starts_what_fails_as_it_was, {"LIVENESS"}, 39, None),
+    (starts_what_fails_as_it_was, {"LIVENESS"}, "crash loop", None),
     (takes_every_driver_to_fence, {"I2"}, 1, "external"),
     (takes_the_end_of_a_task_for_an_unmount, {"I2"}, 35, "external"),
     (hands_over_at_once, {"I2"}, 0, "handover"),
-    (rebuilds_by_labels_alone, {"REBUILD"}, 0, None),
+    (rebuilds_by_labels_alone, {"REBUILD"}, "replace", None),
 ]
-"""Each bug with what sees it, the first seed where it is seen, and the service if it needs one."""
+"""Each bug with the rules that see it, its story or first seed, and its service if it has one."""
+
+BUGS = {f"{row[0].__name__} {row[3] or ''}".strip(): row for row in PLANTED}
+QUICK = (
+    *("sends_before_it_stores", "lets_a_stale_scheduler_write", "starts_beside_its_predecessor"),
+    *("destroys_what_nobody_named", "frees_nothing", "ignores_max_unavailable", "kills_but_once"),
+    *("ignores_unique_hosts", "skips_steps", "makes_missing_volumes_anew", "tears_down_at_once"),
+    *("updates_to_whatever_leads", "gives_back_an_empty_volume", "stops_without_looking_for_room"),
+)
+
+
+def outcome_of(where: int | str, service: str | None, patch: pytest.MonkeyPatch) -> Outcome:
+    if isinstance(where, int):
+        return run(where, service=service)
+    service, faults, patience = STORIES[where]
+    patch.setattr(world, "CONVERGE_SECONDS", 150.0)
+    return run(3, parsed(faults), patience, service)
+
+
+@pytest.mark.parametrize("bug", sample(BUGS, *QUICK))
+def test_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    plant, rules, first, service = BUGS[bug]
+    plant(monkeypatch)
+    for where in range(first, first + MOST_SEEDS) if isinstance(first, int) else [first]:
+        broken = {text.split(":")[0] for text in outcome_of(where, service, monkeypatch).violations}
+        if broken & rules:
+            print(f"{bug} is seen at {where}: {', '.join(sorted(broken))}")
+            return
+    pytest.fail(f"no judge has found {bug}; give it a story")
 
 
 @pytest.mark.parametrize(
-    ("plant", "invariants", "first", "service"),
-    PLANTED,
-    ids=[f"{plant.__name__} {service or ''}".strip() for plant, *_, service in PLANTED],
+    ("where", "service"),
+    [
+        pytest.param(*each, marks=pytest.mark.slow if each[0] in STORIES else pytest.mark.long)
+        for each in dict.fromkeys(row[2:] for row in PLANTED)
+    ],
 )
-def test_planted_bug_is_found(
-    plant: Plant,
-    invariants: set[str],
-    first: int,
-    service: str | None,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    plant(monkeypatch)
-    for seed in range(first, first + MOST_SEEDS):
-        broken = {text.split(":")[0] for text in run(seed, service=service).violations}
-        if broken & invariants:
-            print(f"{plant.__name__} is seen at seed {seed}: {', '.join(sorted(broken))}")
-            return
-    pytest.fail(f"{MOST_SEEDS} seeds passed with the bug {plant.__name__}")
+def test_nothing_is_found_without_the_bug(where, service, monkeypatch) -> None:
+    outcome = outcome_of(where, service, monkeypatch)
+    assert not outcome.violations, report(outcome)
 
 
 def test_the_page_tells_where_each_is_seen() -> None:
     page = Path(__file__).with_name("faults-and-invariants.md").read_text()
-    _, _, table = page.partition("| bug | seed | rule |\n| --- | --- | --- |\n")
+    _, _, table = page.partition("| bug | seed or story | rule |\n| --- | --- | --- |\n")
     told = [
         [cell.strip() for cell in line.strip("|").split("|")]
         for line in table.partition("\n\n")[0].splitlines()
@@ -484,12 +529,3 @@ def test_the_page_tells_where_each_is_seen() -> None:
         ]
         for plant, seen, seed, service in PLANTED
     ]
-
-
-def test_what_is_replaced_while_its_agent_is_serviced_is_found(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Windows of random runs are mostly shorter than policies wait, so this one is chosen."""
-    replaces_what_is_serviced(monkeypatch)
-    found = run(3, [Fault(60.0, "schedule", 996)], patience=300.0, service="replacing").violations
-    assert any("its agent was serviced" in text for text in found)

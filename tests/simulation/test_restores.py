@@ -13,11 +13,11 @@ from holdfast.core.records.pods import Pod
 from holdfast.rebuild import service as rebuilt_service
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Writes
-from tests.simulation.run import report, run, shrink
+from tests.simulation.run import briefly, report, run
 from tests.simulation.services import BACKED_UP
 from tests.simulation.world import World
 
-SEEDS = range(12)
+SEEDS = [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))]
 
 
 @pytest.fixture(autouse=True)
@@ -34,11 +34,21 @@ def rebuilds_during_restores(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(World, "_stored", stored)
 
 
+def violations_of_the_story() -> list[str]:
+    """Each of the three pod types is restored."""
+    faults = "40:restore_backup:0,70:restore_backup:1,100:restore_backup:2"
+    return briefly(0, faults, 30.0, BACKED_UP).judge.violations
+
+
 def test_nothing_serves_before_its_data_is_restored() -> None:
-    for seed in SEEDS:
-        outcome = run(seed, service=BACKED_UP)
-        if outcome.violations:
-            pytest.fail(report(shrink(outcome)))
+    assert violations_of_the_story() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEEDS)
+def test_seeds(seed: int) -> None:
+    outcome = run(seed, service=BACKED_UP)
+    assert not outcome.violations, report(outcome)
 
 
 def serves_before_the_data_is_there(patch: pytest.MonkeyPatch) -> None:
@@ -63,6 +73,7 @@ def rebuilds_without_the_restore(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(rebuilt_service, "last_restore", lambda service, instance, held: None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plant", "invariant"),
     [
@@ -76,5 +87,4 @@ def test_a_planted_bug_is_seen(
     plant: Callable[[pytest.MonkeyPatch], None], invariant: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     plant(monkeypatch)
-    found = (run(seed, service=BACKED_UP).violations for seed in SEEDS)
-    assert any(invariant in text for violations in found for text in violations)
+    assert any(invariant in text for text in violations_of_the_story())

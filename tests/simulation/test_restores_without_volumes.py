@@ -56,6 +56,7 @@ def serves_again(cluster):
     cluster.end()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("verb", "target"),
     [(Verb.POD_REPLACE, "db-0"), (Verb.POD_RESTART, "db-0"), (Verb.PLAN_STOP, "recovery")],
@@ -68,6 +69,7 @@ def test_other_commands_do_not_end_it(verb, target):
     assert SERVER not in cluster.tasks()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("runs", [False, True])
 def test_the_command_that_is_named_ends_it(runs):
     cluster = failing()
@@ -111,6 +113,7 @@ def test_no_server_starts_on_a_half_restored_volume(pod):
     assert not starts_without_its_backup(cluster)
 
 
+@pytest.mark.slow
 def test_the_planted_bug_gives_up_with_volumes_is_found(monkeypatch):
     monkeypatch.setattr("holdfast.core.backups.give_up.can_give_up", lambda _spec, _pod: True)
     assert starts_without_its_backup(failing(external=(PLAIN,)))

@@ -25,19 +25,13 @@ def failing(monkeypatch: pytest.MonkeyPatch) -> Outcome:
     return outcome
 
 
-def test_only_what_it_takes_is_left(failing: Outcome) -> None:
+@pytest.mark.slow
+def test_only_what_it_takes_is_left_and_reported(failing: Outcome) -> None:
+    assert shrink(failing, 0.0) is failing
     small = shrink(failing)
     assert small.faults == (NEEDED,)
     assert small.service == failing.service
     assert small.violations[0].split(":")[0] == failing.violations[0].split(":")[0]
-
-
-def test_without_time_it_is_told_as_it_is(failing: Outcome) -> None:
-    assert shrink(failing, 0.0) is failing
-
-
-def test_a_report_tells_what_broke_how_and_how_to_see_it_again(failing: Outcome) -> None:
-    small = shrink(failing)
     text = report(small, 10)
     assert f"seed {SEED} (goals with a policy) breaks:" in text
     assert small.violations[0] in text

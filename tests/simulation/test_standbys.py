@@ -9,6 +9,7 @@ from holdfast.core.framework import scheduler
 from holdfast.core.records.handover import why_in_doubt
 from holdfast.core.records.unrecorded import Unrecorded
 from holdfast.state.seal import Handover
+from tests.sampling import sample
 from tests.simulation.standbys import Story, play, story_of
 
 Bug = Callable[[pytest.MonkeyPatch], None]
@@ -63,7 +64,10 @@ STORIES: dict[str, tuple[Story, Bug]] = {
         [*OUTDATED, (30.0, "restore_online"), (0.0, "kill")],
         judges(lambda h: replace(h, seen=0)),
     ),
-    "a leader that dies in its first second": ([*FOUND, (1.1, "kill")], confirms_unchecked),
+    "a leader that dies in its first second": (
+        [*FOUND, (0.1, "lose_calls"), (1.0, "kill")],
+        confirms_unchecked,
+    ),
     "a leader that has found a task": ([*FOUND, (20.0, "kill")], confirms_what_it_found),
     "a leader that has found a volume": (
         [*FOUND, (0.0, "end_tasks"), (20.0, "kill")],
@@ -76,7 +80,7 @@ STORIES: dict[str, tuple[Story, Bug]] = {
 }
 
 
-@pytest.mark.parametrize("name", STORIES)
+@pytest.mark.parametrize("name", sample(STORIES))
 def test_outdated_records_are_not_taken_for_current(
     monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
@@ -92,7 +96,7 @@ def test_each_standby_has_a_proof_while_nothing_goes_back() -> None:
     assert (world.proofs, world.wrong, world.judge.violations) == (3, [], [])
 
 
-@pytest.mark.parametrize("seed", [*range(8), 49])
+@pytest.mark.parametrize("seed", sample([*range(8), 49]))
 def test_seeds(seed: int) -> None:
     world = play(seed, story_of(seed))
     assert world.proofs

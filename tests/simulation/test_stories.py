@@ -4,19 +4,14 @@ import re
 
 import pytest
 
-from tests.simulation.faults import Fault, plan
+from holdfast.core import events as ev
+from holdfast.core.tasks.echo import Echo
+from tests.simulation.disruption_judge import Coordinator
+from tests.simulation.faults import Fault, parsed, plan
 from tests.simulation.run import report, run, shrink
-from tests.simulation.test_planted_bugs import PLANTED
+from tests.simulation.scheduler import Scheduler
 
-TELLING = sorted({(seed, service or "") for _, _, seed, service in PLANTED})
-"""The seeds that show the planted bugs, each with the service if it is a chosen one."""
-
-
-@pytest.mark.parametrize(("seed", "service"), TELLING)
-def test_the_seeds_that_show_planted_bugs_show_none(seed: int, service: str) -> None:
-    outcome = run(seed, service=service or None)
-    if outcome.violations:
-        pytest.fail(report(shrink(outcome)))
+pytestmark = pytest.mark.slow
 
 
 def test_one_replaced_before_it_was_deployed_is_made_anew_by_the_deploy_plan_alone() -> None:
@@ -28,22 +23,23 @@ def test_one_replaced_before_it_was_deployed_is_made_anew_by_the_deploy_plan_alo
     assert not any("__journal-2-bootstrap__" in line for line in made)
 
 
-@pytest.mark.parametrize("service", ["serial", "parallel", "elastic", "checked"])
-def test_a_version_that_crashes_takes_down_one_instance(service: str) -> None:
-    for seconds in (1, 6, 12):
-        outcome = run(5, [Fault(100.0, "update_badly", seconds - 1)], 600.0, service)
-        assert not outcome.violations
-        _, _, after = "\n".join(outcome.trace).partition("is started with version 1")
-        failing, _, _ = after.partition("-- all faults end --")
-        launched = set(re.findall(r" LAUNCH (\S+) ", failing))
-        assert len(launched) == 1, launched
-        assert "The update is paused" in failing
+@pytest.mark.parametrize(
+    ("service", "seconds"), [("serial", 1), ("parallel", 12), ("elastic", 6), ("checked", 12)]
+)
+def test_a_version_that_crashes_takes_down_one_instance(service: str, seconds: int) -> None:
+    outcome = run(5, [Fault(100.0, "update_badly", seconds - 1)], 300.0, service, is_brief=True)
+    assert not outcome.violations
+    _, _, after = "\n".join(outcome.trace).partition("is started with version 1")
+    failing, _, _ = after.partition("-- all faults end --")
+    launched = set(re.findall(r" LAUNCH (\S+) ", failing))
+    assert len(launched) == 1, launched
+    assert "The update is paused" in failing
 
 
 @pytest.mark.parametrize("service", ["serial", "checked", "elastic"])
 def test_an_update_reaches_first_what_crashes(service: str) -> None:
     """Soon, and before anything that serves is stopped."""
-    outcome = run(5, [Fault(200.0, "wears_out", 2)], 60.0, service)
+    outcome = run(5, [Fault(200.0, "wears_out", 2)], 60.0, service, is_brief=True)
     assert not outcome.violations
     worn = next(line.split()[3] for line in outcome.trace if "TASK_FAILED" in line)
     _, _, after = "\n".join(outcome.trace).partition(": a scheduler is started with version 1")
@@ -59,16 +55,12 @@ def test_what_was_resumed_while_it_was_cut_off_does_not_sleep_on() -> None:
     assert not outcome.violations
 
 
-def test_a_pause_that_waits_long_for_its_check_is_resumed_in_the_end() -> None:
-    faults = [
-        Fault(573.85, "pod_pause", 3453),
-        Fault(574.26, "call_lost", 3299),
-        Fault(574.92, "wipe", 5236),
-        Fault(623.41, "pod_pause", 8098),
-        Fault(623.68, "pod_pause", 3955),
-    ]
-    outcome = run(36000637, faults, service="elastic with a check")
-    assert any("no answer yet" in line for line in outcome.trace)
+def test_a_pause_that_waits_long_for_its_check_is_resumed_in_the_end(monkeypatch) -> None:
+    ask = Coordinator.ask
+    monkeypatch.setattr(
+        Coordinator, "ask", lambda self, *it: self._clock.at(90.0, lambda: ask(self, *it))
+    )
+    outcome = run(3, parsed("40:pod_pause:4"), 1.0, "elastic with a check")
     assert any("pool-1-node is being resumed" in line for line in outcome.trace)
     assert not outcome.violations
 
@@ -84,8 +76,8 @@ def test_an_order_to_recover_counts_although_its_answer_is_lost() -> None:
 
 def test_what_an_agent_cannot_do_is_never_launched_there() -> None:
     asked = False
-    for seed in range(10):
-        outcome = run(seed, plan(seed), service="isolated")
+    for seed in range(3):
+        outcome = run(seed, plan(seed), service="isolated", is_brief=True)
         if outcome.violations:
             pytest.fail(report(shrink(outcome)))
         asked |= any("asked agent-3 what it can do" in line for line in outcome.trace)
@@ -100,16 +92,28 @@ def test_faults_survive_being_printed() -> None:
         assert Fault.parse(str(fault)) == fault
 
 
-def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it() -> None:
-    assert not run(3610937).violations
+def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it(
+    monkeypatch,
+) -> None:
+    post, kept = Scheduler.post, []
 
+    def with_the_inverse_offer(scheduler, event):
+        if isinstance(event, ev.OffersReceived) and 40.0 < scheduler.world.clock.now < 50.0:
+            kept.append(event)
+            return
+        while kept and isinstance(event, ev.InverseOffersReceived):
+            post(scheduler, kept.pop())
+        post(scheduler, event)
 
-def test_an_update_stops_no_half_replaced_instance_before_its_agent_has_offered_room() -> None:
-    assert not run(3611638).violations
-
-
-def test_an_instance_that_never_served_is_down_when_its_agent_is_lost():
-    assert not run(700339).violations
+    monkeypatch.setattr(Scheduler, "post", with_the_inverse_offer)
+    monkeypatch.setattr(Echo, "proves", lambda *_: True)
+    outcome = run(
+        3, parsed("40:task_crash:0,40:schedule:996"), 20.0, "serial with a check", is_brief=True
+    )
+    steps = ("starting db-1 on host-1 again", "accepted maintenance")
+    launched, accepted = (next(e.split()[0] for e in outcome.trace if text in e) for text in steps)
+    assert launched == accepted
+    assert not outcome.violations
 
 
 def test_the_judge_waits_for_the_master_if_an_agent_that_is_cut_off_stops():

@@ -9,6 +9,8 @@ from tests.simulation.run import run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import World
 
+pytestmark = pytest.mark.slow
+
 BEGINS, ENDS = 280.0, 340.0
 ON_PURPOSE = (
     *(CauseCode.NEW_CONFIGURATION, CauseCode.MAINTENANCE),
@@ -44,7 +46,7 @@ class Stuck(Scheduler):
 def test_it_holds_unless_silence_counts_as_proof(monkeypatch, service, fault, goes_on):
     def play():
         monkeypatch.setattr(Stuck, "acted", {}, raising=False)
-        violations = run(3, [fault], patience=400.0, service=service).violations
+        violations = run(3, [fault], ENDS + 60.0 - fault.at, service, is_brief=True).violations
         blind = (at for at in Stuck.acted.values() if BEGINS + VALID_SECONDS < at < ENDS)
         return [*violations, *("ECHO" for _ in blind)]
 

@@ -7,6 +7,7 @@ from holdfast.core.records.plan import Status
 from holdfast.inputs.problems import Problem
 from holdfast.service.load import load
 from tests.definitions import HELLO, HELLO_WORLD
+from tests.sampling import sample
 from tests.simulation.conformance.cluster import Cluster
 
 NAMES = sorted(path.stem for path in HELLO_WORLD.glob("*.yml"))
@@ -35,7 +36,7 @@ def test_it_is_accepted(name: str) -> None:
         assert any(text in remark.message for text in REMARKS), str(remark)
 
 
-@pytest.mark.parametrize("name", [name for name in NAMES if name not in ELSEWHERE])
+@pytest.mark.parametrize("name", sample(name for name in NAMES if name not in ELSEWHERE))
 def test_it_is_deployed(name: str) -> None:
     cluster = Cluster(name).deployed()
     own = [p.name for p in cluster.world.newest.view.plans if p.name.startswith("sidecar")]

@@ -10,6 +10,8 @@ from holdfast.core.records.plan import Status
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.conformance.cluster import Cluster
 
+pytestmark = pytest.mark.slow
+
 
 def placed(placement: str, count: int = 3) -> Cluster:
     """The service with `count` instances of the pod hello, and one of the other, deployed."""

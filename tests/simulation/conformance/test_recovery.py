@@ -9,6 +9,8 @@ from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Volume
 from tests.simulation.conformance.cluster import Cluster
 
+pytestmark = pytest.mark.slow
+
 
 def test_backoff() -> None:
     """A task that keeps failing is started at ever longer intervals, and the offers stop between.

@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.core import uninstall
 from holdfast.core.offers import unexpected_resources
+from tests.sampling import sample
 from tests.simulation.faults import Fault
 from tests.simulation.parts.many.handover import HANDOVER, Handover, Way
 from tests.simulation.parts.many.services import bystander
@@ -27,6 +28,7 @@ def assert_refused_and_then_taken(outcome):
     assert " LAUNCH taker-0 " in after
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", Way)
 def test_the_taker_waits_for_a_writer_that_is_cut_off(way):
     faults = [Fault(59.0, "cut_writer", 999), Fault(60.0, "hand_over", 0), Fault(80.0, "kill", 0)]
@@ -40,6 +42,7 @@ def test_the_refusal_names_the_way_out_if_the_machine_is_lost(way):
     assert_refused_and_then_taken(run(way.value, faults, 200.0, HANDOVER))
 
 
+@pytest.mark.slow
 def test_an_uninstall_waits_for_a_slow_unmount():
     outcome = run(REMOVED, SLOW_UNMOUNT, 500.0, HANDOVER)
     assert_refused_and_then_taken(outcome)
@@ -64,7 +67,7 @@ def fail_unmounts(master, agent):
     master._tell = told
 
 
-@pytest.mark.parametrize("offers_go_on", [True, False])
+@pytest.mark.parametrize("offers_go_on", sample([True, False]))
 def test_after_a_failed_unmount_an_uninstall_waits_for_the_operator(offers_go_on, monkeypatch):
     if not offers_go_on:  # as if others took all that is freed
         monkeypatch.setattr(unexpected_resources.UnexpectedResources, "_forget", lambda *_: None)
@@ -87,7 +90,9 @@ def test_after_a_failed_unmount_an_uninstall_waits_for_the_operator(offers_go_on
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, 6))]
+)
 def test_seeds(seed):
     """Each way to leave the volumes, with a taker that is added and with one that is updated."""
     outcome = run(seed, service=HANDOVER)
