@@ -109,7 +109,8 @@ class PlanJudge:
                 self._last[data["about"]] = data["last"]
             elif path.startswith("plans/") and data is not None and not data["interrupted"]:
                 number = int(data["parameters"].get("RUN", 0))
-                self._first_of_run.setdefault((data["plan"], data["run"]), number)
+                run = data["plan"], data["run"]  # a second start can take its parameter away
+                self._first_of_run[run] = min(number, self._first_of_run.get(run, number))
             elif path.startswith("pods/") and data is None:
                 self.pods.pop(path.removeprefix("pods/"), None)
                 self._deployed.discard(path.removeprefix("pods/"))

@@ -18,7 +18,8 @@ def hangs(world, pick):
 
 
 def start_by_hand(world, pick):
-    world.start_plan(PLANS[pick % len(PLANS)])
+    """Unlike `plan_start`, it gives no parameter, so the run counts for the triggers."""
+    world.order(ev.Verb.PLAN_START, PLANS[pick % len(PLANS)])
 
 
 def pause_triggers(world, pick):

@@ -3,8 +3,8 @@
 import hashlib
 import json
 from dataclasses import dataclass
+from functools import cache
 
-from holdfast.core.records import encode as records
 from holdfast.core.records.causes import has_code
 from holdfast.core.records.triggers import TRIGGER_RECORD, TRIGGERS, Trigger
 from holdfast_executor.contract.launch import TaskLaunch
@@ -38,6 +38,7 @@ class TriggerJudge(Judge):
         """The last work that each task of each instance has finished."""
         self._work, self._triggers, self._began, self._settled = {}, {}, {}, {}
         self._target_id = self._deployed = self._count = self._instances = None
+        self._editions = cache(lambda id_: editions(self._configs[id_]))
         self._seen = set()
         self._target_since = 0.0
         self._repairs_for = []
@@ -62,14 +63,14 @@ class TriggerJudge(Judge):
                 self._of_plan(TRIGGER_RECORD.from_json(data))
         for path, data in writes:
             if path.startswith("pods/") and data is not None:
-                pod = records.pod_from_json(data)
+                pod = self.plans.pods[path.removeprefix("pods/")]
                 self._of_server(before, pod)
                 self._of_leaving(before, pod)
                 self._of_launches(pod, was_calm)
 
     def _new_target(self, id_):
         if self._target_id is not None and id_ != self._target_id:
-            old, new = (editions(self._configs[each]) for each in (self._target_id, id_))
+            old, new = (self._editions(each) for each in (self._target_id, id_))
             if old["users"] != new["users"]:
                 self.reasons["users"] = self._clock.now
         if id_ != self._target_id:
@@ -79,7 +80,7 @@ class TriggerJudge(Judge):
         """Note a growth once it is deployed, and other volumes or servers."""
         if self._deployed is None:
             return
-        count = min(editions(self._configs[e])["count"] for e in (self._deployed, self._target_id))
+        count = min(self._editions(e)["count"] for e in (self._deployed, self._target_id))
         if self._count is not None and count > self._count:
             self.reasons["cleanup"] = self._clock.now
             self._grown_from = min(self._count, self._grown_from or self._count)
@@ -103,14 +104,13 @@ class TriggerJudge(Judge):
         return not self._have_one_server(ids)
 
     def _have_one_server(self, ids):
-        first, *others = (editions(self._configs[each])["version"] for each in set(ids))
+        first, *others = (self._editions(each)["version"] for each in set(ids))
         return all(each == first for each in others)
 
     def _look_for_secrets(self, path, data):
         text = json.dumps(data)
-        for _, value in self.secret.values:
-            digests = (hashlib.new(kind, value).hexdigest()[:12] for kind in ("sha256", "md5"))
-            if any(each in text for each in (value.decode(), *digests)):
+        for value in {value for _, value in self.secret.values}:
+            if any(each in text for each in _traces(value)):
                 self.violate("SECRET", f"{path} tells of the value of a secret")
 
     def _of_server(self, before, pod):
@@ -125,7 +125,7 @@ class TriggerJudge(Judge):
                 self.violate("BESIDE", f"the server of {pod.name} restarts, which has not changed")
 
     def _of_leaving(self, before, pod):
-        if (leave := pod.task("leave")) is None or leave.id in self._seen:
+        if (leave := pod.task("leave")) is None or not self._is_launch(leave):
             return
         for name in self._wanted():
             was, task = (
@@ -136,21 +136,25 @@ class TriggerJudge(Judge):
                 self.violate("APART", f"{pod.name} hands its data over while {name} cleans up")
 
     def _wanted(self):
-        return [f"db-{n}" for n in range(editions(self._configs[self._target_id])["count"])]
+        return [f"db-{n}" for n in range(self._editions(self._target_id)["count"])]
 
     def _of_launches(self, pod, was_calm):
         for task in pod.tasks:
             run = (record := self._triggers.get(task.name)) and record.run
-            is_new = run and task.id not in self._seen and run.trigger is not Trigger.OPERATOR
+            is_new = run and self._is_launch(task) and run.trigger is not Trigger.OPERATOR
             is_early = is_new and not was_calm and self._deployed != self._target_id
             if is_early and not (task.name == "users" and self._users_may_overtake()):
                 self.violate("CALM", f"{task.name} of {pod.name} starts during an update")
             self._seen.add(task.id)
 
+    def _is_launch(self, task):
+        """A move or a failover also gives new ids to the tasks that have ended."""
+        return task.id not in self._seen and not task.dead
+
     def _users_may_overtake(self):
         """The update leaves the file of users alone, or has lasted for ten minutes."""
         ids = (self._deployed, self._target_id)
-        if self._deployed and len({editions(self._configs[each])["users"] for each in ids}) == 1:
+        if self._deployed and len({self._editions(each)["users"] for each in ids}) == 1:
             return True
         self.reasons["users"] = self._clock.now + 2 * SKEW_SECONDS  # it is due after the update
         return self._clock.now - self._target_since >= 600.0
@@ -205,7 +209,7 @@ class TriggerJudge(Judge):
 
     def undone(self):
         """Yield the work that is missing in a service which is whole."""
-        known = editions(self._configs[self._target_id])
+        known = self._editions(self._target_id)
         wanted = (str(known["users"]), self.secret.values[-1][1])
         for pod in (self.plans.pods[f"db-{index}"] for index in range(known["count"])):
             work = self.done.get(("users", pod.name))
@@ -219,6 +223,12 @@ class TriggerJudge(Judge):
 
     def _is_excused(self, name):
         return self.forced.get(name, -PERIOD) >= self.reasons[name] - SKEW_SECONDS
+
+
+@cache
+def _traces(secret):
+    digests = (hashlib.new(kind, secret).hexdigest()[:12] for kind in ("sha256", "md5"))
+    return secret.decode(), *digests
 
 
 def _volumes(pod):

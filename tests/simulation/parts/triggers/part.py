@@ -14,7 +14,6 @@ from tests.simulation.world import Reached
 CATCH_UP_SECONDS = 1500.0
 """Once the service is whole, all plans have done their work within so long."""
 
-
 TRIGGERED = "triggered"
 
 
@@ -23,13 +22,17 @@ class WorkingAgent(Agent):
 
     hangs = 0
 
+    def _is_triggered(self, task):
+        name = task.info["name"].removeprefix(f"{task.pod}-")
+        return name in PLANS and self.world._is_ours(task.id)
+
     def _started(self, task):
         super()._started(task)
-        if self._runs(task) and task.info["name"].endswith(PLANS):
+        if self._runs(task) and self._is_triggered(task):
             self.world.reached(TRIGGERED, Reached(task.pod, self.hostname))
 
     def _finish(self, task):
-        if self.hangs and task.info["name"].endswith(PLANS):  # only these have a `timeout`
+        if self.hangs and self._is_triggered(task):  # only these have a `timeout`
             self.hangs -= 1
             return
         if self._runs(task):
@@ -41,7 +44,6 @@ class Triggers(Part):
     name = "triggers"
     faults, moments = OWN, (TRIGGERED,)
     agent_layer, judge_layer = WorkingAgent, TriggerJudge
-    is_punctual = True
 
     def begin(self):
         self._words = dict.fromkeys(PLANS, 0)
@@ -77,21 +79,21 @@ class Triggers(Part):
 
     def prove(self):
         """All work that is owed gets done. Then the schedule becomes rare, and all is silent."""
-        since, deadline = self.clock.now, None
-        while not self.judge.violations:
-            self.let_go()
-            self.clock.run_until(self.clock.now + 20.0)
-            self.world._become_whole()
-            deadline = deadline or self.clock.now + CATCH_UP_SECONDS
-            if self.judge.violations or not (undone := list(self._undone(since))):
-                break
+        deadline = self.clock.now + CATCH_UP_SECONDS
+        self.let_go()
+        while not self.judge.violations and (undone := list(self._undone())):
             if self.clock.now > deadline:
                 self.judge.violate("OWED", "; ".join(undone))
-        self.world.update_to(with_rare_repairs(self.world.target))
+                return
+            self.clock.run_until(self.clock.now + 10.0)
+            self.let_go()
+            self.world._become_whole()
+        self.world.define(with_rare_repairs(self.world.target))
         self.clock.run_until(self.clock.now + 30.0)
 
-    def _undone(self, since):
+    def _undone(self):
         yield from self.judge.undone()
         for name in self.world.pod_names():
-            if (work := self.judge.done.get(("repair", name))) is None or work.at < since:
+            work = self.judge.done.get(("repair", name))
+            if work is None or work.at < self.world.healed_at:
                 yield f"{name} is not repaired any more"

@@ -10,11 +10,14 @@ from holdfast.core.records.triggers import RunState
 from holdfast.core.triggers import changes, growth, runner, runs
 from holdfast.secrets.marks import Marks
 from holdfast.service import changes as of_pods
-from tests.simulation.parts.triggers.stories import story
-from tests.simulation.run import report
-
-GROW, SHRINK, OTHER_FILE, OTHER_SERVER = "update:0", "update:1", "update:2", "update:3"
-OTHER_BOTH = "update:4"
+from tests.sampling import sample
+from tests.simulation.parts.triggers.stories import (
+    GROW,
+    OTHER_BOTH,
+    OTHER_FILE,
+    SHRINK,
+    broken_rules,
+)
 
 
 def _after(patch, owner, name, change):
@@ -131,15 +134,21 @@ PLANTED = [
 """Each with the rule that it breaks, and the faults that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, monkeypatch):
-    sound = story(faults)
-    assert not sound.violations, report(sound)
+BUGS = {row[0].__name__: row for row in PLANTED}
+QUICK = ("hands_over_during_a_cleanup", "goes_on_during_an_update", "stores_a_digest_of_the_secret")
+QUICK += ("counts_skipped_steps_as_proof", "forgets_the_pause", "overlooks_an_empty_volume")
+
+
+@pytest.mark.parametrize("name", sample(BUGS, *QUICK))
+def test_a_planted_bug_is_seen(name, monkeypatch):
+    plant, rule, faults = BUGS[name]
     plant(monkeypatch)
-    broken = story(faults)
-    assert any(text.startswith(f"{rule}:") for text in broken.violations), broken.violations
+    assert rule in broken_rules(faults)
+
+
+@pytest.mark.parametrize("faults", sample(dict.fromkeys(faults for *_, faults in PLANTED)))
+def test_the_story_breaks_no_rule_without_the_bug(faults):
+    assert not broken_rules(faults)
 
 
 def test_the_page_lists_the_bugs():
