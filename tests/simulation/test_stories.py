@@ -4,7 +4,6 @@ import re
 
 import pytest
 
-from holdfast.core import events as ev
 from holdfast.core.tasks.echo import Echo
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.faults import Fault, parsed, plan
@@ -95,20 +94,13 @@ def test_faults_survive_being_printed() -> None:
 def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it(
     monkeypatch,
 ) -> None:
-    post, kept = Scheduler.post, []
-
-    def with_the_inverse_offer(scheduler, event):
-        if isinstance(event, ev.OffersReceived) and 40.0 < scheduler.world.clock.now < 50.0:
-            kept.append(event)
-            return
-        while kept and isinstance(event, ev.InverseOffersReceived):
-            post(scheduler, kept.pop())
-        post(scheduler, event)
-
-    monkeypatch.setattr(Scheduler, "post", with_the_inverse_offer)
+    batch = Scheduler._batch  # the offer and the inverse offer are kept back for one step
+    monkeypatch.setattr(
+        Scheduler, "_batch", lambda it: [] if 40.2 < it._clock.now < 55.0 else batch(it)
+    )
     monkeypatch.setattr(Echo, "proves", lambda *_: True)
     outcome = run(
-        3, parsed("40:task_crash:0,40:schedule:996"), 20.0, "serial with a check", is_brief=True
+        3, parsed("40:task_crash:0,40:schedule:6972"), 20.0, "serial with a check", is_brief=True
     )
     steps = ("starting db-1 on host-1 again", "accepted maintenance")
     launched, accepted = (next(e.split()[0] for e in outcome.trace if text in e) for text in steps)
