@@ -290,10 +290,10 @@ class Storage(Part):
         """UNINSTALL: no image of the service is left, unless that was reported."""
         if not self.world.uninstalling or self.judge.violations:
             return
-        said = [
-            each.ledger.uninstalling for each in self.world.schedulers if each.ledger.uninstalling
-        ]
-        reported = {item.id for record in said for item in record.left}
+        ledgers = [each.ledger for each in self.world.schedulers if each.ledger.uninstalling]
+        if not any(each.framework.all for each in ledgers):
+            return  # without records, it cannot know which images are its own
+        reported = {item.id for each in ledgers for item in each.uninstalling.left}
         for image in self.cluster.images.values():
             stored = self.cluster.claims.get(image.name)
             is_ours = stored and decode(stored[0]).owner.framework_id != NEIGHBOUR

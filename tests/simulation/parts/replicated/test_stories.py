@@ -157,6 +157,14 @@ def test_old_records_do_not_bring_back_former_data():
     assert times(outcome, "had no record, and was found in storage")
 
 
+@pytest.mark.slow
+def test_an_uninstall_without_records_destroys_no_image():
+    no_agents = ",".join(f"0.1:power_lost:{pick}" for pick in range(6))
+    outcome = told(f"{no_agents},20:records_lost:900,30:uninstall:0")
+    assert times(outcome, "created volume")
+    assert not outcome.counts["destroyed"]
+
+
 def test_an_uninstall_destroys_the_volumes_also_of_a_lost_machine():
     outcome = told("35:pod_replace_named:0,60:on/frozen:900,150:uninstall:0")
     assert outcome.counts["destroyed"] == 2
