@@ -38,7 +38,8 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
     assert target is not None
     copies = ",".join((move.id, *move.images, *(volume.id for volume in target.volumes)))
     moved = Cause(CauseCode.MOVED, f"moved to {target.hostname}", copies)
-    left = Retired(new_id(), replace(pod, replace_at=None), moved, now)
+    staying = tuple(task for task in pod.tasks if not _keeps_its_id(ledger, pod, task))
+    left = Retired(new_id(), replace(pod, tasks=staying, replace_at=None), moved, now)
     switched = move.entering(MovePhase.SWITCHED, now)
     ledger.give_up(task.id for task in move.tasks)  # an old status of them may still arrive
     ledger.put_move(replace(switched, target=None, session=None, message=""))
@@ -83,17 +84,22 @@ def _note_last_use(ledger: Ledger, left: Retired, size: int | None) -> None:
             ledger.used = ledger.used.delete(volume.id)
 
 
+def _keeps_its_id(ledger: Ledger, pod: Pod, task: Task) -> bool:
+    """A backup's run knows its task by the id, so that task moves with the instance."""
+    return any(spec.name == task.name and spec.backup for spec in ledger.spec_of(pod).tasks)
+
+
 def _carried_over(
     ledger: Ledger, pod: Pod, task: Task, new_id: Callable[[], str], now: float
 ) -> Task:
     """Return what the instance keeps of an ended task: its goal, but not its container.
 
-    The id stays with the source, whose agent Mesos is asked about. A backup's run knows its task
-    by the id. The time that it is down begins anew, or a policy might replace it before it starts.
+    The id stays with the source, whose agent Mesos is asked about. The time that it is down begins
+    anew, or a policy might replace it before it starts.
     """
     since = now - (max(each.since for each in pod.tasks) - task.since)
     kept = replace(task, since=since, failures=0, not_before=0.0, mount=None, fenced=(), ip=None)
-    if any(spec.name == task.name and spec.backup for spec in ledger.spec_of(pod).tasks):
+    if _keeps_its_id(ledger, pod, task):
         return kept
     return replace(kept, id=task_id(ledger.service.name, pod.name, task.name, new_id()))
 
