@@ -19,7 +19,10 @@ from tests.simulation.parts.leaders.services import ENDPOINT
 from tests.simulation.plan_judge import CANARY
 
 FOR_UPDATE = (CauseCode.NEW_CONFIGURATION, CauseCode.RELAUNCH)
-PLANNED = (*FOR_UPDATE, CauseCode.MAINTENANCE)
+PLANNED = (
+    *(*FOR_UPDATE, CauseCode.MAINTENANCE, CauseCode.MOVING, CauseCode.FOR_BACKUP),
+    *(CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS, CauseCode.PEER_REPLACED),
+)
 
 CLEAR_SECONDS = 10.0
 """A scheduler that has had the same answers for so long knows who leads."""
@@ -42,7 +45,7 @@ class LeaderJudge(Judge):
                     self._switchover(each)
         running = any(self.switchovers[id_].is_running for id_ in was_running)
         for name, pod in self.plans.pods.items():
-            stop = pod.stopping
+            stop = next((task.stopping for task in _servers(pod)), None)
             if stop and stop.code in PLANNED and name in before and self._was_well(before, pod):
                 self._judge_the_stop(pod, stop.code, running)
 
@@ -105,7 +108,8 @@ class LeaderJudge(Judge):
         (phase,) = self._target.deploy.phases
         lags = any(task.id in self.plans.lagging for task in self.plans.pods[leader].tasks)
         is_first = self.schedulers[-1].ledger.deployed is None
-        if is_first or phase.steps or phase.strategy in CANARY or lags or self.plans.forced:
+        is_fixed = any(entry.instance is not None for entry in phase.steps)
+        if is_first or is_fixed or phase.strategy in CANARY or lags or self.plans.forced:
             return
         wanted, cordons = self._target.pods[0], self.schedulers[-1].ledger.cordons
         for pod in self._others(leader):

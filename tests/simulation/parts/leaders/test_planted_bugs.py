@@ -9,6 +9,7 @@ from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.plans import coordinator
 from holdfast.core.records.leading import SwitchoverState
+from tests.sampling import sample
 from tests.simulation.parts.leaders.stories import story
 
 UPDATE = "60:new_version:0"
@@ -63,10 +64,9 @@ PLANTED = [
 """Each with the rule that it breaks, and the faults and the service that show that."""
 
 
-@pytest.mark.parametrize(
-    ("plant", "rule", "faults", "service"), PLANTED, ids=[row[0].__name__ for row in PLANTED]
-)
-def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
+@pytest.mark.parametrize("row", sample(PLANTED), ids=lambda row: row[0].__name__)
+def test_a_planted_bug_is_seen(row, monkeypatch):
+    plant, rule, faults, service = row
     assert not story(faults, service, 45.0).judge.violations
     plant(monkeypatch)
     broken = story(faults, service, 45.0)

@@ -4,9 +4,11 @@ import re
 
 import pytest
 
-from tests.simulation.parts.leaders import faults
+from tests.sampling import sample
+from tests.simulation import faults
 from tests.simulation.parts.leaders.stories import story
 from tests.simulation.recheck import Rechecked
+from tests.simulation.run import briefly
 from tests.simulation.scheduler import Scheduler
 
 UPDATE = "60:new_version:0"
@@ -35,6 +37,7 @@ def when(world, text):
     return next(float(line.split()[0]) for line in world.trace if text in line)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "order", "led"),
     [
@@ -50,11 +53,13 @@ def test_an_update_takes_the_leader_last(service, order, led):
     assert set(results(world)) == (set() if service == "no switchover" else {"done"})
 
 
+@pytest.mark.slow
 def test_the_followers_keep_the_order_of_the_phase():
     world = sound(UPDATE, "reverse")
     assert (stopped(world), leaders(world)) == ([1, 0, 2], [2, 1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", ["two at a time", "all at once"])
 def test_other_strategies_change_the_leader_once(service):
     world = sound(UPDATE, service)
@@ -62,6 +67,7 @@ def test_other_strategies_change_the_leader_once(service):
     assert stopped(world)[-1] == first
 
 
+@pytest.mark.slow
 def test_canaries_are_followers_and_hold_up_all_others():
     update = "1:let_go:0,2:let_go:0,120:new_version:0"
     world = sound(f"{update},130:let_go:0,170:let_go:0", "canary")
@@ -89,6 +95,7 @@ def test_the_plan_and_explain_say_why(monkeypatch):
     assert seen == [("slow-0", serial), serial, ("slow-0", parallel), parallel]
 
 
+@pytest.mark.slow
 def test_an_instance_that_is_elected_meanwhile_becomes_the_last():
     world = sound(f"{UPDATE},61:lead_changes:1")
     assert (stopped(world), leaders(world)) == ([1, 0, 2], [0, 2, 1])
@@ -100,32 +107,37 @@ def test_a_new_scheduler_waits_for_the_roles():
     assert when(world, "stopping node") > 84
 
 
+@pytest.mark.slow
 def test_an_update_does_not_wait_for_a_role_for_ever():
     world = sound(f"50:roles_silent:299,{UPDATE}", patience=200.0)
     assert (stopped(world), results(world)) == ([1, 2, 0], [])
     assert when(world, "stopping node of slow-0") < 200
 
 
+@pytest.mark.slow
 def test_two_that_claim_the_role_both_come_last():
     assert stopped(sound(f"50:two_claim:0,{UPDATE}")) == [2, 0, 1]
 
 
+@pytest.mark.slow
 def test_a_leader_that_is_not_ready_does_not_hold_up_its_followers():
     assert stopped(sound("60:leader_lags:0,100:new_version:0")) == [0, 2, 1]
 
 
-@pytest.mark.parametrize("how", ["fails", "lies", "hangs"])
+@pytest.mark.parametrize("how", sample(["hangs", "fails", "lies"]))
 def test_the_leader_stops_after_one_failed_switchover(how):
     world = sound(f"{UPDATE},60:command_of_switchover_{how}:0", patience=150.0)
     assert (stopped(world), results(world)) == ([1, 2, 0], ["failed"])
     assert when(world, "slow-0 still leads") <= when(world, "stopping node of slow-0")
 
 
+@pytest.mark.slow
 def test_a_bad_update_never_reaches_the_leader_nor_does_the_way_back():
     world = sound("60:update_badly:0")
     assert (set(stopped(world)) - {1, 2}, leaders(world)) == (set(), [0])
 
 
+@pytest.mark.slow
 def test_a_restart_of_the_plan_takes_the_leader_last():
     world = sound("60:restart_plan:0")
     assert (stopped(world), leaders(world)) == ([1, 2, 0], [0, 1])
@@ -141,6 +153,26 @@ def test_the_leader_hands_over_shortly_before_a_window_of_mesos():
     assert when(world, "accepted maintenance") < 100
     assert 210 <= when(world, "hands the lead") <= 300
     assert (results(world), stopped(world)) == (["done"], [])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("order", "why"), [("pod_move", "it moves"), ("backup_now", "its volumes are backed up")]
+)
+def test_the_leader_hands_over_before_the_work_of_another_part(order, why):
+    world = briefly(2, f"50:switchover_to:0,70:{order}:0", 30.0, "mixed of leaders backups")
+    assert not world.judge.violations
+    assert when(world, f"before it stops: {why}") < when(world, "stopping server of db-0")
+
+
+@pytest.mark.slow
+def test_the_leader_keeps_the_lead_when_only_a_task_beside_its_server_restarts():
+    twice = "60:hangs:0,65:start_by_hand:2,70:skip_steps:2,75:start_by_hand:2"
+    world = briefly(2, f"50:switchover_to:0,{twice}", 10.0, "mixed of leaders triggers")
+    assert not world.judge.violations
+    assert when(world, "stopping users of db-0: it is being restarted") >= 75
+    assert leaders(world)[-1] == 0
+    assert all(not each.before for each in world.judge.switchovers.values())
 
 
 def test_an_operator_names_the_next_leader():
@@ -179,12 +211,13 @@ def test_a_switchover_that_fails_says_what_happened(how, told):
     assert told in only.text
 
 
-@pytest.mark.parametrize("at", [60.5, 63.2])
+@pytest.mark.parametrize("at", sample([60.5, 63.2]))
 def test_the_next_scheduler_completes_a_switchover(at):
     world = sound(f"60:switchover_to:2,{at}:kill:0", patience=60.0)
     assert (leaders(world), results(world)) == ([0, 2], ["done"])
 
 
+@pytest.mark.slow
 def test_each_step_is_as_from_nothing(monkeypatch):
     monkeypatch.setattr(Scheduler, "framework_type", Rechecked)
     for service in ("serial", "parallel"):
