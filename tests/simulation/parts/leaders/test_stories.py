@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from holdfast.core.events import Verb
 from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.parts.leaders.stories import story
@@ -173,6 +174,16 @@ def test_the_leader_keeps_the_lead_when_only_a_task_beside_its_server_restarts()
     assert when(world, "stopping users of db-0: it is being restarted") >= 75
     assert leaders(world)[-1] == 0
     assert all(not each.before for each in world.judge.switchovers.values())
+
+
+@pytest.mark.slow
+def test_a_former_leader_that_was_down_when_its_successor_was_removed_waits_for_the_operator():
+    faults = "50:switchover_to:0,60:back-up/change_count:0,70:backup_now:0"
+    world = briefly(2, faults, 60.0, "mixed of leaders backups")
+    assert not world.judge.violations
+    disputed = when(world, "it is not known whether it was elected after db-1")
+    assert disputed < when(world, f"operator: {Verb.ENDPOINT_LEADER}")
+    assert world.newest.view.roles["primary"].leader == "db-0"
 
 
 def test_an_operator_names_the_next_leader():
