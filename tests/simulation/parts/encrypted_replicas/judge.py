@@ -1,7 +1,6 @@
 """Judges encryption by the policies on the simulated images, and by where keys are."""
 
 import json
-import random
 from collections import defaultdict
 
 from holdfast.core.instances.encryption import EncryptionState, state_of
@@ -9,7 +8,6 @@ from holdfast.core.records.replicated import REPLICATED
 from holdfast.secrets.sealing import KEYS
 from holdfast.service.instance_names import type_of
 from holdfast.state.store import Writes
-from tests.simulation.parts.encryption.places import Places
 from tests.simulation.parts.replicated.judge import id_of
 from tests.simulation.parts.replicated.storage import Content
 
@@ -87,12 +85,7 @@ class KeyJudge:
         """PROVEN: just those volumes count as encrypted that are. COPY: their keys have one."""
         world, images = self._world, self._images()
         self.judge_shredded()
-        places = Places(random.Random(0))
-        places.folder.files, places.state_keys = (
-            world.keys.places.folder.files,
-            world.keys.places.state_keys[:1],
-        )
-        copies = places.keyring({}).look((), 0.0).known
+        copies = world.keys.places.copies()
         for id_, volume in world.newest.view.replicas.volumes.items():
             policy = images[id_].content.policy if id_ in images else ""
             if volume.left is None and (state_of(volume) is EncryptionState.ENCRYPTED) != bool(

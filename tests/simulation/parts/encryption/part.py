@@ -16,6 +16,9 @@ from tests.simulation.parts.encryption.judge import EncryptionJudge
 from tests.simulation.parts.encryption.places import VALUE, Places
 from tests.simulation.scheduler import Scheduler
 
+OF_THE_FOLDER = ("folder_away", "folder_hangs", "other_state_key")
+COPY_SECONDS = 90.0
+
 
 class KeyScheduler(Scheduler):
     def _keyring(self, core):
@@ -46,6 +49,11 @@ class Keys(Part):
         self.places.rounds.go_on()
         for agent in self.world.agents:
             agent.can_encrypt, agent.fails_once = True, False
+
+    def prove(self) -> None:
+        """A brief run, too, leaves the scheduler the time to bring the folder up to date."""
+        if self.world.is_brief and after(*OF_THE_FOLDER)(self.world):
+            self.clock.run_until(self.clock.now + COPY_SECONDS)
 
 
 class Encryption(Keys):
@@ -101,11 +109,6 @@ class Encryption(Keys):
 
     def _judge_copy(self, volume: str) -> None:
         """The folder and the present state key must be enough."""
-        places = Places(random.Random(0))
-        places.folder.files, places.state_keys = (
-            self.places.folder.files,
-            self.places.state_keys[:1],
-        )
-        kept = places.keyring({}).look((), 0.0).known.get(volume)
+        kept = self.places.copies().get(volume)
         if kept is None or kept.missing or kept.identifier != self.judge.policies[volume]:
             self.judge.violate("COPY", f"without ZooKeeper, the key of {volume} is lost")

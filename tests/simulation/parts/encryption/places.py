@@ -2,6 +2,7 @@
 
 from concurrent.futures import Future
 from pathlib import Path
+from random import Random
 
 from holdfast.secrets.folder_rounds import Rounds
 from holdfast.secrets.key_folder import FolderError, KeyFolder
@@ -72,3 +73,9 @@ class Places(SecretStore):
     def keyring(self, stored) -> Keyring:
         keys, random = tuple(self.state_keys), self._random.randbytes
         return Keyring(stored, keys, self, self.folder, random, rounds=self.rounds)
+
+    def copies(self):
+        """Return the keys as known from nothing but the folder and the present state key."""
+        places = Places(Random(0))
+        places.folder.files, places.state_keys = self.folder.files, self.state_keys[:1]
+        return places.keyring({}).look((), 0.0).known
