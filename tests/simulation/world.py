@@ -492,7 +492,7 @@ class World:
             self.define(spec)
             return
         self._updates += 1
-        self._ordered[config_id(spec)] = self.file = spec
+        self._ordered[config_id(spec)] = self.judge._configs[config_id(spec)] = self.file = spec
         self.log(f"operator: a scheduler is started with version {self._updates}")
         if leads:
             self.newest.die()
