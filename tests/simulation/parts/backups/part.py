@@ -178,6 +178,7 @@ class Backups(Part):
         return (
             (self.world.newest.listens or now < 2 * LOOK_SECONDS)
             and not faults.calls
+            and not (self.world.storage and now <= self.judge.troubled_until)
             and not self.world.master.drop_operations
             and now > max(self.world.records.away_until, self.world.records.slow_until)
             and not self.world.master.schedule.drained

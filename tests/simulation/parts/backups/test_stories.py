@@ -117,3 +117,11 @@ def test_a_replicated_volume_that_is_left_in_this_step_has_not_been_left_since_1
     world = briefly(2, story, 10.0, "mixed of backups replicated")
     assert not world.judge.violations
     assert "db-0 was replaced with empty volumes" in str(conditions(world.newest.view))
+
+
+def test_a_server_that_stopped_for_its_backup_waits_for_the_storage_of_its_volume():
+    story = "60:back-up/storage_away:990,70:backup_now:0"
+    world = briefly(2, story, 240.0, "mixed of backups replicated")
+    assert not world.judge.violations
+    steps = "task server has stopped.*storage fast cannot be used.*db-0: task server is TASK_RUN"
+    assert re.search(steps, " ".join(world.trace))
