@@ -13,7 +13,7 @@ from holdfast.core.instances.replace import (
     origin_of,
     replace_pod,
 )
-from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.causes import STARTS_EMPTY, Cause, CauseCode
 from holdfast.core.records.groups import returns_alone, why_too_few
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
@@ -327,6 +327,8 @@ def restore(
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
     ids, local = [each.id for each in returning], _local(ledger, volume.pod)
     why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} left it for {target}", ids[0])
+    if not given_up and not local:
+        _note_not_empty(ledger, volume.pod, target, now)
     _begin_on(ledger, volume.pod, ids, given_up, left, why, new_id, now)
     for each in returning:
         ledger.replicated.put(replace(each, left=None))
@@ -346,6 +348,17 @@ def restore(
         f"{text}. This gives up all that was written to {', '.join(given_up)} since, which is kept."
         f" To return to it, type `holdfast volumes restore {given_up[0]}`"
     )
+
+
+def _note_not_empty(ledger: Ledger, name: str, target: str, now: float) -> None:
+    """Correct why the instance left its last volumes, if empty ones were to follow them."""
+    had = [(v, v.left) for v in ledger.replicated.of_pod(name) if v.left and not is_half_copy(v)]
+    last = max((left.at or now for _, left in had), default=now)
+    for volume, left in had:
+        if (left.at or now) == last and left.reason.code in STARTS_EMPTY:
+            text = f"{left.reason.text}; restored {target} in its place"
+            why = Cause(CauseCode.VOLUME_RESTORED, text)
+            ledger.replicated.put(replace(volume, left=replace(left, reason=why)))
 
 
 def _copy_of(

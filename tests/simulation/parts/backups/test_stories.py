@@ -125,3 +125,12 @@ def test_a_server_that_stopped_for_its_backup_waits_for_the_storage_of_its_volum
     assert not world.judge.violations
     steps = "task server has stopped.*storage fast cannot be used.*db-0: task server is TASK_RUN"
     assert re.search(steps, " ".join(world.trace))
+
+
+def test_an_instance_that_gets_a_snapshot_before_its_empty_volume_is_not_said_to_be_empty():
+    story = "70:backup_now:0,160:snapshot:1,200:replace_empty:1,200:restore_snapshot:0"
+    world = briefly(2, story, 10.0, "mixed of backups replicated")
+    assert not world.judge.violations
+    assert re.search("an EMPTY volume.*db-1 starts on a copy", " ".join(world.trace))
+    assert not any("This gives up" in line for line in world.trace)
+    assert not conditions(world.newest.view)
