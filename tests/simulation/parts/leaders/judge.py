@@ -65,7 +65,8 @@ class LeaderJudge(Judge):
         if in_switchover:
             self.violate("STILL", f"{pod.name} is stopped while the lead is being handed over")
         if (
-            not scheduler.has_answers
+            self._target.pods[0].count > 1
+            and not scheduler.has_answers
             and scheduler.decided_at - scheduler.runs_since < BLIND_SECONDS
         ):
             self.violate("ASKED", f"{pod.name} is stopped before any instance has told its role")

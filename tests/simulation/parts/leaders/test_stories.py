@@ -7,6 +7,7 @@ import pytest
 from holdfast.core.events import Verb
 from tests.sampling import sample
 from tests.simulation import faults
+from tests.simulation.parts.leaders import services
 from tests.simulation.parts.leaders.stories import story
 from tests.simulation.recheck import Rechecked
 from tests.simulation.run import briefly
@@ -184,6 +185,13 @@ def test_a_former_leader_that_was_down_when_its_successor_was_removed_waits_for_
     disputed = when(world, "it is not known whether it was elected after db-1")
     assert disputed < when(world, f"operator: {Verb.ENDPOINT_LEADER}")
     assert world.newest.view.roles["primary"].leader == "db-0"
+
+
+@pytest.mark.slow
+def test_the_only_instance_has_no_successor_and_does_not_wait_for_its_role(monkeypatch):
+    monkeypatch.setitem(services.SERVICES, "single", lambda: services.led(1))
+    world = sound("59:roles_silent:25,60:new_version:1", "single", 30.0)
+    assert when(world, "stopping node") < 84
 
 
 def test_an_operator_names_the_next_leader():
