@@ -339,6 +339,7 @@ def test_a_task_that_no_record_ever_had_is_left_alone_and_not_doubled() -> None:
     assert newer in again.core.view(again.now).notes[0]
     again(ev.KillOrphan(newer, agent="agent-1", id="k"))
     again.status(newer, TaskState.KILLED)
+    assert not operations(again.offer(offer(3), after=1)), "its volume may be offered soon"
     assert operations(again.offer(offer(3), after=20)) == ["RESERVE", "CREATE", "LAUNCH"]
 
 

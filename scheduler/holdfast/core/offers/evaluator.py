@@ -289,7 +289,8 @@ class OfferEvaluator:
     ) -> tuple[Placement | None, str]:
         """A placement if there is any, and how the pod instance starts there."""
         unrecorded = result.unrecorded.get(wanted.name) or self._runs_unrecorded(wanted.name)
-        if unrecorded is not None:
+        if unrecorded := unrecorded or self._ran_unrecorded(wanted, now):
+            self._bare.pop(wanted.name, None)
             result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
             return None, ""
         if doubt := why_held(self._ledger, wanted.name):
@@ -455,6 +456,18 @@ class OfferEvaluator:
             f"{found} runs there, but no record knows it: the records are older than the task."
             f" To keep it, {WAY_BACK}. To kill it, type `holdfast orphans --apply {found}`",
         )
+
+    def _ran_unrecorded(self, wanted: Requirement, now: float) -> UnknownResource | None:
+        """Return the agent where such a task has just ended, if that may have newer volumes."""
+        ledger = self._ledger
+        agent = ledger.unrecorded.releasing(wanted.name, ledger.task_prefix, now)
+        if agent is None or not wanted.spec.volumes:
+            return None
+        pod = ledger.pods.get(wanted.name)
+        if pod and pod.reservation and pod.reservation.agent_id == agent:
+            return None  # the instance waits for an offer of that agent anyway
+        why = "a task that no record knew has just ended there, and may have left newer volumes"
+        return UnknownResource(agent, why)
 
     def _answer(
         self,

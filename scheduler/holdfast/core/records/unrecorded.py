@@ -24,6 +24,9 @@ PROOF_SECONDS = 10.0
 """A proof that the records are current counts for a subscription within that time. After a longer
 time without the master, a scheduler with other records may have run the framework."""
 
+RELEASE_SECONDS = 15.0
+"""How long after the end of a task its agent may take to offer the volumes that it held."""
+
 MOST_GIVEN_UP = 2000
 
 WAY_BACK = (
@@ -44,6 +47,8 @@ class Unrecorded:
         """`begun` when the framework was there before this process."""
         self.tasks: dict[str, str] = {}
         """By id the agent, or its id, of each."""
+        self._ended: dict[str, tuple[str, float]] = {}
+        """By id the agent of each that has ended, and when that was heard."""
         self._told = not begun
         self._attempt = 0
         self._offered_at = 0.0
@@ -103,6 +108,20 @@ class Unrecorded:
             self.tasks[id_], self._has_found = status.agent_id or "", True
         elif status.state not in UNCERTAIN and self.tasks.pop(id_, None) is not None:
             yield Log(f"{id_}, which no record knew, has ended")
+
+    def note_end(self, status: TaskStatus, now: float) -> None:
+        """Remember it if the status, which is yet to be `heard`, ends one of the tasks."""
+        if status.state in DEAD and status.task_id in self.tasks:
+            self._ended[status.task_id] = self.tasks[status.task_id], now
+
+    def releasing(self, name: str, prefix: str, now: float) -> str | None:
+        """Return the agent that may yet offer the volumes of an ended task of the instance."""
+        for id_, (agent, at) in list(self._ended.items()):
+            if abs(now - at) >= RELEASE_SECONDS:
+                del self._ended[id_]
+            elif id_.startswith(f"{prefix}{name}-"):
+                return agent
+        return None
 
     def settled(self, now: float) -> bool:
         """Return whether all that may be there was told."""
