@@ -45,6 +45,8 @@ class LastCopyJudge:
 
     def after_step(self) -> None:
         now, scheduler = self._world.clock.now, self._world.newest
+        if self._world.uninstalling:  # that order is for all volumes
+            return
         if now >= self._next and scheduler.alive and not scheduler._busy:
             self._next = now + LOOK_SECONDS
             self._look(scheduler.view)

@@ -53,7 +53,7 @@ SERVERS = ("node", "server")
 class DiskJudge(Judge):
     def look(self) -> None:
         super().look()
-        self.world.rebuilds.last_copies.after_step()
+        self.world.rebuilds.look()
 
 
 class DiskAgent(Agent):
@@ -79,11 +79,21 @@ class Rebuilds(Part):
         self.copy: tuple[Mapping[str, bytes], ServiceSpec] | None = None
         self.is_outdated = False
         self._used: dict[str, set[str]] = {}
-        self._rules = RULES
+        self._rules = set(RULES)
         self._has_returned = False
         """Whether an operator has asked for a retired volume since the copy was made."""
+        self._copied: set[str] = set()
+        self._lacking: set[str] = set()
+        """The volumes that instances had when the copy was made, and those that they got later."""
         self._servers: set[str] = set()
         self.last_copies = LastCopyJudge(self.world)
+
+    def look(self) -> None:
+        """No scheduler can know a volume that its records lack while the agent is away."""
+        self.last_copies.after_step()
+        for agent in self.world.agents if self._lacking else ():
+            if not agent.reachable and not self._lacking.isdisjoint(agent.volumes):
+                self._rules -= {"WRITES", "TWO"}
 
     def ordered(self, verb, target, fields, answer) -> None:
         if verb is ev.Verb.VOLUMES_RESTORE:
@@ -144,7 +154,9 @@ class Rebuilds(Part):
         now, choices = START + self.clock.now, Choices((NEIGHBOUR,))
         if not self.world.tenants:
             return rebuild(spec, cluster, now, choices)
-        given = [(each._hosted, each.target) for each in self.world.tenants]
+        given = [
+            (each._hosted, each.target) for each in self.world.tenants if not each.uninstalling
+        ]
         given.append((Hosted(spec.name, "", {}, {}), spec))
         return rebuild_many(FRAMEWORK.name, given, cluster, now, choices)
 
@@ -163,6 +175,7 @@ class Rebuilds(Part):
         if self.world.newest.alive and self.world.newest.ledger.framework_id:
             self.copy = dict(self.world.records.raw), self.world.target
             self._has_returned = False
+            self._copied = set(self.world.records.recorded_volumes)
 
     def restore_records(self) -> None:
         """ZooKeeper is wiped, and the operator returns to the copy with `--restore-records`."""
@@ -181,6 +194,7 @@ class Rebuilds(Part):
         self.log("-- older records are restored --")
         self.seen.add("older records")
         self.is_outdated = True
+        self._lacking |= self.world.records.recorded_volumes - self._copied
         if self._has_returned:  # the copy has both volumes, and Mesos may not show that order
             self._rules -= {"WRITES"}
         self.world.trace += notes

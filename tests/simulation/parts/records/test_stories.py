@@ -33,3 +33,32 @@ def test_a_target_that_an_unrecorded_receiver_holds_is_not_reserved_again(monkey
     assert not outcome.violations, report(outcome, 40)
     monkeypatch.setattr(tracker, "note_missed_receiver", lambda ledger, status: None)
     assert any(text.startswith("REFUSED") for text in story(faults).violations)
+
+
+MOVED = "70:copy_records:0,75:pod_move:0"
+
+
+@pytest.mark.slow
+def test_a_moved_instance_stays_off_its_source_when_its_unrecorded_task_ends():
+    faults = f"{MOVED},120:on/cut_long:9000,200:restore_records:0"
+    world = briefly(1, faults, 30.0, "mixed of records moves")
+    assert not world.judge.violations
+    _, later = "\n".join(world.trace).split("which no record knew, has ended")
+    assert "LAUNCH db-0" not in later
+
+
+@pytest.mark.slow
+def test_a_newer_volume_on_a_lost_agent_cannot_hold_its_instance_back():
+    faults = f"{MOVED},120:on/removed:0,220:restore_records:0"
+    world = briefly(1, faults, 30.0, "mixed of records moves")
+    assert not world.judge.violations
+    assert not world.newest.view.quarantined
+    assert not world.newest.view.link.unrecorded
+    assert world.newest.view.pods["db-0"].has_live_tasks
+
+
+@pytest.mark.slow
+def test_an_uninstall_destroys_last_copies():
+    world = briefly(1, "80:uninstall:0", 30.0, "mixed of records moves")
+    assert not world.judge.violations
+    assert not any(agent.volumes for agent in world.agents)
