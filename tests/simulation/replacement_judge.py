@@ -85,6 +85,8 @@ class ReplacementJudge:
             if not restored:
                 self._taken_over(pod)
             self._reached.pop(pod.name, None)
+        elif restored and pod.name in self._reached:  # the work on those volumes counts again
+            self._reached[pod.name] |= {task.name for task in pod.tasks if task.id in self._at_goal}
 
     def _taken_over(self, pod: Pod) -> None:
         assert self._target is not None

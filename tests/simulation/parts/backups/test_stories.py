@@ -134,3 +134,14 @@ def test_an_instance_that_gets_a_snapshot_before_its_empty_volume_is_not_said_to
     assert re.search("an EMPTY volume.*db-1 starts on a copy", " ".join(world.trace))
     assert not any("This gives up" in line for line in world.trace)
     assert not conditions(world.newest.view)
+
+
+def test_a_replacement_that_gets_its_volume_back_does_not_prepare_it_again():
+    outcome = run(2104, scenario_of(2104, "mixed").faults, service="mixed")
+    assert outcome.violations == ()
+    steps = re.findall(
+        "db-1 is being replaced and|db-1-init|db-1 is being replaced$|db-1 starts on volume",
+        "\n".join(outcome.trace).partition("operator: pod replace db-1")[2],
+        re.MULTILINE,
+    )
+    assert steps[1:] == ["db-1-init", "db-1 is being replaced", "db-1 starts on volume"]
