@@ -105,6 +105,9 @@ class PlanJudge:
                 self._target_id = data["id"]
                 self._target = self._configs[data["id"]]
                 self._plan[self._target_id] = deploy_spec(self._target, data["updating"])
+                # Of two updates in one step, the first is never stored as the target.
+                for id_ in self._configs.keys() - self._plan.keys():
+                    self._plan[id_] = deploy_spec(self._configs[id_], data["updating"])
             elif path == UPDATE_ORDER_PATH and data is not None:
                 self._last[data["about"]] = data["last"]
             elif path.startswith("plans/") and data is not None and not data["interrupted"]:
