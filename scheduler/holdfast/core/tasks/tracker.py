@@ -256,7 +256,9 @@ class TaskTracker:
         """The records are older than this task. Its id begins with the name of its instance."""
         parts = task_id.removeprefix(self._ledger.task_prefix).split("-")
         for length in range(2, len(parts)):
-            if told := note_outdated(self._ledger, "-".join(parts[:length])):
+            pod = self._ledger.pods.get("-".join(parts[:length]))
+            # Without a place, its volumes may be newer than the task. Their claims tell of a use.
+            if pod and pod.reservation and (told := note_outdated(self._ledger, pod.name)):
                 self._out.log(told, warning=True)
 
     def _of_pod(self, old: Pod, status: TaskStatus, now: float) -> None:

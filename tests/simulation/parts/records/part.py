@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.rebuild import decisions, older_copy
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -221,6 +222,8 @@ class Rebuilds(Part):
             world.backups.runs.told_made.clear()
         for service in world.services:
             service.judge.only = self._rules
+        if self.is_outdated and any(map(is_half_restored, self.judge.plans.pods.values())):
+            self._rules -= {"RESTORED"}  # in doubt that restore counts as done, and the log says so
         world._start_again()
 
     def begins(self, agent: DiskAgent, executor: Executor, task: Task) -> None:

@@ -62,3 +62,12 @@ def test_an_uninstall_destroys_last_copies():
     world = briefly(1, "80:uninstall:0", 30.0, "mixed of records moves")
     assert not world.judge.violations
     assert not any(agent.volumes for agent in world.agents)
+
+
+@pytest.mark.slow
+def test_an_unrecorded_task_does_not_pass_for_a_restore_that_was_ordered_later():
+    older = "70:backup_now:0,120:copy_records:0,121:end_tasks:0,140:restore_records:0"
+    faults = f"{older},150:backup_restore:0,190:kill:0"
+    world = briefly(1, faults, 30.0, "mixed of records backups replicated")
+    assert not world.judge.violations
+    assert "a server on restored data" in world.seen
