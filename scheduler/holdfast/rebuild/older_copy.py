@@ -2,12 +2,15 @@
 
 from collections import defaultdict
 
+from holdfast.core.placement.owner import POD, SERVICE
 from holdfast.core.records.contents import doubt_copies
+from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, open_ledger, stored_target
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Retired
 from holdfast.core.records.preparation import note_outdated, outdated
+from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.frozen import replace
 from holdfast.rebuild.choices import CannotRebuild
@@ -27,6 +30,9 @@ def checked_copy(copy: Stored, cluster: Cluster) -> tuple[Stored, list[str]]:
         if (service := stored_target(own)) is None:
             continue
         ledger = open_ledger(own, service)
+        if name := _converted(ledger, cluster, copy.get(FRAMEWORK_PATH, {}).get("id")):
+            why = f"{name} of {service.name} has been converted to replicated volumes since"
+            raise CannotRebuild(f"{why} this copy was made. To keep that data, {WAY_BACK}")
         for spec in service.pods:
             ledger.doubt_peers(spec.type)
         for pod in list(ledger.pods.values()):
@@ -41,6 +47,20 @@ def checked_copy(copy: Stored, cluster: Cluster) -> tuple[Stored, list[str]]:
                 ledger.put_retired(replace(left, former=outdated(ledger, left.former)))
         records |= {record_path(service.name, path): data for path, data in ledger.take_writes()}
     return {path: record for path, record in records.items() if record is not None}, notes
+
+
+def _converted(ledger: Ledger, cluster: Cluster, framework: str | None) -> str | None:
+    """Return an instance that ran last on replicated volumes, if the records know no storage."""
+    if ledger.replicated.volumes or any(spec.replicated_volumes for spec in ledger.service.pods):
+        return None  # the scheduler looks at the claims there
+    tasks = (*cluster.ended, *cluster.tasks, *cluster.unreachable)
+    last = {
+        task.labels.get(POD, ""): task
+        for task in sorted(tasks, key=lambda task: task.launched)
+        if task.framework_id == framework and task.state not in NEVER_STARTED
+        if task.labels.get(SERVICE) == ledger.service.name
+    }
+    return next((n for n in ledger.pods if n in last and REPLICATED_LABEL in last[n].labels), None)
 
 
 def _has_returned(ledger: Ledger, left: Retired, cluster: Cluster) -> bool:

@@ -196,7 +196,9 @@ class Rebuilds(Part):
         self.seen.add("older records")
         self.is_outdated = True
         self._lacking |= self.world.records.recorded_volumes - self._copied
-        if self._has_returned:  # the copy has both volumes, and Mesos may not show that order
+        has_images = self.world.storage and self.world.storage.cluster.images
+        is_converted = has_images and not spec.pods[0].replicated_volumes
+        if self._has_returned or is_converted:  # Mesos does not show it, so the copy was accepted
             self._rules -= {"WRITES"}
         self.world.trace += notes
         self._exchange(list(checked.items()), spec)

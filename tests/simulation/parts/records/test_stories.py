@@ -71,3 +71,14 @@ def test_an_unrecorded_task_does_not_pass_for_a_restore_that_was_ordered_later()
     world = briefly(1, faults, 30.0, "mixed of records backups replicated")
     assert not world.judge.violations
     assert "a server on restored data" in world.seen
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("meanwhile", "told"),
+    [("", "has been converted"), ("160:end_tasks:0,", "older records are restored")],
+)
+def test_a_copy_from_before_a_conversion_is_refused_while_mesos_shows_that(meanwhile, told):
+    outcome = story(f"45:copy_records:0,50:convert:0,{meanwhile}160.5:restore_records:0")
+    assert not outcome.violations, report(outcome, 40)
+    assert any(told in line for line in outcome.trace)
