@@ -220,6 +220,10 @@ class Rebuilds(Part):
         self.judge.only = ()  # no scheduler has decided these changes
         self._follow_target(own)
         self.judge.stored(own)
+        if world.storage:  # as after a failover, ONE and FENCE judge those that the records lack
+            there = (e for a in world.agents for e in (*a.executors.values(), *a.orphans))
+            known = {pod.executor_id for pod in self.judge.plans.pods.values()}
+            self.judge.failovers.executors |= {e.id for e in there if not e.volumes} - known
         if world.backups:  # only the records tell `keep` which runs have all instances
             world.backups.runs.told_made.clear()
         for service in world.services:

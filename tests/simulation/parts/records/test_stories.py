@@ -82,3 +82,11 @@ def test_a_copy_from_before_a_conversion_is_refused_while_mesos_shows_that(meanw
     outcome = story(f"45:copy_records:0,50:convert:0,{meanwhile}160.5:restore_records:0")
     assert not outcome.violations, report(outcome, 40)
     assert any(told in line for line in outcome.trace)
+
+
+@pytest.mark.slow
+def test_a_server_that_rebuilt_records_lack_is_fenced():
+    outcome = story("70:on/frozen:9998,70:on/cut_long:9998,150:rebuild:0", "replicated")
+    assert not outcome.violations, report(outcome, 40)
+    assert any("runs nowhere in reach" in line for line in outcome.trace)
+    assert outcome.counts["fenced"]
