@@ -45,6 +45,8 @@ class TriggerJudge(Judge):
         """The instances when the latest repair began."""
         self._grown_from = None
         """The count before a growth that was deployed."""
+        self._backdated = set()
+        """The runs whose start a scheduler found in its future. Nobody knows how old they are."""
 
     # -- what is stored
 
@@ -163,6 +165,8 @@ class TriggerJudge(Judge):
         name, run, now = record.plan, record.run, self._clock.now
         former, self._triggers[name] = self._triggers.get(name), record
         last = former and former.run
+        if run and last and run.number == last.number and run.began < last.began:
+            self._backdated.add((name, run.number))
         if record.proven > (former.proven if former else 0.0):
             for pod in (*self._wanted(), *(self._repairs_for if name == "repair" else ())):
                 work = self.done.get((name, pod))
@@ -186,7 +190,7 @@ class TriggerJudge(Judge):
                 self.violate("UNASKED", f"{name} starts, although nothing has grown or changed")
         elif last is not None and last.whole and last.began // PERIOD == run.began // PERIOD:
             has_shrunk = not set(self._repairs_for) <= set(self._wanted())
-            if not has_shrunk:
+            if not has_shrunk and (name, last.number) not in self._backdated:
                 self.violate("UNASKED", f"{name} starts twice for one time of its schedule")
 
     # -- what is done

@@ -23,3 +23,9 @@ def test_a_move_during_an_update_launches_no_task_that_has_ended():
     update = "\n".join(world.trace).split("the service is deployed")[1].split("update start")[-1]
     assert "has moved" in update
     assert "starting repair" not in update
+
+
+def test_a_repair_is_due_again_if_the_last_one_began_in_the_future():
+    world = briefly(1, "150:slow_clock:7385,151:kill:0", 90.0, "mixed of triggers drills")
+    assert not world.judge.violations
+    assert "plan repair starts as run 2" in "\n".join(world.trace).split("all faults end")[0]
