@@ -119,6 +119,7 @@ def test_no_invariant_breaks_in_the_situations_that_matter(service):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)
 def test_all_pairs_of_capabilities_meet():
     met = pairs.meetings(sound(seed, "mixed").at_work for seed in range(60))
     assert set(met) == set(pairs.PAIRS)
