@@ -68,6 +68,7 @@ def test_a_block_someone_else_listens_in_is_not_taken(tmp_path: Path) -> None:
     first = claim(tmp_path / "a", tmp_path, everyone_holds)
     release(first, tmp_path / "a", tmp_path)
     with socket.socket() as other:
+        other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         other.bind((first.zookeeper, addresses.ZOOKEEPER_PORT))
         other.listen(1)
 
@@ -84,6 +85,7 @@ def test_a_block_in_which_anything_listens_is_not_free(port: int) -> None:
         (socket.AF_INET6, f"::ffff:{block.agent(7)}"),
     ):
         with socket.socket(family) as other:
+            other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             other.bind((address, port))
             assert is_free(block), "it does not listen yet"
             other.listen(1)
