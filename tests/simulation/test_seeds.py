@@ -17,6 +17,8 @@ from tests.simulation.parts.replicated.driver import Moment
 from tests.simulation.run import SETS, report, run, scenario_of, shrink
 from tests.simulation.services import DATABASES, SERVICES
 
+pytestmark = pytest.mark.timeout(900)
+
 SEEDS = {
     "basic": range(40),
     "backups": range(120),
@@ -119,7 +121,6 @@ def test_no_invariant_breaks_in_the_situations_that_matter(service):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
 def test_all_pairs_of_capabilities_meet():
     met = pairs.meetings(sound(seed, "mixed").at_work for seed in range(60))
     assert set(met) == set(pairs.PAIRS)
