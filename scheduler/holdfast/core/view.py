@@ -12,6 +12,7 @@ from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
 from holdfast.core.records.drill_site import NO_SITE, DrillSite
 from holdfast.core.records.drills import DrillRun
+from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.leading import Switchover
 from holdfast.core.records.maintenance import Answered, Cordon
 from holdfast.core.records.moves import Evacuation, Move, MoveWait
@@ -213,6 +214,12 @@ class View:
     def backup_faults(self) -> dict[BackupOf, str]:
         """The backups that nobody should rely on, with the reason."""
         return {each.of: each.text for each in self.findings if each.kind in _FAULTS}
+
+    def missing_key(self, volume_id: str, encryption: Encryption) -> str:
+        """Return why the key of that volume is missing, or "". Before its first step, a scheduler
+        has not looked for any key."""
+        has_looked = self.short_since or self.at > self.begun
+        return self.shortage.keys.why_missing(volume_id, encryption) if has_looked else ""
 
     def waiting_commands(self) -> list[str]:
         """Return a message for each command that waits for the permission to run."""

@@ -132,8 +132,7 @@ def add_use(view: View, name: str, body: VolumeBody) -> None:
 
 def encryption_body(view: View, id_: str, its: Encryption, state: str) -> EncryptionBody:
     """Return how the volume is encrypted; `state` is what its record proves."""
-    keys = view.shortage.keys
-    kept = keys.known.get(id_)
+    kept = view.shortage.keys.known.get(id_)
     shredded = kept is not None and kept.is_gone
     body: EncryptionBody = {
         "state": "shredded" if shredded else state,
@@ -141,7 +140,7 @@ def encryption_body(view: View, id_: str, its: Encryption, state: str) -> Encryp
         "identifier": its.identifier or None,
         "proven": its.proven,
     }
-    if not shredded and (why := keys.why_missing(id_, its)):
+    if not shredded and (why := view.missing_key(id_, its)):
         body["key_missing"] = why
     return body
 

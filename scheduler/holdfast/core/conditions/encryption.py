@@ -34,7 +34,7 @@ def of_encryption(view: View) -> Iterator[Condition]:
 def _missing_keys(view: View, pod: Pod, spec: PodSpec | None) -> Iterator[Condition]:
     assert pod.reservation is not None
     for volume, its in to_unlock(pod.reservation, spec):
-        why = view.shortage.keys.why_missing(volume.id, its)
+        why = view.missing_key(volume.id, its)
         # The engine tells of a key in the step after its launch.
         if why and (volume.id in view.shortage.keys.known or not its.new or not pod.has_live_tasks):
             effect = "could not start again" if pod.has_live_tasks else "cannot start"

@@ -27,7 +27,7 @@ def _missing_keys(view: View, pod: Pod) -> Iterator[Condition]:
     keys = view.shortage.keys
     for volume, its in view.replicas.encrypted(pod.replicated):
         is_coming = its.origin and not its.secret and volume.id not in keys.known  # in a moment
-        if volume.created and not is_coming and (why := keys.why_missing(volume.id, its)):
+        if volume.created and not is_coming and (why := view.missing_key(volume.id, its)):
             effect = "could not start again or fail over" if pod.has_live_tasks else "cannot start"
             yield condition(
                 Code.VOLUME_KEY_MISSING,
