@@ -44,8 +44,7 @@ def lost_folder(world, pick: int) -> None:
         return
     for image in world.storage.cluster.images.values():
         if id_of(image) in pod.replicated and image.content.policy:
-            world.keys.key_judge.hidden.append((image.content, image.content.policy))
-            image.content.policy = ""
+            image.content.hidden, image.content.policy = image.content.policy, ""
     for agent in world.agents:
         for executor in [each for each in agent.executors.values() if each.pod == pod.name]:
             agent.end_executor(executor)

@@ -20,8 +20,6 @@ class KeyJudge:
         self.local: dict[str, Content] = defaultdict(Content)
         self.shredded: set[str] = set()
         """The identifiers of the keys that the scheduler has called destroyed."""
-        self.hidden: list[tuple[Content, str]] = []
-        """The images whose encrypted folder is away, with its policy."""
         self._asked: dict[str, bool] = {}
         self._services = []
         self._served: set[str] = set()
@@ -56,7 +54,7 @@ class KeyJudge:
 
     def sets_up(self, id_: str, content: Content, key) -> None:
         """ANEW: a volume that has served is never set up again. KEY: only a clone shares one."""
-        if id_ in self._served and any(each is content for each, _ in self.hidden):
+        if id_ in self._served and content.hidden:
             self._violate("ANEW", f"an empty folder on {id_} is set up as new")
         if self._keys.setdefault(key.key, id_) != id_ and "@" not in key.reference:
             self._violate("KEY", f"{id_} gets the key of another volume")

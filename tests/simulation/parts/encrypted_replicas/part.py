@@ -57,8 +57,9 @@ class EncryptedReplicas(Keys):
 
     def heal(self) -> None:
         super().heal()
-        for content, policy in self.key_judge.hidden:
-            content.policy = policy
+        for image in self.world.storage.cluster.images.values():
+            for content in (image.content, *(each for _, each in image.snapshots.values())):
+                content.policy, content.hidden = content.hidden or content.policy, ""
 
     def look_at_the_end(self) -> None:
         self.key_judge.at_the_end()

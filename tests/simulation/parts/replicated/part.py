@@ -201,9 +201,11 @@ class Storage(Part):
                 yield f"{id_} is damaged, and on record"
             elif volume.left is None and any(n.startswith("manual") for n in volume.take):
                 yield f"{id_} lacks the snapshots {volume.take}"
+        names = self.world.pod_names()
         for agent in self.world.agents:
             for executor in agent.executors.values():
-                if executor.volumes or not self.world._is_ours(executor.id):
+                is_instance = executor.pod in names and self.world._is_ours(executor.id)
+                if executor.volumes or not is_instance:
                     continue  # nobody has converted its local volumes yet, or it is no instance
                 driver = agent.drivers.get(executor.id)
                 mounts = (

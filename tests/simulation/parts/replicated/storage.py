@@ -3,7 +3,7 @@
 import functools
 import itertools
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 
 from holdfast.core.storage import claim as claims
@@ -44,15 +44,17 @@ class Write(Enum):
 
 @dataclass(slots=True)
 class Content:
-    """`was_mounted`: its file system may have somebody's data. `policy`: the key of its files."""
+    """`was_mounted`: its file system may have somebody's data. `policy`: the key of its files.
+    While their encrypted folder is away, that key is in `hidden`."""
 
     formatted: bool = False
     was_mounted: bool = False
     writes: list[bytes] = field(default_factory=list)
     policy: str = ""
+    hidden: str = ""
 
     def copy(self) -> "Content":
-        return Content(self.formatted, self.was_mounted, list(self.writes), self.policy)
+        return replace(self, writes=list(self.writes))
 
 
 @dataclass(slots=True, eq=False)
