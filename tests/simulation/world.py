@@ -142,6 +142,7 @@ class World:
         self.spec = self.target = spec
         self.parts = parts
         self._updates = self._orders = self._runs = 0
+        self._destructions: Counter[str] = Counter()
         self._promises = Promises(spec.triggered)
         self.uninstalling = False
         self.uninstalled_at = 0.0
@@ -401,6 +402,7 @@ class World:
                 self.judge.recovery.ordered.update(_replaced_by(command.seen))
             case ev.Verb.VOLUMES_DESTROY:
                 self.judge.ordered.add(target)
+                self._destructions[target] += 1
                 if command.owner == NEIGHBOUR:
                     self.judge.owner_named.add(target)
             case ev.Verb.PLAN_FORCE_COMPLETE if target == "deploy":
@@ -416,6 +418,8 @@ class World:
         answer = self.newest.order(command)
         if verb is ev.Verb.VOLUMES_RESTORE:
             answer.add_done_callback(lambda told: self._given_back(pod, target, told))
+        elif verb is ev.Verb.VOLUMES_DESTROY:
+            answer.add_done_callback(lambda told: self._withdraw_if_refused(target, told.result()))
         self._promises.given(command, answer)
         for part in self.parts:
             part.ordered(verb, target, {"phase": phase, "step": step, **fields}, answer)
@@ -439,6 +443,13 @@ class World:
         if known and known.group is not None and not alone:
             return known.pod, known.pod.rpartition("-")[0]
         return (self.storage.owner(volume) if self.storage else ""), ""
+
+    def _withdraw_if_refused(self, volume: str, reply: ef.Reply) -> None:
+        """An order that was refused does not allow a later destruction of the volume."""
+        if reply.outcome is Outcome.CONFLICT and "Nothing was changed" in str(reply.body):
+            self._destructions[volume] -= 1
+            if not self._destructions[volume]:
+                self.judge.ordered.discard(volume)
 
     def _given_back(self, pod: str, volume: str, told: "Future[ef.Reply]") -> None:
         if self.storage and (self.storage.owner(volume) or "@" in volume):

@@ -56,6 +56,7 @@ class LastCopyJudge:
         there = {id_ for agent in world.agents if not agent.removed for id_ in agent.volumes}
         there.update(map(id_of, world.storage.cluster.images.values() if world.storage else ()))
         self._seen |= dict.fromkeys(there, now)
+        destroyed = world.judge.ordered - there  # the other orders may yet be refused, or be lost
         there -= world.judge.ordered
         spare = {
             each["id"]
@@ -64,7 +65,7 @@ class LastCopyJudge:
             or (each["state"] not in ("in-use", "creating") and "last_copy" not in each)
         }
         kept = {id_ for id_, at in self._seen.items() if now - at < NEWS_SECONDS}
-        kept -= spare | world.judge.ordered
+        kept -= spare | destroyed
         for id_ in sorted(spare & there):
             if self._rows({id_}) - self._rows(kept):
                 self._violate(f"volume {id_} has the last copy of rows, and nothing says so")
