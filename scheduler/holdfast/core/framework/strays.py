@@ -27,7 +27,7 @@ class StrayTasks:
             yield ef.Acknowledge(id_, status.agent_id, status.uuid)
         if id_ not in self._given_up or not runs(status):
             self.has_found |= runs(status)
-            yield from self._unrecorded.heard(status)
+            yield from self._unrecorded.heard(status, now)
         elif subscribed and self._kills.begin(id_, now):
             yield ef.Kill(id_, status.agent_id)
             yield ef.Log(f"killing {id_}: its service was removed")

@@ -26,7 +26,8 @@ from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.resizing import Resizing
 from holdfast.core.offers.spreading import Spreading
 from holdfast.core.offers.turns import Round, Turns
-from holdfast.core.offers.unexpected_resources import UnexpectedResources, UnknownResource
+from holdfast.core.offers.unexpected_resources import UnexpectedResources
+from holdfast.core.offers.unrecorded_tasks import unrecorded_task
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
 from holdfast.core.placement.constraints import Refusal, preferences
 from holdfast.core.placement.difference import Json, Placement
@@ -37,7 +38,6 @@ from holdfast.core.placement.pool import AgentPool, PoolKey, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.pods import Pod, Reservation
-from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.core.records.writers import possible_writers
 from holdfast.core.replicated.supply import has_lost_storage
 from holdfast.core.volumes.grow import wait_to_grow
@@ -288,8 +288,8 @@ class OfferEvaluator:
         now: float,
     ) -> tuple[Placement | None, str]:
         """A placement if there is any, and how the pod instance starts there."""
-        unrecorded = result.unrecorded.get(wanted.name) or self._runs_unrecorded(wanted.name)
-        if unrecorded := unrecorded or self._ran_unrecorded(wanted, now):
+        unrecorded = result.unrecorded.get(wanted.name)
+        if unrecorded := unrecorded or unrecorded_task(self._ledger, wanted, now):
             self._bare.pop(wanted.name, None)
             result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
             return None, ""
@@ -444,30 +444,6 @@ class OfferEvaluator:
         if min(now, pool.made_after) - self._bare.setdefault(pod.name, now) < BARE_SECONDS:
             return held
         return held.bare(frozenset(volume.id for volume in held.volumes))
-
-    def _runs_unrecorded(self, name: str) -> UnknownResource | None:
-        """A task of the instance that no record knows: never two live ones of a name."""
-        tasks = self._ledger.unrecorded
-        found = tasks.instance(name, self._ledger.task_prefix) if tasks.tasks else None
-        if found is None:
-            return None
-        return UnknownResource(
-            tasks.tasks[found],
-            f"{found} runs there, but no record knows it: the records are older than the task."
-            f" To keep it, {WAY_BACK}. To kill it, type `holdfast orphans --apply {found}`",
-        )
-
-    def _ran_unrecorded(self, wanted: Requirement, now: float) -> UnknownResource | None:
-        """Return the agent where such a task has just ended, if that may have newer volumes."""
-        ledger = self._ledger
-        agent = ledger.unrecorded.releasing(wanted.name, ledger.task_prefix, now)
-        if agent is None or not wanted.spec.volumes:
-            return None
-        pod = ledger.pods.get(wanted.name)
-        if pod and pod.reservation and pod.reservation.agent_id == agent:
-            return None  # the instance waits for an offer of that agent anyway
-        why = "a task that no record knew has just ended there, and may have left newer volumes"
-        return UnknownResource(agent, why)
 
     def _answer(
         self,

@@ -96,7 +96,7 @@ class Unrecorded:
         """An offer has a volume, or another reservation, that no record has."""
         self._has_found = True
 
-    def heard(self, status: TaskStatus) -> Iterator[Log]:
+    def heard(self, status: TaskStatus, now: float) -> Iterator[Log]:
         """Take what the master says of a task that no record knows, and that nobody gave up."""
         id_ = status.task_id
         if id_.endswith(f"__{ROLL_CALL}"):
@@ -106,13 +106,9 @@ class Unrecorded:
                 text = f"{id_} runs on agent {status.agent_id}, but no record knows it: the records"
                 yield Log(f"{text} are older than the task. It keeps running", warning=True)
             self.tasks[id_], self._has_found = status.agent_id or "", True
-        elif status.state not in UNCERTAIN and self.tasks.pop(id_, None) is not None:
+        elif status.state in DEAD and id_ in self.tasks:
+            self._ended[id_] = self.tasks.pop(id_), now
             yield Log(f"{id_}, which no record knew, has ended")
-
-    def note_end(self, status: TaskStatus, now: float) -> None:
-        """Remember it if the status, which is yet to be `heard`, ends one of the tasks."""
-        if status.state in DEAD and status.task_id in self.tasks:
-            self._ended[status.task_id] = self.tasks[status.task_id], now
 
     def releasing(self, name: str, prefix: str, now: float) -> str | None:
         """Return the agent that may yet offer the volumes of an ended task of the instance."""

@@ -241,8 +241,7 @@ class TaskTracker:
         ledger = self._ledger
         given_up = status.task_id in ledger.given_up or ledger.uninstalling is not None
         if not given_up or not runs(status):
-            ledger.unrecorded.note_end(status, now)
-            self._out.send(*ledger.unrecorded.heard(status))
+            self._out.send(*ledger.unrecorded.heard(status, now))
             if runs(status) and status.source == "SOURCE_MASTER":  # agents may repeat old news
                 self._missed_launch(status.task_id)
                 note_missed_receiver(ledger, status)
