@@ -3,14 +3,9 @@
 MENDED = {
     199: "an old status of a sender arrives after the switch",
     336: "a receiver finds foreign files after the cancel",
-    496: "old records, and the source is unreachable",
     583: "a receiver is killed before its executor has registered",
     692: "an executor outlasts its tasks while it unmounts a fenced volume",
-    826: "old records, and the instance runs on the target",
-    100491: "the DESTROY of a half copy is lost on its way to the agent",
-    102586: "the same, while the move goes on elsewhere",
     10412: "a policy counts the pause of a move as an outage",
     203217: "a volume changes its size in the offer in which its sender would start",
-    302399: "the target is marked gone after its proof, while no scheduler runs",
     308948: "a server in a crash loop is restarted because its peer has moved",
 }

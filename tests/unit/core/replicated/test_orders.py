@@ -12,6 +12,7 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.events import Verb
 from holdfast.core.records.plan import Status
+from holdfast.core.replicated.runner import INSPECT_SECONDS
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import FORGOTTEN, image_name
 from holdfast.core.storage.faults import Fault
@@ -295,3 +296,26 @@ def test_a_missing_volume_is_dated_from_its_loss_and_has_no_copy(world):
     assert shown(world.settle(60), Code.VOLUME_MISSING)[0].since == found.since
     assert "POOL" not in found.text
     assert nearest_copy(world.core.view(world.now), own(world)) == "it is missing there"
+
+
+def test_a_late_answer_does_not_hide_a_missing_volume(world):
+    assert world.order(Verb.VOLUMES_SNAPSHOT, POD, name="late") == 200
+    late = world.withhold()
+    del world.cluster.images[image(world, own(world).id).name]
+    world.settle(30).step(*late)
+    assert not own(world).take
+    assert shown(world, Code.VOLUME_MISSING)
+
+
+def test_the_storage_is_asked_again_at_once_after_a_late_answer(world):
+    world.settle(30).step(after=INSPECT_SECONDS)
+    world.step(*world.withhold(), after=60.0)
+    assert len(world.withhold()) == 1
+
+
+def test_the_successor_of_a_forgotten_volume_has_a_later_epoch(world):
+    former = own(world)
+    assert world.order(Verb.POD_REPLACE, POD, empty=(POD,)) == 200
+    assert world.order(Verb.VOLUMES_FORGET, former.id) == 200
+    world.until(lambda: world.pod(POD).replicated)
+    assert own(world).epoch > former.epoch

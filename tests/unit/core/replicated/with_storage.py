@@ -33,9 +33,13 @@ class WithStorage:
         self.answer = str(reply.body["message"])
         return status_of(reply)
 
-    def step(self, *events, after=0.0):
+    def withhold(self):
+        """Return the answers that are under way. The next step does not get them."""
         answers, self._answers = self._answers, []
-        effects = super().step(*answers, *events, after=after)
+        return answers
+
+    def step(self, *events, after=0.0):
+        effects = super().step(*self.withhold(), *events, after=after)
         for effect in effects:
             if isinstance(effect, ef.AskStorage):
                 self._answers.append(carried_out(Pool(self.cluster), effect))
