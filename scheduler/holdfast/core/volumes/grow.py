@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, size_key
@@ -106,6 +106,12 @@ def have_grown(ledger: Ledger, pod: Pod, path: str, size_mb: int) -> None:
     without a further pause: perhaps it failed because the volume is full.
     """
     tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
-    lives = not all(task.dead for task in pod.tasks)
-    restart = _grows(path, size_mb) if lives else pod.restart
-    ledger.put_pod(replace(pod, tasks=tasks, restart=restart))
+    ledger.put_pod(restarting(replace(pod, tasks=tasks), _grows(path, size_mb)))
+
+
+def restarting(pod: Pod, resize: Cause) -> Pod:
+    """Return the instance with a pending restart, unless it is down. Any restart resizes volumes,
+    so one for `after-replace` keeps its cause: it is still due if the resize is taken back."""
+    if all(task.dead for task in pod.tasks) or has_code(pod.restart, CauseCode.PEER_REPLACED):
+        return pod
+    return replace(pod, restart=resize)

@@ -11,7 +11,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated import orders as replicated
-from holdfast.core.volumes.grow import stop_growing, take_back
+from holdfast.core.volumes.grow import restarting, stop_growing, take_back
 from holdfast.core.volumes.named import find_volumes, held_by, specs_of
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
@@ -53,11 +53,9 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
     ledger.put_sizes(orders)
     for name in held.keys() - large.keys():
         stop_growing(ledger, name)
+    cause = Cause(CauseCode.VOLUME_SHRINKS, f"its volume {path} shrinks to {size_mb} MB", path)
     for name in large:
-        pod = ledger.pods[name]
-        if not all(task.dead for task in pod.tasks):
-            text = f"its volume {path} shrinks to {size_mb} MB"
-            ledger.put_pod(replace(pod, restart=Cause(CauseCode.VOLUME_SHRINKS, text, path)))
+        ledger.put_pod(restarting(ledger.pods[name], cause))
     return (
         f"volume {path} of {', '.join(large)} shrinks to {size_mb} MB with its data. Each instance"
         " restarts for that, one after the other"

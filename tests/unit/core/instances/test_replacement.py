@@ -372,3 +372,13 @@ def test_a_replaced_pod_type_that_is_gone_owes_nothing() -> None:
     world.start(with_pod(ring(), allow_decommission=True, count=2))
     world.settle(30)
     assert world.running() == {"db-0-node", "db-1-node"}
+
+
+def test_a_growth_that_is_taken_back_leaves_the_restart_after_a_replacement() -> None:
+    world = deployed(ring(), agents=5)
+    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.until(lambda: bool(world.pod("db-3").restart))
+    (volume,) = world.volumes("db-3")
+    for size in (volume.size_mb + 100, volume.size_mb):
+        assert world.order(ev.Verb.VOLUMES_GROW, "db-3", size=int(size)) == 200
+    assert "db-3-node" in world.settle(40).killed
