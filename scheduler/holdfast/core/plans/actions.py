@@ -176,6 +176,9 @@ def _in_the_way(
         return _stop(outdated, RELAUNCH)
     if work.spec.stops_for(work.aim.run.rpartition("/")[0]):
         others = [t for t in pod.tasks if t.live and t.name not in opened]
+        for task in others:  # it may have started since the instance got its turn
+            if work.spec.ends(task.name) and not (task.paused or task.stopping):
+                return Wait(f"a stop for its backup would break off its task {task.name}")
         if (stop := _stop(others, FOR_BACKUP)) is not None:
             return stop
     essential = [name for name in opened if work.spec.task(name).essential]

@@ -288,7 +288,7 @@ def test_a_test_restore_has_time_to_delete_its_copy_when_it_is_killed():
 
 
 @pytest.mark.parametrize("is_first", [True, False])
-def test_a_stop_waits_for_a_job_and_names_one_that_has_begun_since_its_turn(is_first):
+def test_a_stop_waits_for_a_job_also_if_it_has_begun_since_its_turn(is_first):
     job = "job: {goal: FINISH, cmd: compact, cpus: 0.1, memory: 32, essential: false}"
     plans = """plans:
   deploy: {phases: {db: {pod: db, steps: [{default: [[server]]}]}}}
@@ -300,11 +300,14 @@ def test_a_stop_waits_for_a_job_and_names_one_that_has_begun_since_its_turn(is_f
     for plan in ("compact", PLAN) if is_first else (PLAN, "compact"):
         world.order(ev.Verb.PLAN_START, plan)
         world.settle(5)
+    if not is_first:
+        assert succeed(world, 0).mode is Mode.CHECK_BACKUP
+    assert world.settle(5).running() == {"db-0-server", "db-0-job"}
+    end_as(world, "db-0-job", TaskState.FINISHED, "exit code 0")
     if is_first:
-        assert world.running() == {"db-0-server", "db-0-job"}
-        end_as(world, "db-0-job", TaskState.FINISHED, "exit code 0")
-    assert succeed(world, 0).mode is Mode.CHECK_BACKUP
-    assert started(world, 0).killed == (() if is_first else ("job",))
+        assert succeed(world, 0).mode is Mode.CHECK_BACKUP
+    work = started(world, 0)
+    assert (work.mode, work.killed) == (Mode.BACK_UP, ())
 
 
 def test_two_sections_take_turns_in_one_instance():
