@@ -61,7 +61,9 @@ def read(text=SVC_YML):
 
 class Led(World):
     """Servers that tell their roles in each round. The command of a switchover ends with `failure`,
-    and without one it moves the lead."""
+    and without one it moves the lead. Those that are `silent` tell no role."""
+
+    silent = ()
 
     def __init__(self, text=SVC_YML):
         self.leaders, self.commands, self.failure = ["db-0"], [], ""
@@ -83,7 +85,8 @@ class Led(World):
             self.leaders += [] if self.failure else [command.variables["SWITCHOVER_TO"]]
             self.step(ev.SwitchoverEnded(command.id, "db", self.failure, "no standby"))
         tasks = ((name, task) for name, pod in self.core.ledger.pods.items() for task in pod.tasks)
-        said = [Answer(name, task.id, name == self.leaders[-1], True) for name, task in tasks]
+        leads = {self.leaders[-1]: True} | dict.fromkeys(self.silent)
+        said = [Answer(name, task.id, leads.get(name, False), True) for name, task in tasks]
         self.step(*(ev.RoleAnswered("db", "primary", answer) for answer in said))
 
 
@@ -98,6 +101,24 @@ def test_a_renewal_changes_the_leader_once_although_its_certificate_is_due_first
     world.settle(60)
     assert world.names_launched() == ["db-1-server", "db-2-server", "db-0-server"]
     assert world.leaders == ["db-0", "db-1"]
+
+
+@pytest.mark.parametrize(("silence", "leaders"), [(5, ["db-0", "db-1"]), (20, ["db-0"])])
+def test_a_leader_waits_for_a_new_follower_although_it_has_waited_before(silence, leaders):
+    world = Led(SVC_YML.replace("count: 3", "count: 2"))
+    host, world.silent = world.pod("db-0").reservation.hostname, ["db-1"]
+    for verb, target, seconds in (
+        (ev.Verb.POD_RESTART, "db-1", 40),
+        (ev.Verb.MAINTENANCE_START, host, 5),
+        (ev.Verb.MAINTENANCE_END, host, 5),
+        (ev.Verb.POD_RESTART, "db-1", 40),
+        (ev.Verb.MAINTENANCE_START, host, silence),
+    ):
+        assert world.order(verb, target) == 200
+        world.settle(seconds)
+    world.silent = []
+    world.settle(10)
+    assert (world.leaders, world.pod("db-0").has_live_tasks) == (leaders, False)
 
 
 def test_the_host_of_the_leader_is_serviced_last():

@@ -46,8 +46,8 @@ class LeaderRules:
     def __init__(self, ledger: Ledger, switchovers: Switchovers, successors: Successors) -> None:
         self._ledger = ledger
         self.known, self.switchovers, self.successors = switchovers.known, switchovers, successors
-        self._waits: dict[str, float] = {}
-        """By endpoint, since when its leader waits for a follower."""
+        self._waits: dict[str, tuple[set[str], float]] = {}
+        """By endpoint, the tasks of a leader and of the followers it waits for, and since when."""
 
     def step(self, reconciled: bool, now: float) -> None:
         """Go on with the switchovers. Unless `reconciled`, a candidate may have failed unseen."""
@@ -94,7 +94,7 @@ class LeaderRules:
                 continue
             verdicts = self.successors.judged(role, now, going)
             fit, unheard = having(verdicts, Fitness.FIT), having(verdicts, Fitness.UNHEARD)
-            if not fit and unheard and self._is_patient(spec.name, now):
+            if not fit and unheard and self._is_patient(spec, (pod.name, *unheard), now):
                 return f"it leads {spec.name}, and waits until {unheard[0]} says that it follows"
             if names := fit or having(verdicts, Fitness.STOPS_LATER):
                 self._waits.pop(spec.name, None)
@@ -119,10 +119,16 @@ class LeaderRules:
             if each.endpoint == spec.name and each.task in tasks
         )
 
-    def _is_patient(self, endpoint: str, now: float) -> bool:
-        if now - self._waits.setdefault(endpoint, now) >= AGAIN_SECONDS:
-            self._waits[endpoint] = now  # that was another stop
-        return now - self._waits[endpoint] < FOLLOWER_SECONDS
+    def _is_patient(self, spec: EndpointSpec, names: Sequence[str], now: float) -> bool:
+        tasks = (self.known.task_of(name, spec) for name in names)
+        ready = {task.id for task in tasks if task is not None and task.running}
+        awaited, since = self._waits.get(spec.name, (ready, now))
+        if now - since >= AGAIN_SECONDS:  # that was another stop
+            awaited, since = ready, now
+        elif not ready <= awaited:  # each task gets the whole time, but only once
+            awaited, since = awaited | ready, now
+        self._waits[spec.name] = awaited, since
+        return now - since < FOLLOWER_SECONDS
 
     # -- the order of an operator -----------------------------------------------------------------
 
