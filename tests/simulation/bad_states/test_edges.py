@@ -109,6 +109,15 @@ def test_an_expired_certificate_says_so(healthy):
     assert "expired" in found.text
 
 
+def test_the_first_election_gets_half_a_minute_from_the_start_of_the_last_instance(healthy):
+    last = healthy.pods["db-1"]
+    last = replace(last, tasks=tuple(replace(task, since=healthy.at) for task in last.tasks))
+    role = replace(healthy.roles["primary"], leader=None, elected=None, since=healthy.begun)
+    view = replace(healthy, roles={"primary": role}, pods={**healthy.pods, "db-1": last})
+    moment = healthy.at + endpoints.PATIENCE_SECONDS
+    assert around(view, Code.LEADER_MISSING, moment) == (INFO, ERROR)
+
+
 def test_endpoints_get_half_a_minute(healthy):
     at, role = healthy.at, healthy.roles["primary"]
     moment = at + endpoints.PATIENCE_SECONDS

@@ -69,7 +69,8 @@ def _of_leader(
             yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
             return
         could = (view.pods.get(name) for name in names if name not in planned)
-        since = max(role.since, min((_runs_since(pod) for pod in could), default=0.0))
+        needed = min if role.elected else max  # the first election may need all instances
+        since = max(role.since, needed((_runs_since(pod) for pod in could), default=0.0))
         severity = INFO if view.at - since < PATIENCE_SECONDS else None
         command = f"holdfast logs {role.elected or f'{spec.pod}-0'}"
         yield condition(Code.LEADER_MISSING, subject, since, text, command, severity)
