@@ -43,6 +43,7 @@ from holdfast.core.plans.derive import (
     custom_specs,
     decommission_phase,
     deploy_spec,
+    recovery_phase,
     stopped_words,
     update_fails,
 )
@@ -390,7 +391,7 @@ class PlanCoordinator:
                 continue  # its agent is asked about one wish at a time
             match move:
                 case Wait(reason, until):
-                    left_out = LEFT_OUT.format(name) if job.leaves and until else ""
+                    left_out = LEFT_OUT.format(name) if rank == LAST and until else ""
                     first = first or Reason(reason + left_out, until)
                 case Stop(tasks, reason):
                     assert pod is not None
@@ -588,11 +589,19 @@ class PlanCoordinator:
         return f"phase {phase.name} of the update comes later"
 
     def _leaves(self, pod: Pod) -> Share:
-        """Return what the instance runs before it leaves; `end_unplanned` does the rest."""
+        """Return what the instance runs before it leaves; `end_unplanned` does the rest.
+
+        A replacement or a restore ends first, or those steps would run on half of the data.
+        """
         phase = decommission_phase(self._situation, pod)
         orders = self._ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         plan = Plan(DECOMMISSION, Strategy.SERIAL, (phase,), (), orders.interrupted)
-        return plan, launched_to_leave(plan)
+        steps = launched_to_leave(plan)
+        anew = steps and is_recoverys(self._ledger, pod.name)
+        if anew and (first := recovery_phase(self._situation, pod.name)):
+            plan = Plan(RECOVERY, Strategy.SERIAL, (replace(first, interrupted=False),))
+            steps = list(plan.candidates())
+        return plan, steps
 
 
 def launched_to_leave(plan: Plan) -> list[Step]:

@@ -145,3 +145,11 @@ def test_a_replacement_that_gets_its_volume_back_does_not_prepare_it_again():
         re.MULTILINE,
     )
     assert steps[1:] == ["db-1-init", "db-1 is being replaced", "db-1 starts on volume"]
+
+
+def test_an_instance_that_is_to_leave_amid_its_restore_gets_all_its_data_first():
+    story = "70:backup_now:0,130:backup_restore:4,140:command_fails:1,141:change_count:0"
+    world = briefly(0, story, 10.0, "mixed of backups triggers")
+    assert not world.judge.violations
+    steps = "db.count.*db-1 begins to restore.*restored db-1.*db-1-server.*db-1-leave"
+    assert re.search(steps, " ".join(world.trace))

@@ -4,6 +4,8 @@ instances run before they leave."""
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
@@ -382,3 +384,24 @@ def test_a_growth_that_is_taken_back_leaves_the_restart_after_a_replacement() ->
     for size in (volume.size_mb + 100, volume.size_mb):
         assert world.order(ev.Verb.VOLUMES_GROW, "db-3", size=int(size)) == 200
     assert "db-3-node" in world.settle(40).killed
+
+
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_a_replacement_ends_before_the_last_steps_unless_they_are_skipped(is_forced: bool) -> None:
+    def spec(count: int) -> ServiceSpec:
+        plans = plan("replace", "bootstrap", "node"), plan("decommission", "node", "drain")
+        tasks, deploy = (BOOTSTRAP, NODE, task("drain", Goal.FINISH)), (("node",),)
+        return build(*tasks, count=count, deploy=deploy, plans=plans, allow_decommission=True)
+
+    world = deployed(spec(2))
+    world.behaviour["drain"] = ENDS
+    world.order(ev.Verb.POD_REPLACE, "db-1")
+    world.until(lambda: "db-1-bootstrap" in world.running())
+    world.start(spec(1))
+    assert world.settle(10).names_launched() == ["db-1-bootstrap"]
+    if is_forced:
+        world.order(ev.Verb.PLAN_FORCE_COMPLETE, "decommission", phase="db-1", step="db-1:[drain]")
+    else:
+        world.end("db-1-bootstrap", TaskState.FINISHED)
+    assert world.settle(30).running() == {"db-0-node"}
+    assert world.names_launched()[1:] == ([] if is_forced else ["db-1-node", "db-1-drain"])
