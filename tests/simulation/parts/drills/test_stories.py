@@ -1,5 +1,7 @@
 """Single drills with a known end. All rules of the judge apply, too."""
 
+import re
+
 import pytest
 
 from holdfast.core.records.drills import Check
@@ -270,3 +272,17 @@ def test_no_drill_takes_the_only_copy_of_another_service_along():
     world = story("70:run_power-cut:0", "many")
     assert any("of the service three down, too" in line for line in world.trace)
     assert (world.drills.site.judge.runs, world.judge.violations) == ({}, [])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("order", "end"), [("backup_now:0", "ends with 0: backup"), ("pod_move:1", "has moved")]
+)
+def test_the_fault_of_a_drill_delays_the_stop_for_a_backup_or_a_move(order, end):
+    """So their judges count it as a disturbance: a second instance must not go down."""
+    world = briefly(9, f"70:run_long-freeze:0,70:fault/{order}", 100.0, "mixed of backups drills")
+    (truth,) = world.drills.site.judge.runs.values()
+    assert (truth.run.result, world.judge.violations) == ("passed", [])
+    trace = " ".join(world.trace).partition("run_long-freeze")[2].partition("all faults end")[0]
+    steps = [f"fault {order}", "freeze ends", "stopping server", end]
+    assert re.findall("|".join(steps), trace) == steps
