@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator
 
+from holdfast.core.instances.pod_plans import LEAVE, leave_steps
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.triggers import Trigger
@@ -33,10 +34,22 @@ def obstacle(ledger: Ledger, plan: PlanSpec, trigger: Trigger, down: Collection[
     """
     if (leaving := ledger.leaving()) is not None:
         return f"{leaving.name} is being decommissioned"
+    if (triggers := plan.triggers) and triggers.after_growth and (task := _handing_over(ledger)):
+        return f"{task} must end first, which a cancelled decommission has started"
     if restored := min(ledger.restores.under_way, default=""):
         return f"{restored} is being restored"
     name = next(absent(ledger, plan, down), "") if trigger is not Trigger.CHANGE else ""
     return name and f"{name} is not ready"
+
+
+def _handing_over(ledger: Ledger) -> str:
+    """Return a task of the plan `decommission` that has yet to end; "" if there is none."""
+    for pod in ledger.pods.values():
+        for name in (name for step in leave_steps(ledger.service, pod) for name in step):
+            task = pod.task(name)  # its `run` is cleared once the instance is wanted again
+            if task and task.live and task.run in (LEAVE, "") and ledger.spec_of(pod).ends(name):
+                return f"{name} of {pod.name}"
+    return ""
 
 
 def absent(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[str]:
