@@ -296,6 +296,8 @@ class Judge:
                 f" {sorted(before[0])} and no operator replaced it",
             )
         self._owned[executor.pod] = (volumes, decided)
+        if all(executor.pod != f"{pod.type}-{index}" for pod, index in self._target.instances()):
+            self.replaced[executor.pod] = self._clock.now  # the count shrank during its launch
 
     def _origins(self, volumes: frozenset[str]) -> frozenset[str]:
         """Return the volumes on which the data of these began: others, if it was moved."""

@@ -47,11 +47,19 @@ class TriggerJudge(Judge):
         """The count before a growth that was deployed."""
         self._backdated = set()
         """The runs whose start a scheduler found in its future. Nobody knows how old they are."""
+        self._skipped = {}
+        """What `users` owed each instance when an operator last marked its steps as complete."""
+
+    def force(self, plan):
+        self.forced[plan] = self._clock.now
+        if plan == "users":
+            self._skipped = {name: self._owed(pod) for name, pod in self.plans.pods.items()}
 
     # -- what is stored
 
     def stored(self, writes):
         before, was_calm = dict(self.plans.pods), self._deployed == self._target_id
+        wanted = self._wanted() if self._target_id else []
         super().stored(writes)
         for path, data in writes:
             self._look_for_secrets(path, data)
@@ -62,7 +70,7 @@ class TriggerJudge(Judge):
         self._note_instances()
         for path, data in writes:
             if path.startswith(TRIGGERS) and data is not None:
-                self._of_plan(TRIGGER_RECORD.from_json(data))
+                self._of_plan(TRIGGER_RECORD.from_json(data), wanted)
         for path, data in writes:
             if path.startswith("pods/") and data is not None:
                 pod = self.plans.pods[path.removeprefix("pods/")]
@@ -161,14 +169,16 @@ class TriggerJudge(Judge):
         self.reasons["users"] = self._clock.now + 2 * SKEW_SECONDS  # it is due after the update
         return self._clock.now - self._target_since >= 600.0
 
-    def _of_plan(self, record):
+    def _of_plan(self, record, wanted):
+        """`wanted` are the instances before this commit, which may also change the count."""
         name, run, now = record.plan, record.run, self._clock.now
         former, self._triggers[name] = self._triggers.get(name), record
         last = former and former.run
         if run and last and run.number == last.number and run.began < last.began:
             self._backdated.add((name, run.number))
         if record.proven > (former.proven if former else 0.0):
-            for pod in (*self._wanted(), *(self._repairs_for if name == "repair" else ())):
+            both = (each for each in self._wanted() if each in wanted)
+            for pod in (*both, *(self._repairs_for if name == "repair" else ())):
                 work = self.done.get((name, pod))
                 if work is None or work.at < self._began[name]:
                     self.violate("PROVEN", f"{name} counts as complete without {pod}")
@@ -213,17 +223,19 @@ class TriggerJudge(Judge):
 
     def undone(self):
         """Yield the work that is missing in a service which is whole."""
-        known = self._editions(self._target_id)
-        wanted = (str(known["users"]), self.secret.values[-1][1])
-        for pod in (self.plans.pods[f"db-{index}"] for index in range(known["count"])):
+        for pod in (self.plans.pods[name] for name in self._wanted()):
             work = self.done.get(("users", pod.name))
-            is_applied = work and (work.given, work.volumes) == (wanted, _volumes(pod))
-            if not is_applied and not self._is_excused("users"):
+            settled = (work and (work.given, work.volumes), self._skipped.get(pod.name))
+            if self._owed(pod) not in settled and not self._is_excused("users"):
                 yield f"{pod.name} lacks the present users or password"
             work = self.done.get(("cleanup", pod.name))
             is_owed = self._grown_from is not None and not self._is_excused("cleanup")
             if is_owed and (work is None or work.at < self.reasons["cleanup"]):
                 yield f"{pod.name} had no cleanup after the growth"
+
+    def _owed(self, pod):
+        users = self._editions(self._target_id)["users"]
+        return (str(users), self.secret.values[-1][1]), _volumes(pod)
 
     def _is_excused(self, name):
         return self.forced.get(name, -PERIOD) >= self.reasons[name] - SKEW_SECONDS
@@ -236,5 +248,5 @@ def _traces(secret):
 
 
 def _volumes(pod):
-    held = pod.reservation
-    return frozenset((*(each.id for each in held.volumes), *pod.replicated)) if held else None
+    local = pod.reservation.volumes if pod.reservation else ()
+    return frozenset((*(each.id for each in local), *pod.replicated))

@@ -57,7 +57,7 @@ class Triggers(Part):
         if target not in PLANS:
             return
         if verb is ev.Verb.PLAN_FORCE_COMPLETE:
-            self.judge.forced[target] = self.clock.now
+            self.judge.force(target)
         elif verb is ev.Verb.PLAN_CONTINUE and fields["phase"] is None:
             self._words[target] += 1
             self.judge.paused.discard(target)

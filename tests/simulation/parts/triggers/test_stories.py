@@ -3,7 +3,7 @@
 import pytest
 
 from tests.simulation.faults import parsed
-from tests.simulation.parts.triggers.stories import OTHER_SERVER
+from tests.simulation.parts.triggers.stories import GROW, OTHER_SERVER, SHRINK
 from tests.simulation.run import briefly, report, run
 
 pytestmark = pytest.mark.slow
@@ -29,3 +29,44 @@ def test_a_repair_is_due_again_if_the_last_one_began_in_the_future():
     world = briefly(1, "150:slow_clock:7385,151:kill:0", 90.0, "mixed of triggers drills")
     assert not world.judge.violations
     assert "plan repair starts as run 2" in "\n".join(world.trace).split("all faults end")[0]
+
+
+def told(faults, patience=30.0, service="triggers"):
+    world = briefly(1, faults, patience, service)
+    assert not world.judge.violations
+    return "\n".join(world.trace)
+
+
+def test_a_cleanup_waits_for_the_hand_over_of_an_instance_that_stays_after_all():
+    trace = told(f"150:{SHRINK},155:{GROW}")
+    assert trace.index("task leave is TASK_FINISHED") < trace.index("starting cleanup")
+
+
+def test_a_move_during_a_cleanup_does_not_repeat_a_hand_over():
+    faults = f"150:{SHRINK},153:{GROW},165:hangs:0,165:pod_move:2"
+    before, after = told(faults, 60.0, "mixed of triggers drills").split("db-2 has moved")
+    assert before.count("starting cleanup") > before.count("task cleanup is TASK_FINISHED")
+    assert "task leave is TASK_FINISHED" in before
+    assert "starting leave" not in after
+
+
+def test_the_first_repair_after_the_faults_counts_and_the_schedule_goes_on():
+    after = told("99:kill:0", 2.0).split("all faults end")[1]
+    assert after.count("task repair is TASK_FINISHED") == 3
+    assert "run 2 of plan repair is complete" in told("99:kill:0", 400.0)
+
+
+def test_skipped_steps_stay_skipped_after_an_update_of_the_servers():
+    trace = told(f"80:secret_changes:0,86:skip_steps:2,100:{OTHER_SERVER}")
+    assert "starting users" not in trace.split("steps were only marked so")[1]
+
+
+def test_an_instance_that_is_removed_during_its_launch_comes_back_empty():
+    _, first, _ = told(f"80:{GROW},80.5:{SHRINK},140:{GROW}").split("db-3 on host-4 as a new")
+    assert "The former data of db-3 is kept" in first
+
+
+def test_a_repair_that_ends_in_the_commit_of_a_growth_is_complete():
+    trace = told(f"80:{GROW},80.5:{SHRINK},130:{GROW}")
+    last = trace.split("version 3")[1].split("operator: update start sim")[0]
+    assert "run 1 of plan repair is complete" in last
