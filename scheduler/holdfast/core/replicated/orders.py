@@ -95,6 +95,8 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
             f"{volume.pod} is being copied to volume {id_}. {_UNCHANGED}. To remove the half copy,"
             f" type `holdfast pod move {volume.pod} --cancel`"
         )
+    if volume.is_found:
+        _require_no_unrecorded_user(ledger, volume)
     if volume.foreign:
         claim = _claim_to_destroy(ledger, volume)
         if owner != claim.owner.framework_id:
@@ -171,6 +173,19 @@ def _require_left(ledger: Ledger, volume: ReplicatedVolume) -> None:
         raise Conflict(
             f"{name} uses volume {volume.id}. {_UNCHANGED}. `holdfast pod replace {name}"
             f" --yes-empty {name}` releases it, and starts {name} EMPTY"
+        )
+
+
+def _require_no_unrecorded_user(ledger: Ledger, volume: ReplicatedVolume) -> None:
+    if ledger.unrecorded.asks:
+        raise Conflict(
+            f"Mesos has not told yet whether a task uses volume {volume.id}. {_UNCHANGED}. Repeat"
+            " the command later"
+        )
+    if task := ledger.unrecorded.instance(volume.pod, ledger.task_prefix):
+        raise Conflict(
+            f"{task}, which no record knows, may use volume {volume.id}. {_UNCHANGED}. To kill the"
+            f" task first, type `holdfast orphans --apply {task}`"
         )
 
 
