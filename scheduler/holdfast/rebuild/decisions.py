@@ -9,7 +9,8 @@ LOST: Mapping[tuple[str, ...], str] = {
     ),
     ("retired/", "replicated/"): (
         "It is not known why volumes were retired. They are kept, and an instance that you add"
-        " starts EMPTY. `holdfast volumes restore` returns to one without preparing it again"
+        " starts EMPTY. `holdfast volumes restore` returns to one without preparing it again."
+        " An instance that was added again, but had not started yet, may get its former volumes"
     ),
     ("intents/", "uninstalling", "uninstall/"): (
         "Orders to destroy volumes or to uninstall are cancelled, and the data is kept"

@@ -14,8 +14,9 @@ from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.frozen import replace
 from holdfast.rebuild.choices import CannotRebuild
-from holdfast.rebuild.cluster import Cluster
+from holdfast.rebuild.cluster import Cluster, SeenTask
 from holdfast.service.hosted import record_path, split_path
+from holdfast.service.instance_names import type_of
 
 
 def checked_copy(copy: Stored, cluster: Cluster) -> tuple[Stored, list[str]]:
@@ -30,7 +31,13 @@ def checked_copy(copy: Stored, cluster: Cluster) -> tuple[Stored, list[str]]:
         if (service := stored_target(own)) is None:
             continue
         ledger = open_ledger(own, service)
-        if name := _converted(ledger, cluster, copy.get(FRAMEWORK_PATH, {}).get("id")):
+        framework = copy.get(FRAMEWORK_PATH, {}).get("id")
+        if task := _on_unreachable_volumes(ledger, cluster, framework):
+            raise CannotRebuild(
+                f"{task.id} may still run on the unreachable agent {task.agent_id}, with volumes"
+                f" that this copy lacks. To keep that data, wait for the agent, or {WAY_BACK}"
+            )
+        if name := _converted(ledger, cluster, framework):
             why = f"{name} of {service.name} has been converted to replicated volumes since"
             raise CannotRebuild(f"{why} this copy was made. To keep that data, {WAY_BACK}")
         for spec in service.pods:
@@ -47,6 +54,25 @@ def checked_copy(copy: Stored, cluster: Cluster) -> tuple[Stored, list[str]]:
                 ledger.put_retired(replace(left, former=outdated(ledger, left.former)))
         records |= {record_path(service.name, path): data for path, data in ledger.take_writes()}
     return {path: record for path, record in records.items() if record is not None}, notes
+
+
+def _on_unreachable_volumes(
+    ledger: Ledger, cluster: Cluster, framework: str | None
+) -> SeenTask | None:
+    """Return a task whose local volumes neither the records nor an offer will show."""
+    types = {spec.type for spec in ledger.service.pods if spec.volumes or spec.replicated_volumes}
+    for task in cluster.unreachable:
+        is_ours = task.framework_id == framework and task.labels.get(SERVICE) == ledger.service.name
+        is_known = any(
+            id_ in ledger.given_up or ledger.index.has_resource(id_)
+            for id_ in (task.id, *task.reservations)
+        )
+        is_local = (
+            type_of(task.labels.get(POD, "")) in types and REPLICATED_LABEL not in task.labels
+        )
+        if is_ours and is_local and not is_known:
+            return task
+    return None
 
 
 def _converted(ledger: Ledger, cluster: Cluster, framework: str | None) -> str | None:

@@ -113,3 +113,17 @@ def test_a_copy_from_before_a_return_to_a_retired_volume_is_refused(spec):
     with pytest.raises(CannotRebuild, match=r"db-0 of db has returned.*--rebuild"):
         checked_copy(copy, world.told())
     assert checked_copy(world.store.load(), world.told())[1] == []
+
+
+def test_a_copy_that_lacks_volumes_on_an_unreachable_agent_is_refused(spec):
+    world = deployed(spec)
+    copy = world.store.load()
+    world.replace("db-0")
+    assert checked_copy(copy, world.told())[1] == []
+    world.agent_of_pod("db-0").reachable = False
+    with pytest.raises(CannotRebuild, match=r"db-0.* may still run on the unreachable.*--rebuild"):
+        checked_copy(copy, world.told())
+    assert checked_copy(world.store.load(), world.told())[1] == []
+    world.replace("db-0")
+    assert world.told().unreachable
+    assert checked_copy(world.store.load(), world.told())[1] == []
