@@ -36,6 +36,8 @@ class RestoreJudge:
         self.parts: dict[Job, set[str]] = {}
         self.beside_leaving: set[Job] = set()
         self.restarted_steps: set[str] = set()
+        self.in_doubt: set[str] = set()
+        """The volumes that older records have as half restored. Only a mark proves that."""
         self._kind = kind
         self._made = made
         self._violate = violate
@@ -106,6 +108,9 @@ class RestoreJudge:
     def server_starts(self, pod: str, content: Content) -> None:
         made = self._chosen.get(content.volume)
         if content.used or made is None:
+            return
+        if content.volume in self.in_doubt and not (content.marked or content.writes):
+            self._note("a restore that counts as done")
             return
         self._note("a server on restored data")
         if content.marked or tuple(content.writes) != made.writes:

@@ -98,7 +98,7 @@ class MoveJudge(Judge):
 
     def _change_over(self, executor: Executor, former: Content, content: Content) -> None:
         self._abandoned.discard(content)
-        if content.named:
+        if content.named or (content.read and former.volume in self.ordered):  # a source is left
             content.named = False
             self._abandoned.add(former)
         elif lost := former.writes - content.writes:

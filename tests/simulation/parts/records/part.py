@@ -27,6 +27,7 @@ from tests.simulation.judge import Judge
 from tests.simulation.lost_records import state
 from tests.simulation.machine import VERSION, Executor, Task
 from tests.simulation.part import Part
+from tests.simulation.parts.backups.stop_judge import volume_of
 from tests.simulation.parts.moves.data import Content, volumes_of
 from tests.simulation.parts.records.faults import OWN
 from tests.simulation.parts.records.last_copy_judge import LastCopyJudge
@@ -73,8 +74,8 @@ class Rebuilds(Part):
     def begin(self) -> None:
         self.rows: set[int] = set()
         """The writes of servers, among those of `world.moves.data`."""
-        self.removed: set[str] = set()
-        """The volumes of the instances that the operator has removed."""
+        self.removed: dict[str, str] = {}
+        """By their volumes, the instances that the operator has removed."""
         self.closed: set[str] = set()
         """The hosts that a rebuild has opened without a word."""
         self.copy: tuple[Mapping[str, bytes], ServiceSpec] | None = None
@@ -86,6 +87,8 @@ class Rebuilds(Part):
         self._copied: set[str] = set()
         self._lacking: set[str] = set()
         """The volumes that instances had when the copy was made, and those that they got later."""
+        self._half_restored: set[str] = set()
+        """The volumes that were waiting for a backup's data when the copy was made."""
         self._servers: set[str] = set()
         self.last_copies = LastCopyJudge(self.world)
 
@@ -98,13 +101,14 @@ class Rebuilds(Part):
 
     def ordered(self, verb, target, fields, answer) -> None:
         if verb is ev.Verb.VOLUMES_RESTORE:
-            self.removed.discard(target)
+            self.removed.pop(target, None)
             self._has_returned = True
 
     def storing(self, writes: Writes) -> None:
         for path, data in writes:
             if path.startswith("pods/") and data is None:
-                self.removed |= self._used.pop(path.removeprefix("pods/"), set())
+                name = path.removeprefix("pods/")
+                self.removed |= dict.fromkeys(self._used.pop(name, ()), name)
 
     def _follow(self, writes: Writes) -> None:
         """After an exchange, any definition of the records may become the target."""
@@ -149,6 +153,9 @@ class Rebuilds(Part):
         if not any("`holdfast maintenance start`" in line for line in decisions.LOST.values()):
             self.closed |= self.world.newest.ledger.cordons.keys()
         self._exchange(made.writes, spec)
+        for name in self.world.pod_names():
+            if name not in self._used:  # it was added again, and looks like a stopped instance
+                self.removed = {id_: pod for id_, pod in self.removed.items() if pod != name}
         self.clock.after(10.0, self._confirm)
 
     def _rebuilt(self, spec: ServiceSpec, cluster):
@@ -177,6 +184,8 @@ class Rebuilds(Part):
             self.copy = dict(self.world.records.raw), self.world.target
             self._has_returned = False
             self._copied = set(self.world.records.recorded_volumes)
+            pods = filter(is_half_restored, self.judge.plans.pods.values())
+            self._half_restored = set(map(volume_of, pods))
 
     def restore_records(self) -> None:
         """ZooKeeper is wiped, and the operator returns to the copy with `--restore-records`."""
@@ -200,6 +209,8 @@ class Rebuilds(Part):
         is_converted = has_images and not spec.pods[0].replicated_volumes
         if self._has_returned or is_converted:  # Mesos does not show it, so the copy was accepted
             self._rules -= {"WRITES"}
+        if self.world.backups:
+            self.world.backups.restores.in_doubt |= self._half_restored
         self.world.trace += notes
         self._exchange(list(checked.items()), spec)
 
@@ -228,8 +239,6 @@ class Rebuilds(Part):
             world.backups.runs.told_made.clear()
         for service in world.services:
             service.judge.only = self._rules
-        if self.is_outdated and any(map(is_half_restored, self.judge.plans.pods.values())):
-            self._rules -= {"RESTORED"}  # in doubt that restore counts as done, and the log says so
         world._start_again()
 
     def begins(self, agent: DiskAgent, executor: Executor, task: Task) -> None:

@@ -3,7 +3,11 @@
 import pytest
 
 from holdfast.core.tasks import tracker
+from holdfast.core.work.last_copy import last_copies
+from holdfast.rebuild import decisions
 from tests.sampling import sample
+from tests.simulation.lost_records import state
+from tests.simulation.parts.records import part
 from tests.simulation.parts.records.stories import story
 from tests.simulation.run import briefly, report
 
@@ -58,10 +62,62 @@ def test_a_newer_volume_on_a_lost_agent_cannot_hold_its_instance_back():
 
 
 @pytest.mark.slow
-def test_an_uninstall_destroys_last_copies():
-    world = briefly(1, "80:uninstall:0", 30.0, "mixed of records moves")
+def test_a_server_of_which_mesos_shows_nothing_keeps_its_volume_and_is_reported_later():
+    """The simulated master lists no unreachable tasks, like one that has just taken over."""
+    faults = f"{MOVED},120:on/cut_long:9300,200:restore_records:0"
+    world = briefly(1, faults, 100.0, "mixed of records moves")
     assert not world.judge.violations
-    assert not any(agent.volumes for agent in world.agents)
+    _, later = "\n".join(world.trace).split("older records are restored")
+    assert later.index("LAUNCH db-0") < later.index("the records are older than the task")
+    assert "LAUNCH db-0" not in later.partition("which no record knew, has ended")[2]
+    (newer,) = world.rebuilds._lacking
+    assert newer in last_copies(world.newest.view)
+    assert any(newer in agent.volumes for agent in world.agents)
+
+
+@pytest.mark.slow
+def test_an_uninstall_destroys_the_last_copies_on_record_and_keeps_the_others():
+    faults = "45:copy_records:0,50:pod_move:0,130:restore_records:0,135:start_empty:1"
+    view = briefly(1, faults, 30.0, "records of local").newest.view
+    last = last_copies(view).keys()
+    (unknown,) = last & view.quarantined.keys()
+    assert last > {unknown}
+    world = briefly(1, f"{faults},170:uninstall:0", 30.0, "records of local")
+    assert not world.judge.violations
+    assert [id_ for agent in world.agents for id_ in agent.volumes] == [unknown]
+
+
+@pytest.mark.slow
+def test_a_newer_image_can_be_destroyed_only_after_its_unrecorded_server_has_ended():
+    older = "70:convert:0,75:copy_records:0,150:restore_records:0"
+    faults = f"{older},160:shred:0,170:end_tasks:0,175:shred:0"
+    world = briefly(3, faults, 30.0, "mixed of records replicated encryption")
+    assert not world.judge.violations
+    before, after = "\n".join(world.trace).split("which no record knew, has ended")
+    assert "which no record knows, may use volume" in before
+    assert after.index("destroyed volume") < after.index("LAUNCH db-0")
+
+
+@pytest.mark.slow
+def test_a_rebuild_keeps_the_data_of_an_instance_that_was_added_again_and_has_not_started():
+    faults = "70:scale:0,99:storage_away:0,100:scale:0,103:rebuild:0"
+    world = briefly(1, faults, 30.0, "records of replicated")
+    assert not world.judge.violations
+    (volume,) = world.newest.view.pods["db-1"].replicated
+    assert any(f"db-1 is kept in its storage as {volume}" in line for line in world.trace)
+    assert any("may get its former volumes" in line for line in decisions.LOST.values())
+
+
+@pytest.mark.slow
+def test_shards_can_be_restored_after_keep_has_thinned_a_run_that_the_records_lack():
+    older = "60:copy_records:0,70:backup_now:0,110:restore_records:0,115:command_fails:399"
+    faults = f"{older},116:backup_now:0,178:backup_now:0,243:backup_now:0,269:backup_restore:0"
+    world = briefly(0, faults, 30.0, "mixed of records backups")
+    assert not world.judge.violations
+    first, second, *_ = world.backups.repository.made.values()
+    assert any(first.id in line.partition("Removed, as")[2] for line in world.trace)
+    assert any(f"restored db-1 from backup {second.id}" in line for line in world.trace)
+    assert any("db-0 was restored" in line for line in world.trace)
 
 
 @pytest.mark.slow
@@ -90,3 +146,19 @@ def test_a_server_that_rebuilt_records_lack_is_fenced():
     assert not outcome.violations, report(outcome, 40)
     assert any("runs nowhere in reach" in line for line in outcome.trace)
     assert outcome.counts["fenced"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("at", "result"), [(126.2, "a restore that counts as done"), (170, "a server on restored data")]
+)
+def test_a_restore_of_which_mesos_shows_nothing_is_not_repeated(monkeypatch, at, result):
+    """It has not begun, or servers have written since. The copy and Mesos show the same."""
+    monkeypatch.setattr(part, "state", lambda *all_: state(*all_) | {"get_tasks": {}})
+    copied = "70:backup_now:0,120:backup_restore:0,126:copy_records:0"
+    faults = f"{copied},{at}:end_tasks:0,{at + 0.1}:restore_records:0"
+    world = briefly(0, faults, 30.0, "mixed of records backups")
+    assert not world.judge.violations
+    assert result in world.seen
+    assert any("its restore count as done" in line for line in world.trace)
+    assert len(last_copies(world.newest.view)) == 2  # the volumes from before the restore
