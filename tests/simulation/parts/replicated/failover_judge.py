@@ -30,7 +30,9 @@ OFFER_SECONDS = 2.0
 
 
 def distance(agent: Agent) -> int:
-    return 0 if agent.hostname in COPIES else 1 if agent.zone in COPIES.values() else 2
+    """An agent without a region has no fault domain, so nobody knows its zone."""
+    zone = agent.zone if agent.region else None
+    return 0 if agent.hostname in COPIES else 1 if zone in COPIES.values() else 2
 
 
 class FailoverJudge:

@@ -1,13 +1,17 @@
 """The main cases, each under all judges, with what an operator reads."""
 
+from dataclasses import replace
+
 import pytest
 
 from holdfast.core.conditions.codes import Code
 from tests.sampling import sample
+from tests.simulation.agent import REGION
 from tests.simulation.parts.replicated.condition_judge import StorageConditionJudge
 from tests.simulation.parts.replicated.driver import Moment
 from tests.simulation.parts.replicated.stories import POWER_LOST, story
-from tests.simulation.run import report
+from tests.simulation.run import report, scenario_of
+from tests.simulation.world import quiet
 
 
 def told(faults, service="near", patience=120.0):
@@ -46,6 +50,18 @@ def test_a_machine_that_still_has_the_volume_is_fenced(fault):
 @pytest.mark.slow
 def test_a_lost_zone_is_left():
     assert hosts(told("40:on/zone_lost:900")) == ["host-1", "host-2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("region", [REGION, None])
+def test_only_an_agent_with_a_fault_domain_is_near_the_copy_in_its_zone(region):
+    with quiet():
+        world = replace(scenario_of(1, "replicated near"), machines=0).world(1)
+        world.add_machine(4, "zone-1", region)
+        world.clock.run_until(40.0)
+        world.close()
+    assert not world.judge.violations
+    assert hosts(world) == (["host-4"] if region else [])
 
 
 def test_without_a_policy_the_instance_waits_for_the_operator():
