@@ -144,6 +144,13 @@ def cannot(wanted: tuple[Need, ...], agent: AgentFeatures) -> Refusal | None:
     return Refusal(RULE, f"cannot: {'; '.join(lacking)}") if lacking else None
 
 
+def about_agent(host: str, refusal: Refusal) -> str:
+    """Return a refusal of this rule as a sentence that names the agent."""
+    if refusal.detail.startswith("cannot"):
+        return f"agent {host} {refusal.detail}"
+    return refusal.detail.replace("the agent", f"agent {host}", 1)
+
+
 @frozen
 class Inspection:
     """What an agent told at `at`, or why it is not known; both empty while it is being asked."""

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.agent_features import RULE as AGENT
-from holdfast.core.offers.agent_features import Inspections, needs
+from holdfast.core.offers.agent_features import Inspections, about_agent, needs
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare, role_for
@@ -82,7 +82,7 @@ class Headroom:
             return None
         self.waiting[pod.name] = spec
         if heard and heard.lacks and heard.lacks.rule == AGENT:
-            return Reason(f"it keeps running unchanged: agent {host} {heard.lacks.detail}")
+            return Reason(f"it keeps running unchanged: {about_agent(host, heard.lacks)}")
         text = f"it keeps running unchanged until agent {host} offers the room to grow"
         if heard and heard.lacks:
             lacks = f"agent {host} lacks room ({heard.lacks})"

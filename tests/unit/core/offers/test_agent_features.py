@@ -78,6 +78,9 @@ def test_what_runs_is_not_stopped_for_what_its_agent_cannot_do() -> None:
     world.start(confined())
     world.settle(3)
     assert world.killed == []
+    assert world.core.view(world.now).explanations["db-0"].reason == (
+        "it keeps running unchanged: the scheduler is asking agent host-1 what it supports"
+    )
     tell(world, UNABLE)
     world.settle(3)
     assert (world.killed, world.running()) == ([], {"db-0-node"})
