@@ -12,6 +12,10 @@ FEW = 20
 """So many wait for Mesos, or for doubted instances, with that as their reason. The others wait in
 line: to decide on thousands again at each change would take seconds."""
 
+MOST_POLLED = 10
+"""While no more stops than these are denied, each step asks the gate again, so that operators see
+the first obstacle as it is now. With more, an instance keeps its reason until that one is gone."""
+
 _OF_MANY = (Rule.READY, Rule.RECONCILED, Rule.ECHO)
 
 ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
@@ -24,6 +28,7 @@ class Waiters:
     def __init__(self, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
         """Those that wait for their storage are added to `for_storage`."""
         self._queue, self._gate, self._for_storage = queue, gate, for_storage
+        self._denied: set[str] = set()
         self.for_writers: set[str] = set()
         """Those that wait until another task has left their external volumes."""
         self.for_others: set[str] = set()
@@ -40,6 +45,7 @@ class Waiters:
 
     def denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> Reason:
         """Note when to ask the gate again about the stop of the instance; return why it waits."""
+        self._denied.add(pod.name)
         if self._depends_on_lead(pod, denial.rule):
             self._for_leaders.add(pod.name)  # the lead may change meanwhile
         reason, serves = denial.reason, self._surely_serves(pod, now)
@@ -82,6 +88,7 @@ class Waiters:
 
     def forget(self, name: str) -> None:
         """The instance is decided on anew, or nobody asks for it any more."""
+        self._denied.discard(name)
         self.for_others.discard(name)
         self._for_echo.discard(name)
         self.for_writers.discard(name)
@@ -94,9 +101,9 @@ class Waiters:
         return self._for_echo if self._for_echo and self._gate.news.is_confirmed(now) else ()
 
     def poll(self, outcomes: Mapping[str, WorkResult], now: float) -> None:
-        """Enqueue those that depend on who leads, or on who is ready."""
+        """Enqueue those that depend on who leads, or on who is ready; all, if they are few."""
         queue, weights = self._queue, self._gate.leaders.known.weights
-        queue.enqueue(self._for_leaders)
+        queue.enqueue(self._denied if len(self._denied) <= MOST_POLLED else self._for_leaders)
         if weights != self._weights:
             concerned, self._weights = (*weights, *self._weights), weights
             queue.enqueue(name for name in concerned if outcomes.get(name, NOTHING).reason)

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from holdfast.core.events import Verb
-from holdfast.service.model import VolumeSpec
+from holdfast.service.model import SeccompSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 
@@ -52,3 +52,14 @@ def test_the_way_to_room_names_all_volumes_that_are_still_there() -> None:
     assert f"take 100 MB there. To make room, type `holdfast volumes destroy {large.id}`," in reason
     assert "It may be the only copy" in reason
     assert "volumes restore" not in reason
+
+
+def test_a_stop_that_waits_for_its_agent_names_an_instance_that_has_failed_since() -> None:
+    spec = service(2)
+    world = World(spec, agents=2).settle()
+    confined = replace(spec.pods[0], seccomp=SeccompSpec(profile="strict"))
+    world.start(replace(spec, pods=(confined,)))
+    world.settle(3)
+    assert "keeps running unchanged" in world.core.view(world.now).explanations["db-0"].reason
+    world.end("db-1-node")
+    assert "(max-unavailable), and db-1" in world.core.view(world.now).explanations["db-0"].reason
