@@ -22,6 +22,7 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.framework.guard import claims_of
 from holdfast.core.framework.inboxes import QUIET_SECONDS
 from holdfast.core.framework.scheduler import FrameworkScheduler
+from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.offers.revive import subscribed_roles
@@ -153,6 +154,8 @@ class Rechecked(TracedFramework):
     def step(self, events: Any, now: float) -> list[ef.Effect]:
         taken = list(events)
         self._noted.clear()
+        if (shown := _service(self)._view) is not None:
+            _service(self._twin).view(shown.at)  # drills quote a view, with the times of its moment
         effects = super().step(taken, now)
         self._given = iter(list(self._noted))
         twin = _core(self._twin)
@@ -162,7 +165,9 @@ class Rechecked(TracedFramework):
         assert not list(self._given), "the twin needed fewer ids"
         self._compare_pictures(now)
         _compare_indexes(_core(self).ledger)
-        compare_watchers(_core(self), now)
+        assert now - _service(self).stepped < inboxes.STEP_SECONDS, "the service is forgotten"
+        if _service(self).stepped == now:
+            compare_watchers(_core(self), now)
         return effects
 
     def _compare_pictures(self, now: float) -> None:
@@ -194,10 +199,13 @@ def _catch_up_from_nothing(twin: Core, now: float) -> bool:
     return twin._catch_up(now)
 
 
-def _core(framework: FrameworkScheduler) -> Core:
-    """That of its only service."""
+def _service(framework: FrameworkScheduler) -> HostedService:
     (service,) = framework._services.values()
-    return service.core
+    return service
+
+
+def _core(framework: FrameworkScheduler) -> Core:
+    return _service(framework).core
 
 
 def _compare_indexes(ledger: Ledger) -> None:
@@ -302,18 +310,23 @@ class Sliced(TracedFramework):
     """The decisions of a process that has no twin, because it works in slices."""
 
     def step(self, events: Any, now: float) -> list[ef.Effect]:
-        before = {name: service.ledger.deployed for name, service in self._services.items()}
+        self._deployed = {name: each.ledger.deployed for name, each in self._services.items()}
         effects = super().step(events, now)
         if self.unfinished:
             self.world.seen.add("a step that leaves work")
-        for name, service in self._services.items():
-            if service.ledger.deployed != before.get(name):
-                deploy = all_plans(service.core._parts.coordinator.situation(now))[0]
-                _same("deployed", Status.COMPLETE, deploy.status)
+        for service in self._services.values():
             if service.stepped == now:
                 compare_watchers(service.core, now)
         _compare_services(self, now)
         return effects
+
+    def _carry_out(self, service: HostedService, effects: Any) -> None:
+        """Judge a deployment at once, since the same step may begin the next update."""
+        super()._carry_out(service, effects)
+        if service.ledger.deployed != self._deployed.get(service.name):
+            self._deployed[service.name] = service.ledger.deployed
+            deploy = all_plans(service.core._parts.coordinator.situation(service.stepped))[0]
+            _same("deployed", Status.COMPLETE, deploy.status)
 
 
 def _compare_services(framework: FrameworkScheduler, now: float) -> None:
@@ -385,6 +398,7 @@ class Slices(Part):
         patch.setattr("holdfast.core.core.SLICE", 1)
         patch.setattr(reconciler, "MOST_QUESTIONS", 1)
         patch.setattr(waiters, "FEW", 1)
+        patch.setattr(waiters, "MOST_POLLED", 0)
         patch.setattr(tracker, "SLICE", 1)
         patch.setattr(assessment, "FEW", 0)
         patch.setattr(inboxes, "FEW", 1)
