@@ -36,3 +36,10 @@ def test_a_kill_is_repeated_at_most_a_second_late_if_no_event_concerns_the_servi
     steps = [world.step(ev.EchoWanted(), after=seconds) for seconds in (4.75, 0.5, 0.5)]
     kills = [sum(isinstance(each, ef.Kill) for each in effects) for effects in steps]
     assert kills == [0, 0, 1]
+
+
+@pytest.mark.slow
+def test_a_task_that_has_timed_out_is_no_longer_shown_as_being_started() -> None:
+    world = briefly(1, "33:cut_long:1", 70.0, "triggers+uncached")
+    assert not world.judge.violations, "\n".join(world.trace[-30:])
+    assert "stopping users of db-1: it has not ended" in "\n".join(world.trace)

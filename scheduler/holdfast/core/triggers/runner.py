@@ -78,12 +78,12 @@ class TriggerRunner:
         if not self._plans:
             return False
         ledger = self._ledger
-        before = dict(ledger.orders), dict(ledger.holds)
+        before, pods = (dict(ledger.orders), dict(ledger.holds)), ledger.snapshot()
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
         ledger.hold(DECOMMISSION, growth_at_work(ledger) or None)
-        return before != (ledger.orders, ledger.holds)
+        return before != (ledger.orders, ledger.holds) or pods is not ledger.snapshot()
 
 
 class _Plan:
