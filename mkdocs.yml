@@ -21,18 +21,71 @@ markdown_extensions:
 validation:
   nav: {omitted_files: warn, not_found: warn, absolute_links: warn}
   links: {not_found: warn, anchors: warn, absolute_links: warn, unrecognized_links: warn}
+# Messages of released versions name these paths. Each is a link to today's page.
+not_in_nav: |
+  /dns.md
+  /migrating.md
+  /security.md
+  /upgrading.md
 nav:
   - Holdfast: index.md
-  - Begin:
-      - Quick start: quickstart.md
-      - Write your own service: tutorial.md
-      - Concepts: concepts.md
-      - Machines and states: states.md
-      - Glossary: glossary.md
-      - Limits: limits.md
+  - Start:
+      - Quick start: start/quickstart.md
+      - Write your own service: start/tutorial.md
+  - Understand:
+      - Concepts: understand/concepts.md
+      - High availability: understand/availability.md
+      - Local, replicated or external volumes: understand/choosing-volumes.md
+      - Glossary: understand/glossary.md
+      - Limits: understand/limits.md
+  - Install:
+      - Checking a cluster: install/doctor.md
+      - Installing: install/installing.md
+      - Runtimes: install/runtimes.md
+      - Many services: install/multi-service.md
+      - Production checklist: install/production-checklist.md
+      - Upgrading: install/upgrading.md
+      - Uninstalling: install/uninstalling.md
+      - Migrating: install/migrating.md
+  - Operate:
+      - Updates and scaling: operate/updates.md
+      - Planned maintenance: operate/maintenance.md
+      - Moving instances: operate/moving.md
+      - Retiring a machine: operate/retiring.md
+      - Leaders and switchovers: operate/switchover.md
+      - Connecting to a service: operate/connecting.md
+      - Load balancers and service discovery: operate/endpoints.md
+      - DNS: operate/dns.md
+      - Running plans: operate/running-plans.md
+      - Automatic plans: operate/automatic-plans.md
+  - Storage:
+      - Volumes: storage/volumes.md
+      - Replicated volumes: storage/replicated-volumes.md
+      - Storage classes: storage/storage-classes.md
+  - Backups:
+      - Backups: backups/backups.md
+      - Restoring: backups/restoring.md
+      - Checking and keeping backups: backups/backup-retention.md
+      - Backup repositories: backups/backup-repositories.md
+  - Monitor:
+      - Monitoring: monitor/monitoring.md
+      - Web page: monitor/web-page.md
+      - Notifications: monitor/notifications.md
+      - Failure drills: monitor/drills.md
+  - Secure:
+      - Security: secure/security.md
+      - Encryption at rest: secure/encryption.md
+      - Encrypted disks: secure/encrypted-disks.md
+      - Guardrails: secure/guardrails.md
+      - Compliance: secure/compliance.md
+      - Signed images: secure/signed-images.md
+  - Repair:
+      - Troubleshooting: repair/troubleshooting.md
+      - Replacing instances: repair/replacing.md
+      - Disaster recovery: repair/disaster-recovery.md
+      - Runbooks: runbooks.md
   - Ready-made services:
-      - Running a ready-made service: services.md
-      - High availability: availability.md
+      - Running a ready-made service: services/services.md
       - Cassandra: services/cassandra.md
       - Ceph: services/ceph.md
       - etcd: services/etcd.md
@@ -46,72 +99,31 @@ nav:
       - Redis with Sentinel: services/redis-sentinel.md
       - SeaweedFS: services/seaweedfs.md
       - ZooKeeper: services/zookeeper.md
-      - Compared with Kubernetes operators: operator-comparison.md
-  - Describe a service:
-      - svc.yml: svc-yml.md
-      - Service and pods: svc-yml/pods.md
-      - Settings: svc-yml/settings.md
-      - Checksums, mirrors and the cache: svc-yml/downloads.md
-      - Tasks: svc-yml/tasks.md
-      - Resources and volumes: svc-yml/resources.md
-      - Containers and networks: svc-yml/containers.md
-      - Plans and hooks: svc-yml/plans.md
-      - Failures and disruption: svc-yml/failures.md
-      - Drills: svc-yml/drills.md
-      - Changing a service: svc-yml/changes.md
-      - Migrating: migrating.md
-      - Frameworks for pymesos: pymesos.md
-  - Run it:
-      - Checking a cluster: doctor.md
-      - Installing: installing.md
-      - Runtimes: runtimes.md
-      - Production checklist: production-checklist.md
-      - Upgrading: upgrading.md
-      - Running the scheduler: operations.md
-      - Monitoring: monitoring.md
-      - Updates and scaling: updates.md
-      - Running plans: running-plans.md
-      - Automatic plans: automatic-plans.md
-      - Planned maintenance: maintenance.md
-      - Moving instances: moving.md
-      - Retiring a machine: retiring.md
-      - Local, replicated or external volumes: choosing-volumes.md
-      - Volumes: volumes.md
-      - Replicated volumes: replicated-volumes.md
-      - Storage classes: storage-classes.md
-      - Backups: backups.md
-      - Restoring: restoring.md
-      - Checking and keeping backups: backup-retention.md
-      - Backup repositories: backup-repositories.md
-      - Notifications: notifications.md
-      - Failure drills: drills.md
-      - Connecting to a service: connecting.md
-      - Load balancers and service discovery: endpoints.md
-      - Leaders and switchovers: switchover.md
-      - DNS: dns.md
-      - Web page: web-page.md
-      - Many services: multi-service.md
-      - Security: security.md
-      - Encryption at rest: encryption.md
-      - Encrypted disks: encrypted-disks.md
-      - Guardrails: guardrails.md
-      - Signed images: signed-images.md
-      - Compliance: compliance.md
-      - Uninstalling: uninstalling.md
-  - Fix it:
-      - Troubleshooting: troubleshooting.md
-      - Runbooks: runbooks.md
-      - Replacing instances: replacing.md
-      - Disaster recovery: disaster-recovery.md
-  - Look up:
-      - Command line: cli.md
-      - Files and units: files.md
-      - HTTP API: api.md
+      - Compared with Kubernetes operators: services/operator-comparison.md
+  - Reference:
+      - Command line: reference/cli.md
+      - HTTP API: reference/api.md
+      - Running the scheduler: reference/operations.md
+      - Files and units: reference/files.md
+      - Machines and states: reference/states.md
+      - Frameworks for pymesos: reference/pymesos.md
+      - A playground like DC/OS: reference/playground.md
+      - svc.yml: reference/svc-yml.md
+      - Service and pods: reference/svc-yml/pods.md
+      - Settings: reference/svc-yml/settings.md
+      - Checksums, mirrors and the cache: reference/svc-yml/downloads.md
+      - Tasks: reference/svc-yml/tasks.md
+      - Resources and volumes: reference/svc-yml/resources.md
+      - Containers and networks: reference/svc-yml/containers.md
+      - Plans and hooks: reference/svc-yml/plans.md
+      - Failures and disruption: reference/svc-yml/failures.md
+      - Drills: reference/svc-yml/drills.md
+      - Changing a service: reference/svc-yml/changes.md
       - Benchmarks: benchmarks.md
+      - Changelog: changelog.md
+  - For contributors:
       - Architecture: architecture.md
       - Testing: testing.md
-      - A playground like DC/OS: playground.md
-      - Changelog: changelog.md
   - Decisions:
       - Own wire instead of pymesos: decisions/0001-own-wire-instead-of-pymesos.md
       - One executor for each pod instance: decisions/0002-one-executor-of-our-own-per-pod-instance.md

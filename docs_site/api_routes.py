@@ -1,4 +1,4 @@
-"""Generates the list of routes for docs/api.md from the OpenAPI documents of the API."""
+"""Generates the list of routes for docs/reference/api.md from the OpenAPI documents of the API."""
 
 import json
 import re
@@ -21,7 +21,8 @@ OF_ALL = ("401", "403", "500", "default")
 """Answers that every route has; described once."""
 
 INTRODUCTION = """
-The roles apply if the scheduler has [credentials](security.md#the-api); `operator` includes
+The roles apply if the scheduler has [credentials](../secure/security.md#the-api);
+`operator` includes
 `read-only`. Besides the answers below, each route can return 401 or 403, if the user is unknown or
 does not have the role, and 500 after an internal error. All errors have the form
 `{"message": "..."}`.
@@ -37,7 +38,7 @@ def document(many: bool = False) -> Document:
 
 
 def routes() -> str:
-    """Return the Markdown that the website adds at the end of docs/api.md."""
+    """Return the Markdown that the website adds at the end of docs/reference/api.md."""
     one, many = document(), document(many=True)
     same = {path for path in one["paths"] if path in many["paths"]}
     parts = [INTRODUCTION, *_part(one)]

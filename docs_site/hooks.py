@@ -13,10 +13,10 @@ from docs_site.api_routes import document, routes
 from docs_site.svc_keys import index
 
 ROOT = Path(__file__).parent.parent
-GENERATED = {"api.md": routes, "svc-yml.md": index}
+GENERATED = {"reference/api.md": routes, "reference/svc-yml.md": index}
 """Pages that end with a generated part."""
 
-SERVICE = re.compile(r"\]\(\.\./services/([\w-]+)/README\.md")
+SERVICE = re.compile(r"\]\(\.\./((?:\.\./)*services/[\w-]+)/README\.md")
 SIBLING = re.compile(r"\]\(\.\./([\w-]+)/README\.md")
 
 
@@ -24,8 +24,8 @@ def on_page_markdown(markdown: str, page: Page, **_site: Any) -> str:
     """Add the generated part, and point links to files outside docs/ at their pages."""
     if generate := GENERATED.get(page.file.src_uri):
         markdown += generate()
-    text = SERVICE.sub(r"](services/\1.md", markdown)
-    return text.replace("](../CHANGELOG.md)", "](changelog.md)")
+    text = SERVICE.sub(r"](\1.md", markdown)
+    return text.replace("../CHANGELOG.md", "changelog.md")
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:

@@ -1,4 +1,4 @@
-"""Generates the index of keys for docs/svc-yml.md from the vocabulary of the reader."""
+"""Generates the index of keys for docs/reference/svc-yml.md from the vocabulary of the reader."""
 
 from collections.abc import Sequence
 
@@ -11,12 +11,12 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("scheduler", "svc-yml/pods.md#the-service", words.SCHEDULER),
     ("replacement-failure-policy", "svc-yml/failures.md#replacement", words.REPLACEMENT),
     ("disaster", "svc-yml/failures.md#replacement", words.DISASTER),
-    ("backups.*", "backups.md", words.BACKUP),
-    ("backups.*.keep", "backups.md", words.KEEP),
-    ("backups.*.verify", "backups.md", words.VERIFY),
+    ("backups.*", "../backups/backups.md", words.BACKUP),
+    ("backups.*.keep", "../backups/backups.md", words.KEEP),
+    ("backups.*.verify", "../backups/backups.md", words.VERIFY),
     ("endpoints.*", "svc-yml/pods.md#endpoints", words.ENDPOINT),
-    ("endpoints.*.role", "endpoints.md", words.ROLE),
-    ("endpoints.*.switchover", "switchover.md#the-command-in-svcyml", words.SWITCHOVER),
+    ("endpoints.*.role", "../operate/endpoints.md", words.ROLE),
+    ("endpoints.*.switchover", "../operate/switchover.md#the-command-in-svcyml", words.SWITCHOVER),
     ("clients.*", "svc-yml/pods.md#clients", words.CLIENT),
     ("drills", "svc-yml/drills.md", words.DRILLS),
     ("drills.probe", "svc-yml/drills.md#the-probe", words.PROBE),
@@ -39,7 +39,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("pods.*.tasks.*", "svc-yml/tasks.md", words.TASK),
     ("volume, volumes.*", "svc-yml/resources.md", words.VOLUME),
     ("volume.grow, volumes.*.grow", "svc-yml/resources.md#automatic-growth", words.GROW),
-    ("volume.encryption, volumes.*.encryption", "encryption.md#keys", words.ENCRYPTION),
+    ("volume.encryption, volumes.*.encryption", "../secure/encryption.md#keys", words.ENCRYPTION),
     ("volume.snapshots", "svc-yml/resources.md#replicated-volumes", words.SNAPSHOTS),
     ("volume.clone", "svc-yml/resources.md#replicated-volumes", words.CLONE),
     ("resource-limits", "svc-yml/resources.md", words.LIMITS),
@@ -65,7 +65,7 @@ HEAD = """
 
 
 def index() -> str:
-    """Return the Markdown that the website adds at the end of docs/svc-yml.md."""
+    """Return the Markdown that the website adds at the end of docs/reference/svc-yml.md."""
     return HEAD + "".join(
         f"| [`{path}`]({section}) | {', '.join(f'`{key}`' for key in sorted(keys.allowed))} |\n"
         for path, section, keys in MAPPINGS

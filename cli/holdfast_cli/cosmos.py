@@ -110,7 +110,7 @@ class Cosmos:
         if kind == "VersionUpgradeNotSupportedInOpen":
             raise Refused(
                 "Only Cosmos of DC/OS Enterprise changes the version of a package. Nothing was"
-                " changed. Use `./package upgrade`: see docs/upgrading.md."
+                " changed. Use `./package upgrade`: see docs/install/upgrading.md."
             )
         raise Refused(f"Cosmos refuses: {message}")
 

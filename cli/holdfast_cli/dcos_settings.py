@@ -196,7 +196,7 @@ def _is_needless(name: str, value: object, used: Collection[str]) -> bool:
 def _fault(name: str, value: object) -> str | None:
     """Return why the variable cannot be a setting."""
     if name in OF_DCOS:
-        return "is not set: only DC/OS has service accounts; see docs/security.md"
+        return "is not set: only DC/OS has service accounts; see docs/secure/security.md"
     if not isinstance(value, str):
         return f"is not set: its value comes from DC/OS: {value}"
     if "\n" in value or "\r" in value:
@@ -227,7 +227,7 @@ def _code(source: Path) -> Iterator[Problem]:
         code = read_bytes(file, PACKAGE).decode(errors="replace")  # of any encoding
         for number, line in enumerate(code.split("\n"), 1):
             if found := _CODE.search(line):
-                text = "is code of the former scheduler; docs/migrating.md has what replaces it"
+                text = "is code of the former scheduler; see docs/install/migrating.md"
                 yield _warning(file, number, found[1], text)
 
 

@@ -1,6 +1,6 @@
 """Errors that end a command: a message on standard error, and an exit code for scripts.
 
-The codes are documented in docs/cli.md; 1 and 2 are those of click.
+The codes are documented in docs/reference/cli.md; 1 and 2 are those of click.
 """
 
 from collections.abc import Sequence

@@ -102,7 +102,7 @@ def _definition_of(package: "Package") -> Path:
     if scheduler is None:
         raise Invalid(
             f"{package.source} has no svc.yml, and starts no scheduler of dcos-commons. If it is an"
-            " app of Marathon, docs/migrating.md tells how to write a svc.yml for it."
+            " app of Marathon, docs/install/migrating.md tells how to write a svc.yml for it."
         )
     folder = scheduler.rpartition("/")[2].removesuffix(".zip")
     raise Invalid(

@@ -105,7 +105,8 @@ def for_many_services(directory: Path) -> tuple[str, Path]:
         if cluster.spec.like and not os.environ.get(RUNTIMES):
             raise PlaygroundError(
                 f"The agents of this playground have no Python and no servers. Set {RUNTIMES} to"
-                " the folder of the runtimes that `./package build` makes: see docs/playground.md."
+                " the folder of the runtimes that `./package build` makes:"
+                " see docs/reference/playground.md."
             )
         secrets.mkdir(mode=0o700, exist_ok=True)
         # Some services need certificates, whose authority needs the key.

@@ -142,7 +142,7 @@ def follow(reader: Reader, page: Path) -> list[set[str]]:
 
 @pytest.mark.slow
 def test_the_quick_start_does_what_it_says(reader: Reader) -> None:
-    volumes = follow(reader, ROOT / "docs" / "quickstart.md")
+    volumes = follow(reader, ROOT / "docs" / "start/quickstart.md")
     assert len(volumes) == 3
     assert len(volumes[0]) == 3
     assert volumes[0] == volumes[1] == volumes[2], "the page says that volumes stay"

@@ -25,15 +25,15 @@ pytestmark = pytest.mark.slow
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGES = (
-    "troubleshooting.md",
-    "monitoring.md",
-    "updates.md",
-    "running-plans.md",
-    "maintenance.md",
-    "replacing.md",
-    "volumes.md",
-    "disaster-recovery.md",
-    "uninstalling.md",
+    "repair/troubleshooting.md",
+    "monitor/monitoring.md",
+    "operate/updates.md",
+    "operate/running-plans.md",
+    "operate/maintenance.md",
+    "repair/replacing.md",
+    "storage/volumes.md",
+    "repair/disaster-recovery.md",
+    "install/uninstalling.md",
 )
 SECTIONS = [
     section.partition("\n")[::2]
@@ -162,7 +162,7 @@ def test_what_is_said_of_instances_machines_and_volumes(
 def test_what_is_said_of_updates_and_plans(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
     cluster = cluster_factory(ClusterSpec(agents=3))
     svc_yml = tmp_path / "svc.yml"
-    queue = (DOCS / "svc-yml.md").read_text().split("```yaml\n")[1].split("```")[0]
+    queue = (DOCS / "reference/svc-yml.md").read_text().split("```yaml\n")[1].split("```")[0]
     svc_yml.write_text(queue)
     with Scheduler(cluster, svc_yml, tmp_path).start() as service:
         service.wait_well()

@@ -17,7 +17,7 @@ from tests import collecting
 from tests.cluster.running_service import wait_until
 from tests.cluster.test_docs import BLOCK, ROOT, VOLUME, Block, Reader, blocks
 
-PAGE = (ROOT / "docs" / "tutorial.md").read_text()
+PAGE = (ROOT / "docs" / "start/tutorial.md").read_text()
 
 
 def steps(page: str) -> Iterator[tuple[Block, list[str]]]:

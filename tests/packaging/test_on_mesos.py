@@ -1,4 +1,4 @@
-"""docs/installing.md as pasted, on agents that have only what a stock DC/OS has."""
+"""docs/install/installing.md as pasted, on agents that have only what a stock DC/OS has."""
 
 import contextlib
 import json

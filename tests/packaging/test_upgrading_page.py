@@ -1,4 +1,4 @@
-"""docs/upgrading.md as pasted: etcd from each release's package goes to this code, back, and on.
+"""The upgrade guide as pasted: etcd from each release's package goes to this code, back, and on.
 
 Mesos, ZooKeeper, etcd and the packages are real. Only addresses and paths are substituted. The
 releases are those whose records are converted, and the last one that had a health check. They need
@@ -203,7 +203,7 @@ def test_marathon(release, shell, cluster, dcos):
 
 
 def install_package(release, shell, cluster, dcos):
-    """Install as docs/installing.md of the release says."""
+    """Install as installing.md of the release says."""
     service = {"mesos_master": cluster.master_url, "zookeeper": cluster.zookeeper_address}
     options = {"service": service, "nodes": NODES}
     if release.format > 1:
@@ -283,7 +283,7 @@ def test_dcos(release, shell, cluster, dcos):
 
 @pytest.fixture
 def unit(release, shell, cluster, tmp_path):
-    """The release's unit, installed as its docs/installing.md says; returns the API's address."""
+    """The release's unit, installed as its installing.md says; returns the API's address."""
     etc, programs, systemd = (tmp_path / name for name in ("etc", "programs", "systemd"))
     for folder in (etc, programs, systemd):
         folder.mkdir()

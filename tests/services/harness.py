@@ -520,7 +520,7 @@ def survive(service: Service, leader: Callable[[], str], release: Callable[[], s
 
 def _record(row: str) -> None:
     """Write the row of a service into the table, which ends the page."""
-    page = SERVICES.parent / "docs" / "availability.md"
+    page = SERVICES.parent / "docs" / "understand/availability.md"
     text, rule, rows = page.read_text().rpartition(" --- |\n")
     known = {each.split(" | ")[0]: each for each in (*rows.splitlines(), row)}
     page.write_text(text + rule + "".join(f"{known[name]}\n" for name in sorted(known)))

@@ -214,8 +214,8 @@ def test_files_of_cassandra(cluster: Cluster, tmp_path: Path) -> None:
 
 
 def documented_changes() -> dict[str, str]:
-    """Return the changes in Cassandra's svc.yml that docs/migrating.md advises."""
-    page = (Path(__file__).parents[2] / "docs/migrating.md").read_text()
+    """Return the changes in Cassandra's svc.yml that docs/install/migrating.md advises."""
+    page = (Path(__file__).parents[2] / "docs/install/migrating.md").read_text()
     seeds = re.findall(r"#### Seeds of Cassandra\n\n```sh\n(.*?)```", page, re.DOTALL)[0]
     options = re.findall(r"`(\$\{REPLACED_IP:[^`]*)`", page)[0]
     return {

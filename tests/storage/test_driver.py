@@ -184,7 +184,11 @@ def test_the_manual_repairs_a_file_system(ceph, pool, agents, tmp_path):
     assert here.refusal(volume).fault is Fault.DAMAGED
 
     here.install(ceph.conf, ceph.keyring)
-    section = (ROOT / "docs/storage-classes.md").read_text().split("## Repairing a file system")[1]
+    section = (
+        (ROOT / "docs/storage/storage-classes.md")
+        .read_text()
+        .split("## Repairing a file system")[1]
+    )
     script = "\n".join(re.findall(r"(?m)^    (.*)", section.split("\n## ")[0]))
     for name, own in {
         "holdfast.db.ID": volume.image,

@@ -12,7 +12,7 @@ from tests.releases.table import RELEASES
 
 @dataclass(frozen=True)
 class Difference:
-    """`patterns` match the beginning of facts. `in_docs` is in its row in docs/upgrading.md."""
+    """`patterns` match the beginning of facts. `in_docs` is in its row in the upgrade guide."""
 
     release: str
     in_docs: str

@@ -36,7 +36,8 @@ def _named(name, kind=object):
 
 
 def _section(root, page, heading):
-    found = re.search(rf"(?ms)^## {heading}$(.*?)(?=^## |\Z)", (root / page).read_text())
+    (file,) = (root / "docs").rglob(page)  # Its directory differs between releases.
+    found = re.search(rf"(?ms)^## {heading}$(.*?)(?=^## |\Z)", file.read_text())
     assert found, f"{page} has no section {heading}"
     return found[1]
 
@@ -128,11 +129,9 @@ def scheduler_variables(_root):
 
 def documented_variables(root):
     """Variables that the manual names and the code has, such as those of backups."""
-    pages = [root / "docs" / f"{name}.md" for name in ("svc-yml", "backups", "endpoints", "cli")]
-    pages += [*(root / "docs").glob("backup-*.md"), root / "docs" / "restoring.md"]
-    pages.append(root / "docs" / "switchover.md")
-    pages += (root / "docs" / "svc-yml").glob("*.md")
-    text = "\n".join(page.read_text() for page in pages if page.exists())
+    kinds = ("svc-yml", "svc-yml/*", "backup*", "restoring", "endpoints", "switchover", "cli")
+    pages = [page for kind in kinds for page in (root / "docs").rglob(f"{kind}.md")]
+    text = "\n".join(page.read_text() for page in pages)
     names = set(re.findall(r"\b(?!GET_|SVC_YML)[A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+\b", text))
     in_code = set(re.findall(r"""["']([A-Z][A-Z0-9_]+)["']""", _source(root)))
     return (f"variable documented {name}" for name in names & in_code)
@@ -140,7 +139,7 @@ def documented_variables(root):
 
 def documented_metrics(root):
     """Metrics that the manual names and the code has. Many exist only in rare situations."""
-    section = _section(root, "docs/api.md", "Metrics")
+    section = _section(root, "api.md", "Metrics")
     in_code = {name.replace(".", "_") for name in re.findall(r'"([a-z_.]+)"', _source(root))}
     for name, labels in re.findall(r"`([a-z_.]+)(?:\{([a-z_,]+)\})?`", section):
         if name.replace(".", "_") in in_code:
@@ -223,7 +222,7 @@ def python_api(root):
     if (root / "tests" / "cluster" / "README.md").exists():  # since 0.3.0
         faults = _section(root, "tests/cluster/README.md", "Faults")
     else:
-        faults = _section(root, "docs/testing.md", "Faults of real clusters")
+        faults = _section(root, "testing.md", "Faults of real clusters")
     quoted = re.findall(r"`([^`\n]+)`", faults)
     named = set(re.findall(r"\w+", " ".join(quoted)))
     for module_name in ("faults", "cluster", "spec", "network"):

@@ -9,7 +9,9 @@ from docs_site import api_routes, hooks
 
 @pytest.fixture(scope="module")
 def page():
-    return hooks.on_page_markdown("", SimpleNamespace(file=SimpleNamespace(src_uri="api.md")))
+    return hooks.on_page_markdown(
+        "", SimpleNamespace(file=SimpleNamespace(src_uri="reference/api.md"))
+    )
 
 
 def test_every_route_is_on_it(page) -> None:

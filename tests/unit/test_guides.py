@@ -20,7 +20,12 @@ from tests.unit.cli.test_cli_docs import COMMANDS
 from tests.unit.test_monitoring import DASHBOARD, alerts
 
 DOCS = Path(__file__).parents[2] / "docs"
-GUIDES = ["runbooks.md", "production-checklist.md", "glossary.md", "states.md"]
+GUIDES = [
+    "runbooks.md",
+    "install/production-checklist.md",
+    "understand/glossary.md",
+    "reference/states.md",
+]
 FENCED = re.compile(r"(?ms)^```(\w*)\n(.*?)^```$")
 OTHER_PROGRAMS = {
     "curl",
@@ -103,12 +108,18 @@ def test_the_links_of_the_alerts_of_earlier_releases_still_lead_to_a_section() -
     assert sorted(anchors) == sorted(former.lower().split())
 
 
+@pytest.mark.parametrize("name", ["dns.md", "migrating.md", "security.md", "upgrading.md"])
+def test_a_path_in_a_released_message_leads_to_its_page(name: str) -> None:
+    (link,) = re.findall(r"\]\(([^#)]+)", (DOCS / name).read_text())
+    assert (DOCS / link).read_text().startswith("# ")
+
+
 def test_each_code_that_needs_a_person_is_in_the_table_of_what_is_watched() -> None:
-    linked = re.findall(r"\(runbooks\.md#([a-z-]+)\)", (DOCS / "monitoring.md").read_text())
+    linked = re.findall(r"/runbooks\.md#([a-z-]+)\)", (DOCS / "monitor/monitoring.md").read_text())
     assert {code for code in Code if code.severity > INFO} - set(linked) == set()
 
 
-@pytest.mark.parametrize("name", ["runbooks.md", "production-checklist.md"])
+@pytest.mark.parametrize("name", ["runbooks.md", "install/production-checklist.md"])
 def test_commands_to_paste_exist(name: str) -> None:
     for words in collecting.some(list(commands((DOCS / name).read_text())), "commands"):
         if words[0] == "holdfast":
@@ -117,13 +128,15 @@ def test_commands_to_paste_exist(name: str) -> None:
             assert words[0] in OTHER_PROGRAMS | SHELL, words
 
 
-@pytest.mark.parametrize("name", ["runbooks.md", "production-checklist.md", "tutorial.md"])
+@pytest.mark.parametrize(
+    "name", ["runbooks.md", "install/production-checklist.md", "start/tutorial.md"]
+)
 def test_commands_fit_into_80_columns(name: str) -> None:
     lines = collecting.matches(r".+", "".join(scripts((DOCS / name).read_text())))
     assert [line for line in lines if len(line) > 80] == []
 
 
-@pytest.mark.parametrize("name", [*GUIDES, "tutorial.md"])
+@pytest.mark.parametrize("name", [*GUIDES, "start/tutorial.md"])
 def test_commands_and_options_in_the_text_exist(name: str) -> None:
     options = {
         option
@@ -157,8 +170,8 @@ def test_a_wrong_command_is_found(wrong: str) -> None:
     ("picture", "states"), [("instance-states.svg", PodState), ("volume-states.svg", VolumeState)]
 )
 def test_a_picture_and_its_table_have_exactly_the_states_of_the_code(picture, states) -> None:
-    drawn = ElementTree.parse(DOCS / picture).iterfind(".//*[@class='state']")
+    drawn = ElementTree.parse(DOCS / "reference" / picture).iterfind(".//*[@class='state']")
     assert sorted(each.text for each in drawn) == sorted(states)
-    sections = (DOCS / "states.md").read_text().split("\n## ")
+    sections = (DOCS / "reference/states.md").read_text().split("\n## ")
     (section,) = (each for each in sections if f"({picture})" in each)
     assert sorted(re.findall(r"(?m)^\| `(.+?)` \|", section)) == sorted(states)

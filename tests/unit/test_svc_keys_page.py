@@ -9,7 +9,7 @@ from docs_site import svc_keys
 from holdfast.inputs.keys import Keys
 from holdfast.service import vocabulary
 
-DOCS = Path(__file__).parents[2] / "docs"
+DOCS = Path(__file__).parents[2] / "docs" / "reference"
 
 
 def test_the_index_has_every_mapping_of_the_format() -> None:

@@ -1,6 +1,6 @@
 """The Mesos flags of open DC/OS 2.2, from gen/dcos-config.yaml and gen/calc.py of dcos/dcos.
 
-docs/playground.md lists the flags that are left out.
+docs/reference/playground.md lists the flags that are left out.
 """
 
 import json

@@ -132,7 +132,7 @@ def _told_of_foreign(name: str, found: Sequence[Claim], how: str) -> str:
         f"{name} was not started: another scheduler has volumes for a service "
         f"with this name or principal:{_listed(found)}\nHoldfast cannot use them, and would "
         "start with empty volumes next to that data. Nothing was changed. To migrate, give "
-        "this service another name and principal, and copy the data (docs/migrating.md)."
+        "this service another name and principal, and copy the data (docs/install/migrating.md)."
         f"\nOnly to start a new service without that data, {how}: {_flags(found)}"
     )
 

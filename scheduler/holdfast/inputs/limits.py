@@ -1,4 +1,4 @@
-"""The limits of each kind of file. docs/limits.md has them as a table."""
+"""The limits of each kind of file. docs/understand/limits.md has them as a table."""
 
 from typing import NamedTuple
 

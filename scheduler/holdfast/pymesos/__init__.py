@@ -1,7 +1,7 @@
 """The implementation of the package `pymesos`, for frameworks that use its interface.
 
-The same classes, calls and callbacks as pymesos, on Holdfast's own connection. docs/pymesos.md
-lists the differences.
+The same classes, calls and callbacks as pymesos, on Holdfast's own connection.
+docs/reference/pymesos.md lists the differences.
 """
 
 from holdfast.pymesos.data import decode_data, encode_data

@@ -30,7 +30,8 @@ _KINDS = (
         r"\bFRAMEWORK_HOST\b",
         "SERVICE_TLD",
         "names of tasks resolve on DC/OS, and elsewhere if agents ask `holdfast dns`: see "
-        "docs/dns.md. Without it use MESOS_CONTAINER_IP for the task's own address and POD_PEERS "
+        "docs/operate/endpoints.md. "
+        "Without it use MESOS_CONTAINER_IP for the task's own address and POD_PEERS "
         "for those of the others. If you run another DNS for Mesos, set SERVICE_TLD to its domain",
     ),
     _Kind(

@@ -34,7 +34,7 @@ def format_of(schema: int, records: Records) -> int:
         raise CannotUpgrade(
             f"release 0.1.0 wrote the record {first[0]}, and 0.2.0 wrote {second[0]}. So 0.1.0 has"
             " run on the records of 0.2.0, and may have started instances on empty volumes. See"
-            ' "Records of two releases" in docs/upgrading.md'
+            ' "Records of two releases" in docs/install/upgrading.md'
         )
     return 1 if first else 2
 

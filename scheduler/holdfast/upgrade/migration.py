@@ -119,6 +119,6 @@ def _read_copy(kept: Mapping[str, bytes], format_: int) -> dict[str, Record]:
         raise CannotUpgrade(
             f"the copy from before the upgrade, {prefix}*, is incomplete: it has {len(copy)} of"
             f" {'its' if expected is None else expected} records. Restore these nodes, or see"
-            ' "Records of two releases" in docs/upgrading.md'
+            ' "Records of two releases" in docs/install/upgrading.md'
         )
     return copy

@@ -28,7 +28,7 @@ from holdfast_cli.dns_log import QUIET_SECONDS, BadRequests
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, serving
 
-DOCS = Path(__file__).parents[3] / "docs" / "dns.md"
+DOCS = Path(__file__).parents[3] / "docs" / "operate/dns.md"
 DOMAIN = "db.autoip.dcos.thisdcos.directory"
 BODY: Mapping[str, Any] = {
     "domains": [DOMAIN],

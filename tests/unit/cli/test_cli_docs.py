@@ -1,4 +1,4 @@
-"""docs/cli.md names every command with its options and a working example; help is as it was."""
+"""cli.md names every command with its options and a working example; help is as it was."""
 
 import re
 import shlex
@@ -13,7 +13,7 @@ from holdfast_cli.main import PLAYGROUND, main
 from tests import collecting
 from tests.unit.cli.help_texts import GOLDEN, help_texts
 
-PAGE = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs" / "reference/cli.md").read_text()
 OF_ALL = {"--json", "--help", "--timeout"}
 """Told of once: the last goes with `--watch`."""
 
@@ -44,7 +44,7 @@ EXAMPLES = [
 @pytest.mark.parametrize("words", sorted({*COMMANDS, *ON_DCOS}))
 def test_a_command_has_an_entry_with_its_options(words: str) -> None:
     entry = " ".join(row for row in ROWS if re.search(rf"`{words}[ `]", row.split("|")[1]))
-    assert entry, f"docs/cli.md lacks {words}"
+    assert entry, f"docs/reference/cli.md lacks {words}"
     both = [tree[words] for tree in (COMMANDS, ON_DCOS) if words in tree]
     for parameter in (parameter for command in both for parameter in command.params):
         if isinstance(parameter, click.Option) and not parameter.hidden:
@@ -90,7 +90,7 @@ def test_no_entry_is_of_a_command_that_is_no_more() -> None:
             words = text.split()
             starts = {" ".join(words[:length]) for length in (1, 2, 3)}
             if words[0] in main.commands:
-                assert starts & known, f"docs/cli.md names {text}, which is no command"
+                assert starts & known, f"docs/reference/cli.md names {text}, which is no command"
 
 
 def test_help_texts_are_those_that_were_agreed_on() -> None:

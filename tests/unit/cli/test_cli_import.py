@@ -199,7 +199,7 @@ def test_what_is_left_to_do_has_a_file_and_a_line(run: Run, package: Path, tmp_p
             (f"{app}:13: warning: PASSWORD: ", "from DC/OS"),
             (f"{package}/universe/resource.json:6: warning: SERVER_URI: ", "4.2.tgz"),
             (f"{app}:22: warning: TASKCFG_ALL_GREETING: ", "several lines"),
-            (f"{java}/Main.java:3: warning: setAllPodsEnv: ", "docs/migrating.md"),
+            (f"{java}/Main.java:3: warning: setAllPodsEnv: ", "docs/install/migrating.md"),
             (f"{tmp_path}/made/server.conf.mustache:1: warning: ", "GREETING is not set"),
         ],
         strict=True,

@@ -19,7 +19,7 @@ EU, US = (f"classes: {{personal: {{regions: [{each}]}}}}\n" for each in ("eu", "
 
 
 def test_the_example_of_the_manual_is_read():
-    page = (Path(__file__).parents[3] / "docs" / "guardrails.md").read_text()
+    page = (Path(__file__).parents[3] / "docs" / "secure/guardrails.md").read_text()
     policy, warnings = parse_policy(re.findall(r"(?s)```yaml\n(.*?)```", page)[0])
     personal = policy.classes["personal"]
     assert not warnings

@@ -167,7 +167,7 @@ def test_aliases_cannot_multiply(kind, form, tmp_path):
 
 
 def test_the_manual_has_every_limit():
-    page = (Path(__file__).parents[3] / "docs/limits.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/understand/limits.md").read_text()
     known = [each for each in vars(limits).values() if isinstance(each, limits.Limit)]
     assert len(known) > 5
     for _, *numbers in known:

@@ -1,4 +1,4 @@
-"""The files for systemd, copied with the commands of docs/installing.md."""
+"""The files for systemd, copied with the commands of docs/install/installing.md."""
 
 import re
 import subprocess
@@ -13,7 +13,7 @@ from tests import collecting
 from tests.sampling import sample
 
 ROOT = Path(__file__).parents[3]
-SECTION = (ROOT / "docs" / "installing.md").read_text().partition("## systemd\n")[2]
+SECTION = (ROOT / "docs" / "install/installing.md").read_text().partition("## systemd\n")[2]
 SETTINGS = {"FRAMEWORK_ZOOKEEPER": "zk1:2181"}
 
 

@@ -66,7 +66,8 @@ def readme(name, settings, with_runtimes, text):
         f"{HEADING}\n\n"
         f"<!-- Made from svc.yml by python -m {__spec__.name} -->\n"
         f"Give a setting with `-o SETTING=VALUE` to `holdfast run {name}` or\n"
-        f"[`holdfast update start {name}`](../../docs/updates.md#settings), or as a variable of the"
+        f"[`holdfast update start {name}`](../../docs/operate/updates.md#settings),"
+        " or as a variable of the"
         " scheduler.\n\n| setting | type | default | meaning |\n| --- | --- | --- | --- |\n"
     ) + "".join(row(*each) for each in settings)
     before, _, rest = text.partition(f"\n{HEADING}\n")

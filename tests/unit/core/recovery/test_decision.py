@@ -49,7 +49,7 @@ MEANING = {
     "ERROR": (FailureCause.DOWN, False),
     "FINISHED": (FailureCause.DOWN, False),
 }
-"""As in the table of docs/states.md: the cause, and whether the place is lost."""
+"""As in the table of docs/reference/states.md: the cause, and whether the place is lost."""
 
 
 @pytest.mark.parametrize("state", TaskState)
