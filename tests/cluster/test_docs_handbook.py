@@ -28,7 +28,7 @@ PAGES = (
     "repair/troubleshooting.md",
     "monitor/monitoring.md",
     "operate/updates.md",
-    "operate/running-plans.md",
+    "operate/plans.md",
     "operate/maintenance.md",
     "repair/replacing.md",
     "storage/volumes.md",
@@ -128,7 +128,6 @@ def test_what_is_said_of_instances_machines_and_volumes(
         operator = Operator(service, tmp_path)
         operator.follows("An instance fails")
         operator.follows("Status and health")
-        operator.own = {"POD": "etcd-0"}
         operator.follows("Large services")
         before = service.task_ids()
         operator.follows("Restarting an instance")
@@ -254,7 +253,7 @@ def machines_are_serviced(operator: Operator, service: Scheduler) -> None:
     operator.own = dict(zip(("10.0.0.7", "10.0.0.8", "10.0.0.9"), hosts, strict=True))
     (agents,) = commands("The machines")
     assert operator.types(agents).count("without it: the other instances serve") == 3
-    check, plan, _of_another_service = commands("Checking hosts")
+    check, plan = commands("Checking hosts")
     start, show, end = commands("Maintenance mode")
     assert "Safe" in operator.types(check)
     assert "etcd-2" in operator.types(plan)

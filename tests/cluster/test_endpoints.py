@@ -126,7 +126,7 @@ plans:
 
 def documented(name: str) -> str:
     """The file of that name in the documentation; "" is the first example."""
-    text = (DOCS / "operate/endpoints.md").read_text() + (DOCS / "operate/dns.md").read_text()
+    text = "".join(page.read_text() for page in sorted(DOCS.rglob("endpoints.md")))
     blocks = re.findall(r"^```\w*\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
     first = f"# {name}\n" if name else "endpoints:\n"
     block, *_ = (block for block in blocks if block.startswith(first))

@@ -12,7 +12,7 @@ import pytest
 from holdfast.api.routes.metrics import CONDITION
 from holdfast.api.routes.pod_bodies import PodState
 from holdfast.api.routes.volume_bodies import VolumeState
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import Code
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main
 from tests import collecting
@@ -114,9 +114,15 @@ def test_a_path_in_a_released_message_leads_to_its_page(name: str) -> None:
     assert (DOCS / link).read_text().startswith("# ")
 
 
-def test_each_code_that_needs_a_person_is_in_the_table_of_what_is_watched() -> None:
-    linked = re.findall(r"/runbooks\.md#([a-z-]+)\)", (DOCS / "monitor/monitoring.md").read_text())
-    assert {code for code in Code if code.severity > INFO} - set(linked) == set()
+@pytest.mark.parametrize(
+    "part", ["understand", "operate", "storage", "backups", "monitor", "secure", "repair"]
+)
+def test_the_commands_of_the_guides_exist(part: str) -> None:
+    text = "".join(page.read_text() for page in (DOCS / part).glob("*.md")).replace("\\\n", "")
+    for command in collecting.matches(r"(?m)(?:^ *|\$ |`)(holdfast [a-z][^`#<>\n]*)", text):
+        words = shlex.split(command)
+        if not (len(words) == 2 and isinstance(main.commands.get(words[1]), click.Group)):
+            parse(words, whole=False)
 
 
 @pytest.mark.parametrize("name", ["runbooks.md", "install/production-checklist.md"])

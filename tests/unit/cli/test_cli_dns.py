@@ -28,7 +28,7 @@ from holdfast_cli.dns_log import QUIET_SECONDS, BadRequests
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, serving
 
-DOCS = Path(__file__).parents[3] / "docs" / "operate/dns.md"
+DOCS = Path(__file__).parents[3] / "docs"
 DOMAIN = "db.autoip.dcos.thisdcos.directory"
 BODY: Mapping[str, Any] = {
     "domains": [DOMAIN],
@@ -211,7 +211,8 @@ def test_the_program_answers_over_udp_and_tcp_and_keeps_the_last_names() -> None
 
 def documented(name: str) -> str:
     """A file in the documentation."""
-    blocks = re.findall(r"^```\w*\n(.*?)^```$", DOCS.read_text(), re.DOTALL | re.MULTILINE)
+    text = "".join(page.read_text() for page in DOCS.rglob("endpoints.md"))
+    blocks = re.findall(r"^```\w*\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
     (block,) = (block for block in blocks if block.startswith(f"# {name}\n"))
     return str(block)
 

@@ -202,7 +202,7 @@ def test_wrong_options_are_named(options, code, words):
 
 def test_each_id_is_in_the_catalogue_and_on_the_auditors_page():
     assert sorted(RULES) == sorted([*Rule, *Check])
-    page = (Path(__file__).parents[3] / "docs/secure/compliance.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/reference/features/policy.md").read_text()
     rows = re.findall(r"(?m)^\| `([a-z-]+)` \| (high|medium|low) \| ([0-9., ]*?) ?\|", page)
     assert rows == [(id_, each.severity, ", ".join(each.cis)) for id_, each in RULES.items()]
 
