@@ -33,56 +33,51 @@ nav:
       - Quick start: start/quickstart.md
       - Write your own service: start/tutorial.md
   - Understand:
-      - Concepts: understand/concepts.md
-      - High availability: understand/availability.md
-      - Local, replicated or external volumes: understand/choosing-volumes.md
-      - Glossary: understand/glossary.md
-      - Limits: understand/limits.md
+      - understand/concepts.md
+      - understand/availability.md
+      - understand/choosing-volumes.md
+      - understand/glossary.md
+      - understand/limits.md
   - Install:
       - Checking a cluster: install/doctor.md
       - Installing: install/installing.md
+      - Installing on DC/OS: install/dcos.md
       - Runtimes: install/runtimes.md
       - Many services: install/multi-service.md
       - Production checklist: install/production-checklist.md
       - Upgrading: install/upgrading.md
+      - Upgrade notes: install/upgrade-notes.md
+      - Downgrading: install/downgrading.md
       - Uninstalling: install/uninstalling.md
       - Migrating: install/migrating.md
   - Operate:
-      - Updates and scaling: operate/updates.md
-      - Planned maintenance: operate/maintenance.md
-      - Moving instances: operate/moving.md
-      - Retiring a machine: operate/retiring.md
-      - Leaders and switchovers: operate/switchover.md
-      - Connecting to a service: operate/connecting.md
-      - Load balancers and service discovery: operate/endpoints.md
-      - DNS: operate/dns.md
-      - Running plans: operate/running-plans.md
-      - Automatic plans: operate/automatic-plans.md
+      - operate/updates.md
+      - operate/maintenance.md
+      - operate/switchover.md
+      - operate/endpoints.md
+      - operate/plans.md
   - Storage:
-      - Volumes: storage/volumes.md
-      - Replicated volumes: storage/replicated-volumes.md
-      - Storage classes: storage/storage-classes.md
+      - storage/volumes.md
+      - storage/replicated-volumes.md
+      - storage/storage-classes.md
   - Backups:
-      - Backups: backups/backups.md
-      - Restoring: backups/restoring.md
-      - Checking and keeping backups: backups/backup-retention.md
-      - Backup repositories: backups/backup-repositories.md
+      - backups/backups.md
+      - backups/restoring.md
+      - backups/backup-retention.md
+      - backups/backup-repositories.md
   - Monitor:
-      - Monitoring: monitor/monitoring.md
-      - Web page: monitor/web-page.md
-      - Notifications: monitor/notifications.md
-      - Failure drills: monitor/drills.md
+      - monitor/monitoring.md
+      - monitor/notifications.md
+      - monitor/drills.md
   - Secure:
-      - Security: secure/security.md
-      - Encryption at rest: secure/encryption.md
-      - Encrypted disks: secure/encrypted-disks.md
-      - Guardrails: secure/guardrails.md
-      - Compliance: secure/compliance.md
-      - Signed images: secure/signed-images.md
+      - secure/security.md
+      - secure/encryption.md
+      - secure/guardrails.md
+      - secure/signed-images.md
   - Repair:
-      - Troubleshooting: repair/troubleshooting.md
-      - Replacing instances: repair/replacing.md
-      - Disaster recovery: repair/disaster-recovery.md
+      - repair/troubleshooting.md
+      - repair/replacing.md
+      - repair/disaster-recovery.md
       - Runbooks: runbooks.md
   - Ready-made services:
       - Running a ready-made service: services/services.md
@@ -102,12 +97,18 @@ nav:
       - Compared with Kubernetes operators: services/operator-comparison.md
   - Reference:
       - Command line: reference/cli.md
+      - Commands: reference/commands.md
       - HTTP API: reference/api.md
+      - API routes: reference/routes.md
       - Running the scheduler: reference/operations.md
+      - Scheduler options: reference/options.md
+      - Timers: reference/timers.md
+      - Support matrix: reference/support-matrix.md
+      - Compatibility with dcos-commons: reference/dcos-commons.md
       - Files and units: reference/files.md
       - Machines and states: reference/states.md
       - Frameworks for pymesos: reference/pymesos.md
-      - A playground like DC/OS: reference/playground.md
+      - The playground: reference/playground.md
       - svc.yml: reference/svc-yml.md
       - Service and pods: reference/svc-yml/pods.md
       - Settings: reference/svc-yml/settings.md
@@ -119,6 +120,15 @@ nav:
       - Failures and disruption: reference/svc-yml/failures.md
       - Drills: reference/svc-yml/drills.md
       - Changing a service: reference/svc-yml/changes.md
+      - Features in detail:
+          - reference/features/operating.md
+          - reference/features/endpoints.md
+          - reference/features/storage.md
+          - reference/features/backups.md
+          - reference/features/monitoring.md
+          - reference/features/security.md
+          - reference/features/policy.md
+          - reference/features/recovery.md
       - Benchmarks: benchmarks.md
       - Changelog: changelog.md
   - For contributors:

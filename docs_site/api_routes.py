@@ -1,17 +1,17 @@
-"""Generates the list of routes for docs/reference/api.md from the OpenAPI documents of the API."""
+"""Generates the reference of routes from the OpenAPI documents of the API."""
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any, cast
 from urllib.parse import quote, urlencode
 
+from docs_site.markdown import cell, table
 from holdfast.api.app import create_app
 from holdfast.api.context import Context, FrameworkSource
 from holdfast.api.server.openapi import NOBODY, ROLE
 from holdfast.core.framework.config import Framework
 
-MANY_HEADING = "## Every route of a framework of many services\n"
 AT = "http://127.0.0.1:8080"
 
 Document = Mapping[str, Any]
@@ -19,14 +19,6 @@ Operation = Mapping[str, Any]
 
 OF_ALL = ("401", "403", "500", "default")
 """Answers that every route has; described once."""
-
-INTRODUCTION = """
-The roles apply if the scheduler has [credentials](../secure/security.md#the-api);
-`operator` includes
-`read-only`. Besides the answers below, each route can return 401 or 403, if the user is unknown or
-does not have the role, and 500 after an internal error. All errors have the form
-`{"message": "..."}`.
-"""
 
 
 def document(many: bool = False) -> Document:
@@ -37,39 +29,45 @@ def document(many: bool = False) -> Document:
     return create_app(Context(cast(FrameworkSource, None), framework, many=many)).openapi()
 
 
+def index() -> str:
+    """Return the tables of all routes."""
+    return "".join(
+        f"\n## {heading}\n"
+        + table(("route", "purpose", "role"), [_row(*each) for each in part.items()])
+        for heading, part in _parts().items()
+    )
+
+
 def routes() -> str:
-    """Return the Markdown that the website adds at the end of docs/reference/api.md."""
-    one, many = document(), document(many=True)
-    same = {path for path in one["paths"] if path in many["paths"]}
-    parts = [INTRODUCTION, *_part(one)]
-    parts.append(f"\n{MANY_HEADING}\nThose above are under `/v1/service/{{name}}`.\n")
-    parts += _part({**many, "paths": {p: o for p, o in many["paths"].items() if p not in same}})
-    told = [path for path in sorted(same) if many["paths"][path] == one["paths"][path]]
-    parts.append(f"\nSame as for a single service: {', '.join(f'`{path}`' for path in told)}.\n")
-    parts += [
-        _route(f"{method.upper()} {path}", operation, " of a framework")
-        for path in sorted(same.difference(told))
-        for method, operation in many["paths"][path].items()
-    ]
-    return "".join(parts)
+    """Return the details of each route, which only the website has."""
+    return "".join(
+        f"\n## {heading}, in detail\n" + "".join(_route(*each) for each in part.items())
+        for heading, part in _parts().items()
+    )
 
 
-def _part(of: Document) -> Iterator[str]:
-    operations = {
-        f"{method.upper()} {path}": operation
-        for path, methods in of["paths"].items()
-        for method, operation in methods.items()
-    }
-    yield "\n| route | | role |\n| --- | --- | --- |\n"
-    for name, operation in operations.items():
-        said = _first_sentence(operation["description"])
-        yield f"| [`{name}`](#{_anchor(name)}) | {_cell(said)} | {_role(operation)} |\n"
-    for name, operation in operations.items():
-        yield _route(name, operation)
+def _parts() -> dict[str, dict[str, Operation]]:
+    """Return the routes of one service, and those that differ for many services, by heading."""
+    one, many = (
+        {
+            f"{method.upper()} {path}": operation
+            for path, methods in each["paths"].items()
+            for method, operation in methods.items()
+        }
+        for each in (document(), document(many=True))
+    )
+    different = {name: operation for name, operation in many.items() if one.get(name) != operation}
+    return {"One service": one, "Many services": different}
 
 
-def _route(name: str, operation: Operation, which: str = "") -> str:
-    parts = [f"\n### {name}{which}\n\n"]
+def _row(name: str, operation: Operation) -> tuple[str, str, str]:
+    query = [f"`{p['name']}`" for p in operation.get("parameters", []) if p["in"] == "query"]
+    parameters = f" Query: {', '.join(query)}." if query else ""
+    return f"`{name}`", _first_sentence(operation["description"]) + parameters, _role(operation)
+
+
+def _route(name: str, operation: Operation) -> str:
+    parts = [f"\n### {name}\n\n"]
     if operation.get("deprecated"):
         parts.append("Deprecated. ")
     said = re.sub(r"(?<!\n)\n(?!\n)", " ", operation["description"])
@@ -77,7 +75,7 @@ def _route(name: str, operation: Operation, which: str = "") -> str:
     if parameters := operation.get("parameters", []):
         parts.append("\n| parameter | in | |\n| --- | --- | --- |\n")
         parts += [
-            f"| `{each['name']}` | {each['in']} | {_cell(each['description'])} |\n"
+            f"| `{each['name']}` | {each['in']} | {cell(each['description'])} |\n"
             for each in parameters
         ]
     body = operation.get("requestBody")
@@ -87,7 +85,7 @@ def _route(name: str, operation: Operation, which: str = "") -> str:
     parts.append("\n| status | |\n| --- | --- |\n")
     answers = operation["responses"]
     parts += [
-        f"| {code} | {_cell(answers[code]['description'])} |\n"
+        f"| {code} | {cell(answers[code]['description'])} |\n"
         for code in sorted(answers)
         if code not in OF_ALL
     ]
@@ -136,16 +134,3 @@ def _role(operation: Operation) -> str:
 
 def _first_sentence(text: str) -> str:
     return re.split(r"(?<=\.)\s", text, maxsplit=1)[0].replace("\n", " ")
-
-
-def _cell(text: str) -> str:
-    return text.replace("|", "\\|").replace("\n", " ")
-
-
-def _anchor(heading: str) -> str:
-    """Return the anchor that both mkdocs and GitHub give the heading."""
-    return re.sub(r"[-\s]+", "-", re.sub(r"[^\w\s-]", "", heading).strip().lower())
-
-
-if __name__ == "__main__":
-    print(routes())

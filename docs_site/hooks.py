@@ -10,20 +10,18 @@ from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
 from docs_site.api_routes import document, routes
-from docs_site.svc_keys import index
 
 ROOT = Path(__file__).parent.parent
-GENERATED = {"reference/api.md": routes, "reference/svc-yml.md": index}
-"""Pages that end with a generated part."""
+
 
 SERVICE = re.compile(r"\]\(\.\./((?:\.\./)*services/[\w-]+)/README\.md")
 SIBLING = re.compile(r"\]\(\.\./([\w-]+)/README\.md")
 
 
 def on_page_markdown(markdown: str, page: Page, **_site: Any) -> str:
-    """Add the generated part, and point links to files outside docs/ at their pages."""
-    if generate := GENERATED.get(page.file.src_uri):
-        markdown += generate()
+    """Add the details of routes, and point links to files outside docs/ at their pages."""
+    if page.file.src_uri == "reference/routes.md":
+        markdown += routes()
     text = SERVICE.sub(r"](\1.md", markdown)
     return text.replace("../CHANGELOG.md", "changelog.md")
 

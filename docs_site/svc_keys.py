@@ -11,12 +11,12 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("scheduler", "svc-yml/pods.md#the-service", words.SCHEDULER),
     ("replacement-failure-policy", "svc-yml/failures.md#replacement", words.REPLACEMENT),
     ("disaster", "svc-yml/failures.md#replacement", words.DISASTER),
-    ("backups.*", "../backups/backups.md", words.BACKUP),
-    ("backups.*.keep", "../backups/backups.md", words.KEEP),
-    ("backups.*.verify", "../backups/backups.md", words.VERIFY),
+    ("backups.*", "features/backups.md#keys", words.BACKUP),
+    ("backups.*.keep", "features/backups.md#keys", words.KEEP),
+    ("backups.*.verify", "features/backups.md#keys", words.VERIFY),
     ("endpoints.*", "svc-yml/pods.md#endpoints", words.ENDPOINT),
     ("endpoints.*.role", "../operate/endpoints.md", words.ROLE),
-    ("endpoints.*.switchover", "../operate/switchover.md#the-command-in-svcyml", words.SWITCHOVER),
+    ("endpoints.*.switchover", "features/endpoints.md#the-switchover-command", words.SWITCHOVER),
     ("clients.*", "svc-yml/pods.md#clients", words.CLIENT),
     ("drills", "svc-yml/drills.md", words.DRILLS),
     ("drills.probe", "svc-yml/drills.md#the-probe", words.PROBE),
@@ -65,12 +65,8 @@ HEAD = """
 
 
 def index() -> str:
-    """Return the Markdown that the website adds at the end of docs/reference/svc-yml.md."""
+    """Return the table of all keys."""
     return HEAD + "".join(
         f"| [`{path}`]({section}) | {', '.join(f'`{key}`' for key in sorted(keys.allowed))} |\n"
         for path, section, keys in MAPPINGS
     )
-
-
-if __name__ == "__main__":
-    print(index())

@@ -1,6 +1,6 @@
 """The releases of Holdfast, the formats of their records, and the features that records require.
 
-docs/install/upgrading.md describes the rules; tests/records/ has what each release stored.
+docs/install/downgrading.md describes the rules; tests/records/ has what each release stored.
 """
 
 from collections.abc import Iterable, Mapping

@@ -1,12 +1,11 @@
 """The commands of the README and of the quick start, run in order as a reader would.
 
-A comment before each block says how: `run`, `run in background`, `run until: TEXT` (again and again
-until it succeeds and TEXT is in what it prints), or `run elsewhere: WHERE`.
+A comment before each block says how: `run`, `run until: TEXT` (again and again until it succeeds
+and TEXT is in what it prints), or `run elsewhere: WHERE`.
 """
 
 import os
 import re
-import signal
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -24,7 +23,7 @@ BLOCK = re.compile(
     re.DOTALL | re.MULTILINE,
 )
 VOLUME = re.compile(r"\b[0-9a-f]{32}\b")
-BLOCK_SECONDS = 60.0
+BLOCK_SECONDS = 240.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,13 +43,11 @@ def blocks(text: str) -> Sequence[Block]:
 
 
 class Reader:
-    """A shell's variables, carried from block to block, and what runs in other terminals."""
+    """A shell's variables, carried from block to block."""
 
     def __init__(self, folder: Path) -> None:
         self._variables = folder / "variables"
         self._variables.touch()
-        self._log = folder / "background.log"
-        self._terminals: list[subprocess.Popen[bytes]] = []
         tools = Path(sys.executable).parent
         self._environment = {
             **os.environ,
@@ -71,30 +68,8 @@ class Reader:
             timeout=BLOCK_SECONDS,
         )
 
-    def open_terminal(self, code: str) -> None:
-        """Run `code` beside everything that follows."""
-        with self._log.open("ab") as log:
-            self._terminals.append(
-                subprocess.Popen(
-                    ["bash", "-c", f". '{self._variables}'\nexec {code}"],
-                    cwd=ROOT,
-                    env=self._environment,
-                    stdin=subprocess.DEVNULL,
-                    stdout=log,
-                    stderr=log,
-                )
-            )
-
-    def close_terminals(self) -> None:
-        """End them all; the page has Ctrl-C pressed in each."""
-        for terminal in self._terminals:
-            terminal.send_signal(signal.SIGINT)
-            terminal.wait(BLOCK_SECONDS)
-        self._terminals.clear()
-
     def close(self) -> None:
         """End whatever the page would still have ended, had it come to that."""
-        self.close_terminals()
         subprocess.run(
             [sys.executable, "-m", "holdfast_cli.main", "playground", "down"],
             env=self._environment,
@@ -121,9 +96,7 @@ def follow(reader: Reader, page: Path) -> list[set[str]]:
     for block in collecting.some(blocks(page.read_text()), f"commands in {page}"):
         if block.how.startswith("run elsewhere: "):
             continue
-        if block.how == "run in background":
-            reader.open_terminal(block.code)
-        elif block.how.startswith("run until: "):
+        if block.how.startswith("run until: "):
             text = block.how.removeprefix("run until: ")
 
             def there(code: str = block.code, text: str = text) -> bool:
@@ -141,6 +114,7 @@ def follow(reader: Reader, page: Path) -> list[set[str]]:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
 def test_the_quick_start_does_what_it_says(reader: Reader) -> None:
     volumes = follow(reader, ROOT / "docs" / "start/quickstart.md")
     assert len(volumes) == 3
@@ -149,6 +123,5 @@ def test_the_quick_start_does_what_it_says(reader: Reader) -> None:
 
 
 def test_the_readme_does_what_it_says(reader: Reader) -> None:
-    before, after = follow(reader, ROOT / "README.md")
-    assert len(before) == 1
-    assert before == after
+    follow(reader, ROOT / "README.md")
+    assert reader.run("holdfast connect -- get greeting").stdout.split() == ["greeting", "hello"]

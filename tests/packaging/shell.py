@@ -17,7 +17,7 @@ from tests.releases.install import PRESENT, ROOT
 def blocks(page, heading):
     """Return the blocks of commands between this heading and the next."""
     text = (ROOT / "docs" / "install" / f"{page}.md").read_text()
-    (section,) = collecting.matches(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)^#", text)
+    (section,) = collecting.matches(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?:^#|\Z)", text)
     found = collecting.matches(r"(?m)(?<=\n\n)(?:^    .*\n)+", f"\n{section}")
     return [textwrap.dedent(block) for block in found]
 

@@ -1,4 +1,4 @@
-"""docs/install/installing.md as pasted, on agents that have only what a stock DC/OS has."""
+"""The installation guides as pasted, on agents that have only what a stock DC/OS has."""
 
 import contextlib
 import json
@@ -33,6 +33,7 @@ pytestmark = [
 ]
 
 page = partial(blocks, "installing")
+dcos_page = partial(blocks, "dcos")
 BUILD = page("Build")[0].splitlines()[0]
 ARCHIVE = "/etc/holdfast/credentials.tar.gz"
 HELLO = """
@@ -77,7 +78,7 @@ def cluster(request, cluster_factory, shell):
 
 def install(shell, dcos, options):
     (shell.checkout / "options.json").write_text(json.dumps(options))
-    shell.run(f"{page('DC/OS')[0].rstrip()} --options=options.json")
+    shell.run(f"{dcos_page('Installing on DC/OS')[0].rstrip()} --options=options.json")
     dcos.wait_for_scheduler()
 
 
@@ -148,7 +149,7 @@ def assert_closed(url: str, cluster: Cluster, service: str, verify: str | bool =
 
 def uninstall(shell, cluster, dcos, name):
     assert left_over(cluster, f"{name}-role")
-    (command,) = page("Uninstalling")
+    (command,) = dcos_page("Uninstalling")
     shell.run(f"echo /{name} | {command.replace('/holdfast', f'/{name}')}")
     wait_until("Cosmos removes the app", lambda: dcos.marathon.app is None, SECONDS)
     dcos.marathon.wait_deployed()
@@ -187,7 +188,7 @@ def cut_power_under_load(cluster, dcos):
 
 @on(agents=3, agent_disk_mb=4096)
 def test_the_default_package_serves_through_a_power_cut(shell, cluster, dcos):
-    installing, following = page("DC/OS")
+    installing, following = dcos_page("Installing on DC/OS")
     shell.run(f"{BUILD}\n{installing}")
     dcos.wait_for_scheduler()
     shell.run(following)
@@ -207,21 +208,21 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
     install(
         shell, dcos, {"service": {"user": "nobody", "ready_made": "etcd"}, "nodes": {"count": 1}}
     )
-    shell.run(page("DC/OS")[1])
+    shell.run(dcos_page("Installing on DC/OS")[1])
 
-    adding, options, _of_enterprise = page("Credentials and backups")
+    adding, options, _of_enterprise = dcos_page("Credentials and backups")
     shell.run(adding)
     copy_credentials(shell, cluster)
     (shell.checkout / "options.json").write_text(options)
-    shell.run(page("Options")[0])
-    updating, following = page("Updating")
+    shell.run(dcos_page("Options")[0])
+    updating, following = dcos_page("Updating")
     shell.run(updating)
     dcos.wait_for_scheduler()
     shell.run(following)
     assert_closed(dcos.marathon.url, cluster, "holdfast")
 
     before = tasks(cluster)
-    backing_up_and_moving, restoring = page("Backing up, moving and restoring")
+    backing_up_and_moving, restoring = dcos_page("Backing up, moving and restoring")
     shell.run(backing_up_and_moving)
     assert tasks(cluster)["etcd-0-member"][1] not in {agent for _, agent in before.values()}
     shell.run("dcos holdfast connect -- put greeting later")
@@ -234,7 +235,7 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
     shell.run("".join(blocks("upgrading", "DC/OS")[:3]))
     dcos.wait_for_scheduler()
     assert f"holdfast-scheduler-{__version__}.pex" in dcos.marathon.task.app["cmd"]
-    shell.run(page("DC/OS")[1])
+    shell.run(dcos_page("Installing on DC/OS")[1])
     assert before.items() <= tasks(cluster).items()
     databases = collecting.on_agents(cluster, "volumes/roles/*/*/**/member/snap/db")
     assert {file.owner() for file in databases} == {"nobody"}
@@ -242,7 +243,7 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
 
 @on(agents=3)
 def test_a_ready_made_service_with_the_secrets_that_the_page_makes(shell, cluster, dcos):
-    options, secrets, _installing = page("Another ready-made service")
+    options, secrets, _installing = dcos_page("Another ready-made service")
     shell.run(f"{BUILD}\n{secrets}")
     copy_credentials(shell, cluster)
     install(shell, dcos, json.loads(options))

@@ -30,7 +30,7 @@ pytestmark = [
 ]
 
 page = partial(blocks, "upgrading")
-INSTALL = blocks("installing", "DC/OS")[0]
+INSTALL = blocks("dcos", "Installing on DC/OS")[0]
 WITH_CHECK = BY_VERSION["0.16.4"]
 CONVERTED = [pytest.param(each, marks=pytest.mark.long) for each in RELEASES if each.is_converted]
 LONG = [*CONVERTED, pytest.param(WITH_CHECK, marks=pytest.mark.long)]
@@ -165,7 +165,7 @@ def url_of(marathon):
 
 
 def go_back(release, shell, marathon, heading):
-    roll_back, former = page(heading)
+    roll_back, former = blocks("downgrading", heading)
     known = len(marathon.ended)
 
     def finished():
@@ -315,7 +315,7 @@ def unit(release, shell, cluster, tmp_path):
 @pytest.mark.parametrize("release", CONVERTED, ids=str)
 def test_systemd(shell, cluster, unit):
     etcd = Etcd(shell, cluster, "etcd", lambda: unit)
-    (upgrade,), (back,) = page("systemd"), page("Back under systemd")
+    (upgrade,), (back,) = page("systemd"), blocks("downgrading", "Back under systemd")
 
     with etcd.upgrading():
         shell.run(upgrade)

@@ -214,9 +214,9 @@ def test_files_of_cassandra(cluster: Cluster, tmp_path: Path) -> None:
 
 
 def documented_changes() -> dict[str, str]:
-    """Return the changes in Cassandra's svc.yml that docs/install/migrating.md advises."""
-    page = (Path(__file__).parents[2] / "docs/install/migrating.md").read_text()
-    seeds = re.findall(r"#### Seeds of Cassandra\n\n```sh\n(.*?)```", page, re.DOTALL)[0]
+    """Return the changes in Cassandra's svc.yml that the manual advises."""
+    page = (Path(__file__).parents[2] / "docs/reference/dcos-commons.md").read_text()
+    seeds = re.findall(r"### Seeds of Cassandra\n\n```sh\n(.*?)```", page, re.DOTALL)[0]
     options = re.findall(r"`(\$\{REPLACED_IP:[^`]*)`", page)[0]
     return {
         "./bootstrap\n": f"{seeds}./bootstrap\n".replace("\n", "\n" + " " * 16),

@@ -10,7 +10,7 @@ from docs_site import api_routes, hooks
 @pytest.fixture(scope="module")
 def page():
     return hooks.on_page_markdown(
-        "", SimpleNamespace(file=SimpleNamespace(src_uri="reference/api.md"))
+        "", SimpleNamespace(file=SimpleNamespace(src_uri="reference/routes.md"))
     )
 
 

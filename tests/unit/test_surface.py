@@ -44,7 +44,7 @@ def test_each_release_is_frozen_with_every_kind_of_fact():
 
 
 def test_the_manual_names_each_allowed_difference():
-    page = (ROOT / "docs" / "install/upgrading.md").read_text()
+    page = (ROOT / "docs" / "install/upgrade-notes.md").read_text()
     section = page.partition("## What to change in your programs")[2]
     rows = "\n".join(collecting.matches(r"(?m)^\|.*", section))
     assert [each.in_docs for each in ALLOWED if each.in_docs not in rows] == []

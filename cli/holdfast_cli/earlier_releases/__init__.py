@@ -1,5 +1,5 @@
 """Keeps scripts and schedulers of earlier releases working with this command line.
 
 `names` has the commands, options and keys of earlier releases, `schedulers` talks to their API.
-docs/install/upgrading.md lists what cannot be kept. tests/surface compares with each release.
+The upgrade notes list what cannot be kept. tests/surface compares with each release.
 """

@@ -102,18 +102,18 @@ class SchedulerCommand(click.Command):
 @click.option(
     "--master",
     callback=refuse_password,
-    help="zk://host:port/mesos or host:port; default: the one in ZooKeeper.",
+    help="The Mesos master: zk://host:port/mesos or host:port. Default: /mesos in ZooKeeper.",
 )
 @click.option(
     "--zookeeper",
     callback=refuse_password,
-    help="host:port,.../path of the records; default: scheduler.zookeeper.",
+    help="ZooKeeper for the scheduler state: host:port,.../path. Default: scheduler.zookeeper.",
 )
 @click.option(
     "--host",
     default="127.0.0.1",
     callback=lambda _context, _parameter, host: host.strip("[]"),
-    help="Address of the API, as agents reach it.",
+    help="IP address or host name of the API. Agents fetch the executor from it.",
 )
 @click.option(
     "--port",
@@ -123,7 +123,10 @@ class SchedulerCommand(click.Command):
     help="Port of the API.",
 )
 @click.option(
-    "--session-timeout", type=Amount(SECONDS), default=10.0, help="Length of the ZooKeeper session."
+    "--session-timeout",
+    type=Amount(SECONDS),
+    default=10.0,
+    help="ZooKeeper session timeout, after which a standby replaces a failed scheduler.",
 )
 @click.option(
     "--standbys",
@@ -134,7 +137,7 @@ class SchedulerCommand(click.Command):
 @click.option(
     "--supervised",
     is_flag=True,
-    help="Something restarts this scheduler when it ends, so a drill may end it.",
+    help="A supervisor restarts this scheduler, so a drill may end it. Implied under Marathon.",
 )
 @click.option(
     "--playground",
@@ -162,7 +165,7 @@ class SchedulerCommand(click.Command):
 @click.option(
     "--rebuild",
     metavar="NAME",
-    help="If the records of service or framework NAME are lost, make them of what Mesos tells.",
+    help="Rebuild the lost scheduler state of the service or framework NAME from Mesos.",
 )
 @click.option(
     "--rebuild-lost",
@@ -198,7 +201,7 @@ class SchedulerCommand(click.Command):
 @click.option(
     "--restore-records",
     metavar="latest|ID",
-    help="If there are no records, begin with their last copy in the repository, or with ID.",
+    help="If the scheduler state is lost, restore its latest backup, or the backup ID.",
 )
 @click.option(
     "--from-backup",

@@ -72,7 +72,7 @@ option = click.option(
     is_eager=True,
     expose_value=False,
     callback=use,
-    help="A folder with files for the options here, as api-credentials; made at the first start.",
+    help="Directory of files named after options, and of secrets/. The first start creates it.",
 )
 
 

@@ -93,16 +93,20 @@ def multi_options(command: F) -> F:
             help="How many services may deploy for the first time at once; 0: all.",
         ),
         click.option(
-            "--principal", envvar="FRAMEWORK_PRINCIPAL", help="Of --multi: NAME-principal."
+            "--principal",
+            envvar="FRAMEWORK_PRINCIPAL",
+            help="With --multi: the Mesos principal. Default: NAME-principal.",
         ),
         click.option(
             "--user",
             envvar="FRAMEWORK_USER",
             allow_from_autoenv=False,  # HOLDFAST_USER is who the command line is to the API
             default=DEFAULT_USER,
-            help="Of --multi.",
+            help="With --multi: the user that runs tasks.",
         ),
-        click.option("--multi", metavar="NAME", help="The framework that many services share."),
+        click.option(
+            "--multi", metavar="NAME", help="Run many services in one framework with this name."
+        ),
     ):
         command = decorate(command)
     return command

@@ -1,7 +1,7 @@
 """Reads the scheduler's environment variables, which have the names of dcos-commons.
 
 All are read and checked here once, and all errors are reported together. Variables without a
-meaning here are in `IGNORED`, with the reason; docs/reference/operations.md has the table.
+meaning here are in `IGNORED`, with the reason; docs/reference/options.md has the table.
 """
 
 import math

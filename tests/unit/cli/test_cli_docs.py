@@ -1,4 +1,4 @@
-"""cli.md names every command with its options and a working example; help is as it was."""
+"""The manual has every command with its options and a working example; help is as it was."""
 
 import re
 import shlex
@@ -13,7 +13,8 @@ from holdfast_cli.main import PLAYGROUND, main
 from tests import collecting
 from tests.unit.cli.help_texts import GOLDEN, help_texts
 
-PAGE = (Path(__file__).parents[3] / "docs" / "reference/cli.md").read_text()
+REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
+PAGE = (REFERENCE / "commands.md").read_text() + (REFERENCE / "cli.md").read_text()
 OF_ALL = {"--json", "--help", "--timeout"}
 """Told of once: the last goes with `--watch`."""
 
@@ -32,6 +33,7 @@ def leaves(group: click.Group, *path: str) -> Iterator[tuple[tuple[str, ...], cl
 COMMANDS = {" ".join(words): command for words, command in leaves(main)}
 ON_DCOS = {" ".join(words): command for words, command in leaves(dcos.command("holdfast", {}))}
 ROWS = collecting.matches(r"(?m)^\| `.*", PAGE)
+SECTIONS = dict(collecting.matches(r"(?ms)^#+ holdfast ([^\n]+)(.*?)(?=^#)", PAGE))
 EXAMPLES = [
     shlex.split(part, comments=True)[1:]
     for line in PAGE.splitlines()
@@ -44,7 +46,10 @@ EXAMPLES = [
 @pytest.mark.parametrize("words", sorted({*COMMANDS, *ON_DCOS}))
 def test_a_command_has_an_entry_with_its_options(words: str) -> None:
     entry = " ".join(row for row in ROWS if re.search(rf"`{words}[ `]", row.split("|")[1]))
-    assert entry, f"docs/reference/cli.md lacks {words}"
+    entry += SECTIONS.get(words, "")
+    if alias := re.search(r"Same as `holdfast (.+)`", entry):
+        entry += SECTIONS[alias[1]]
+    assert entry, f"the reference lacks {words}"
     both = [tree[words] for tree in (COMMANDS, ON_DCOS) if words in tree]
     for parameter in (parameter for command in both for parameter in command.params):
         if isinstance(parameter, click.Option) and not parameter.hidden:
@@ -54,7 +59,9 @@ def test_a_command_has_an_entry_with_its_options(words: str) -> None:
 
 @pytest.mark.parametrize("words", COMMANDS)
 def test_a_command_has_an_example(words: str) -> None:
-    assert any(example[: len(words.split())] == words.split() for example in EXAMPLES)
+    assert any(example[: len(words.split())] == words.split() for example in EXAMPLES), (
+        "add one to docs_site/examples.txt"
+    )
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=" ".join)

@@ -151,7 +151,7 @@ def test_a_secret_that_the_service_may_not_read(definition, capsys, secret, warn
 
 
 def test_the_options_in_the_manual_are_accepted(definition, capsys):
-    page = (HERE.parent / "docs" / "install/installing.md").read_text()
+    page = (HERE.parent / "docs" / "install/dcos.md").read_text()
     for example in collecting.matches(r"(?ms)^    {\n.+?^    }$", page):
         render.app(definition, json.loads(example), source=URL)
     assert capsys.readouterr().err == ""

@@ -1,4 +1,4 @@
-"""Keeps what earlier releases of the API offered. docs/install/upgrading.md lists exceptions.
+"""Keeps what earlier releases of the API offered. The upgrade notes list exceptions.
 
 Since 0.2.0 the answers below `/v1/pod` have exactly the keys of dcos-commons, whose clients count
 them. The keys of 0.1.0 are added for a client that asks with `details`, and for the command lines

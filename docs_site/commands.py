@@ -1,0 +1,91 @@
+"""Generates the references of commands and scheduler options from their help."""
+
+import inspect
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from docs_site.markdown import table
+from holdfast.daemon.main import main as scheduler
+from holdfast_cli.main import main
+
+EXAMPLES = Path(__file__).with_name("examples.txt").read_text().splitlines()
+
+COMMON = {
+    "Print the API's JSON, for programs.",
+    "Show progress until complete.",
+    "With --watch: stop watching after this time.",
+}
+"""The help of options that cli.md explains once. They appear only in a command's usage."""
+
+
+def commands() -> str:
+    """Return a section for each command that the help lists."""
+    root = click.Context(main, info_name="holdfast", **main.context_settings)
+    sections = ["\n## Global options\n", _options(root)]
+    contexts = list(_below(root))
+    first = {each.command.callback: each.command_path for each in reversed(contexts)}
+    for context in sorted(contexts, key=lambda each: each.command_path.split()):
+        name = context.command_path
+        original = first[context.command.callback] if context.command.callback else name
+        sections.append(f"\n{'##' if context.parent is root else '###'} {name}\n")
+        sections += _section(context) if name == original else [f"\nSame as `{original}`.\n"]
+        examples = [f"    {line}\n" for line in EXAMPLES if f"{line} ".startswith(f"{name} ")]
+        if examples and not isinstance(context.command, click.Group):
+            sections += ["\n", *examples]
+    return "".join(sections)
+
+
+def scheduler_options() -> str:
+    """Return the table of the scheduler's options."""
+    return _options(click.Context(scheduler))
+
+
+def _below(parent: click.Context) -> Iterator[click.Context]:
+    """Yield the visible commands of a group and its subgroups, in the order of their definition."""
+    if isinstance(group := parent.command, click.Group):
+        for name in group.commands:
+            _, command, _ = group.resolve_command(parent, [name])
+            if command and not command.hidden:
+                context = click.Context(command, parent, name)
+                yield context
+                yield from _below(context)
+
+
+def _section(context: click.Context) -> Iterator[str]:
+    command = context.command
+    usage = [piece for piece in command.collect_usage_pieces(context) if piece != "[OPTIONS]"]
+    usage += [f"[{_name(each, context)}]" for each in _visible(command) if each.help in COMMON]
+    if usage and not isinstance(command, click.Group):
+        yield f"\nArguments: `{' '.join(usage)}`\n"
+    for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
+        yield f"\n```text{paragraph[1:]}\n```\n" if paragraph[:1] == "\b" else f"\n{paragraph}\n"
+    yield _options(context)
+
+
+def _visible(command: click.Command) -> list[click.Option]:
+    return [each for each in command.params if isinstance(each, click.Option) and not each.hidden]
+
+
+def _options(context: click.Context) -> str:
+    rows = [_row(each, context) for each in _visible(context.command) if each.help not in COMMON]
+    return table(("option", "meaning"), rows) if rows else ""
+
+
+def _name(option: click.Option, context: click.Context) -> str:
+    value = "" if option.is_flag else f" {option.make_metavar(context).removesuffix(' RANGE')}"
+    return "/".join(option.opts + option.secondary_opts) + value.replace("|", "/")
+
+
+def _row(option: click.Option, context: click.Context) -> tuple[str, str]:
+    notes = [option.help or ""]
+    has_default = isinstance(option.default, str | int | float) and option.default
+    if has_default and not option.is_flag and "default:" not in notes[0].lower():
+        notes.append(f"Default: `{option.default}`.")
+    if option.required:
+        notes.append("Required.")
+    if variables := option.envvar:
+        names = [variables] if isinstance(variables, str) else variables
+        notes.append(f"Environment: `{'`, `'.join(names)}`.")
+    return f"`{_name(option, context)}`", " ".join(notes)
