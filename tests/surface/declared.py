@@ -36,7 +36,7 @@ def _named(name, kind=object):
 
 
 def _section(root, page, heading):
-    (file,) = (root / "docs").rglob(page)  # Its directory differs between releases.
+    (file,) = root.glob(page)  # A pattern, because pages move between releases.
     found = re.search(rf"(?ms)^## {heading}$(.*?)(?=^## |\Z)", file.read_text())
     assert found, f"{page} has no section {heading}"
     return found[1]
@@ -139,7 +139,7 @@ def documented_variables(root):
 
 def documented_metrics(root):
     """Metrics that the manual names and the code has. Many exist only in rare situations."""
-    section = _section(root, "api.md", "Metrics")
+    section = _section(root, "docs/**/api.md", "Metrics")
     in_code = {name.replace(".", "_") for name in re.findall(r'"([a-z_.]+)"', _source(root))}
     for name, labels in re.findall(r"`([a-z_.]+)(?:\{([a-z_,]+)\})?`", section):
         if name.replace(".", "_") in in_code:
@@ -222,7 +222,7 @@ def python_api(root):
     if (root / "tests" / "cluster" / "README.md").exists():  # since 0.3.0
         faults = _section(root, "tests/cluster/README.md", "Faults")
     else:
-        faults = _section(root, "testing.md", "Faults of real clusters")
+        faults = _section(root, "docs/testing.md", "Faults of real clusters")
     quoted = re.findall(r"`([^`\n]+)`", faults)
     named = set(re.findall(r"\w+", " ".join(quoted)))
     for module_name in ("faults", "cluster", "spec", "network"):
