@@ -21,18 +21,66 @@ markdown_extensions:
 validation:
   nav: {omitted_files: warn, not_found: warn, absolute_links: warn}
   links: {not_found: warn, anchors: warn, absolute_links: warn, unrecognized_links: warn}
+# Messages of released versions name these paths. Each is a link to today's page.
+not_in_nav: |
+  /dns.md
+  /migrating.md
+  /security.md
+  /upgrading.md
 nav:
   - Holdfast: index.md
-  - Begin:
-      - Quick start: quickstart.md
-      - Write your own service: tutorial.md
-      - Concepts: concepts.md
-      - Machines and states: states.md
-      - Glossary: glossary.md
-      - Limits: limits.md
+  - Start:
+      - Quick start: start/quickstart.md
+      - Write your own service: start/tutorial.md
+  - Understand:
+      - understand/concepts.md
+      - understand/availability.md
+      - understand/choosing-volumes.md
+      - understand/glossary.md
+      - understand/limits.md
+  - Install:
+      - Checking a cluster: install/doctor.md
+      - Installing: install/installing.md
+      - Installing on DC/OS: install/dcos.md
+      - Runtimes: install/runtimes.md
+      - Many services: install/multi-service.md
+      - Production checklist: install/production-checklist.md
+      - Upgrading: install/upgrading.md
+      - Upgrade notes: install/upgrade-notes.md
+      - Downgrading: install/downgrading.md
+      - Uninstalling: install/uninstalling.md
+      - Migrating: install/migrating.md
+  - Operate:
+      - operate/updates.md
+      - operate/maintenance.md
+      - operate/switchover.md
+      - operate/endpoints.md
+      - operate/plans.md
+  - Storage:
+      - storage/volumes.md
+      - storage/replicated-volumes.md
+      - storage/storage-classes.md
+  - Backups:
+      - backups/backups.md
+      - backups/restoring.md
+      - backups/backup-retention.md
+      - backups/backup-repositories.md
+  - Monitor:
+      - monitor/monitoring.md
+      - monitor/notifications.md
+      - monitor/drills.md
+  - Secure:
+      - secure/security.md
+      - secure/encryption.md
+      - secure/guardrails.md
+      - secure/signed-images.md
+  - Repair:
+      - repair/troubleshooting.md
+      - repair/replacing.md
+      - repair/disaster-recovery.md
+      - Runbooks: runbooks.md
   - Ready-made services:
-      - Running a ready-made service: services.md
-      - High availability: availability.md
+      - Running a ready-made service: services/services.md
       - Cassandra: services/cassandra.md
       - Ceph: services/ceph.md
       - etcd: services/etcd.md
@@ -46,72 +94,46 @@ nav:
       - Redis with Sentinel: services/redis-sentinel.md
       - SeaweedFS: services/seaweedfs.md
       - ZooKeeper: services/zookeeper.md
-      - Compared with Kubernetes operators: operator-comparison.md
-  - Describe a service:
-      - svc.yml: svc-yml.md
-      - Service and pods: svc-yml/pods.md
-      - Settings: svc-yml/settings.md
-      - Checksums, mirrors and the cache: svc-yml/downloads.md
-      - Tasks: svc-yml/tasks.md
-      - Resources and volumes: svc-yml/resources.md
-      - Containers and networks: svc-yml/containers.md
-      - Plans and hooks: svc-yml/plans.md
-      - Failures and disruption: svc-yml/failures.md
-      - Drills: svc-yml/drills.md
-      - Changing a service: svc-yml/changes.md
-      - Migrating: migrating.md
-      - Frameworks for pymesos: pymesos.md
-  - Run it:
-      - Checking a cluster: doctor.md
-      - Installing: installing.md
-      - Runtimes: runtimes.md
-      - Production checklist: production-checklist.md
-      - Upgrading: upgrading.md
-      - Running the scheduler: operations.md
-      - Monitoring: monitoring.md
-      - Updates and scaling: updates.md
-      - Running plans: running-plans.md
-      - Automatic plans: automatic-plans.md
-      - Planned maintenance: maintenance.md
-      - Moving instances: moving.md
-      - Retiring a machine: retiring.md
-      - Local, replicated or external volumes: choosing-volumes.md
-      - Volumes: volumes.md
-      - Replicated volumes: replicated-volumes.md
-      - Storage classes: storage-classes.md
-      - Backups: backups.md
-      - Restoring: restoring.md
-      - Checking and keeping backups: backup-retention.md
-      - Backup repositories: backup-repositories.md
-      - Notifications: notifications.md
-      - Failure drills: drills.md
-      - Connecting to a service: connecting.md
-      - Load balancers and service discovery: endpoints.md
-      - Leaders and switchovers: switchover.md
-      - DNS: dns.md
-      - Web page: web-page.md
-      - Many services: multi-service.md
-      - Security: security.md
-      - Encryption at rest: encryption.md
-      - Encrypted disks: encrypted-disks.md
-      - Guardrails: guardrails.md
-      - Signed images: signed-images.md
-      - Compliance: compliance.md
-      - Uninstalling: uninstalling.md
-  - Fix it:
-      - Troubleshooting: troubleshooting.md
-      - Runbooks: runbooks.md
-      - Replacing instances: replacing.md
-      - Disaster recovery: disaster-recovery.md
-  - Look up:
-      - Command line: cli.md
-      - Files and units: files.md
-      - HTTP API: api.md
+      - Compared with Kubernetes operators: services/operator-comparison.md
+  - Reference:
+      - Command line: reference/cli.md
+      - Commands: reference/commands.md
+      - HTTP API: reference/api.md
+      - API routes: reference/routes.md
+      - Running the scheduler: reference/operations.md
+      - Scheduler options: reference/options.md
+      - Timers: reference/timers.md
+      - Support matrix: reference/support-matrix.md
+      - Compatibility with dcos-commons: reference/dcos-commons.md
+      - Files and units: reference/files.md
+      - Machines and states: reference/states.md
+      - Frameworks for pymesos: reference/pymesos.md
+      - The playground: reference/playground.md
+      - svc.yml: reference/svc-yml.md
+      - Service and pods: reference/svc-yml/pods.md
+      - Settings: reference/svc-yml/settings.md
+      - Checksums, mirrors and the cache: reference/svc-yml/downloads.md
+      - Tasks: reference/svc-yml/tasks.md
+      - Resources and volumes: reference/svc-yml/resources.md
+      - Containers and networks: reference/svc-yml/containers.md
+      - Plans and hooks: reference/svc-yml/plans.md
+      - Failures and disruption: reference/svc-yml/failures.md
+      - Drills: reference/svc-yml/drills.md
+      - Changing a service: reference/svc-yml/changes.md
+      - Features in detail:
+          - reference/features/operating.md
+          - reference/features/endpoints.md
+          - reference/features/storage.md
+          - reference/features/backups.md
+          - reference/features/monitoring.md
+          - reference/features/security.md
+          - reference/features/policy.md
+          - reference/features/recovery.md
       - Benchmarks: benchmarks.md
+      - Changelog: changelog.md
+  - For contributors:
       - Architecture: architecture.md
       - Testing: testing.md
-      - A playground like DC/OS: playground.md
-      - Changelog: changelog.md
   - Decisions:
       - Own wire instead of pymesos: decisions/0001-own-wire-instead-of-pymesos.md
       - One executor for each pod instance: decisions/0002-one-executor-of-our-own-per-pod-instance.md

@@ -25,15 +25,15 @@ pytestmark = pytest.mark.slow
 
 DOCS = Path(__file__).parents[2] / "docs"
 PAGES = (
-    "troubleshooting.md",
-    "monitoring.md",
-    "updates.md",
-    "running-plans.md",
-    "maintenance.md",
-    "replacing.md",
-    "volumes.md",
-    "disaster-recovery.md",
-    "uninstalling.md",
+    "repair/troubleshooting.md",
+    "monitor/monitoring.md",
+    "operate/updates.md",
+    "operate/plans.md",
+    "operate/maintenance.md",
+    "repair/replacing.md",
+    "storage/volumes.md",
+    "repair/disaster-recovery.md",
+    "install/uninstalling.md",
 )
 SECTIONS = [
     section.partition("\n")[::2]
@@ -128,7 +128,6 @@ def test_what_is_said_of_instances_machines_and_volumes(
         operator = Operator(service, tmp_path)
         operator.follows("An instance fails")
         operator.follows("Status and health")
-        operator.own = {"POD": "etcd-0"}
         operator.follows("Large services")
         before = service.task_ids()
         operator.follows("Restarting an instance")
@@ -162,7 +161,7 @@ def test_what_is_said_of_instances_machines_and_volumes(
 def test_what_is_said_of_updates_and_plans(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
     cluster = cluster_factory(ClusterSpec(agents=3))
     svc_yml = tmp_path / "svc.yml"
-    queue = (DOCS / "svc-yml.md").read_text().split("```yaml\n")[1].split("```")[0]
+    queue = (DOCS / "reference/svc-yml.md").read_text().split("```yaml\n")[1].split("```")[0]
     svc_yml.write_text(queue)
     with Scheduler(cluster, svc_yml, tmp_path).start() as service:
         service.wait_well()
@@ -254,7 +253,7 @@ def machines_are_serviced(operator: Operator, service: Scheduler) -> None:
     operator.own = dict(zip(("10.0.0.7", "10.0.0.8", "10.0.0.9"), hosts, strict=True))
     (agents,) = commands("The machines")
     assert operator.types(agents).count("without it: the other instances serve") == 3
-    check, plan, _of_another_service = commands("Checking hosts")
+    check, plan = commands("Checking hosts")
     start, show, end = commands("Maintenance mode")
     assert "Safe" in operator.types(check)
     assert "etcd-2" in operator.types(plan)
