@@ -362,8 +362,14 @@ class Cluster:
             certificates.make(self.layout.certificates, servers)
         if state.spec.credentials:
             access.make(self.layout.access)
-        # Start all at once: masters and agents try again until ZooKeeper answers.
         self._zookeeper_start()
+        # To a new scheduler, a master that waited long for its election looks like a failover.
+        self._wait(
+            lambda: zookeeper.answers(state.block.zookeeper),
+            [ZOOKEEPER],
+            lambda: "ZooKeeper did not answer",
+            60.0,
+        )
         for number in range(1, state.spec.masters + 1):
             self._master_start(number)
         for number in range(1, state.spec.agents + 1):
