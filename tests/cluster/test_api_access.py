@@ -116,6 +116,7 @@ def holdfast(
     )
 
 
+@pytest.mark.slow
 def test_a_closed_api_deploys_and_answers_those_it_knows(
     service: Scheduler, authority: Path
 ) -> None:

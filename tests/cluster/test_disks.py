@@ -80,6 +80,7 @@ pods:
 """
 
 
+@pytest.mark.slow
 def test_mount_volumes(
     cluster_factory: ClusterFactory, tmp_path: Path, mount: Callable[[str], Path]
 ) -> None:

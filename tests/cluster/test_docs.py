@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import psutil
 import pytest
 
 from tests import collecting
@@ -24,6 +25,7 @@ BLOCK = re.compile(
 )
 VOLUME = re.compile(r"\b[0-9a-f]{32}\b")
 BLOCK_SECONDS = 240.0
+REACHED_BY_DEFAULT = ("127.0.0.1", "0.0.0.0", "::")
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,8 +80,14 @@ class Reader:
         )
 
 
+def _listening():
+    return [each for each in psutil.net_connections("tcp") if each.status == psutil.CONN_LISTEN]
+
+
 @pytest.fixture
 def reader(tmp_path: Path) -> Iterator[Reader]:
+    if any(s.laddr.port == 8080 and s.laddr.ip in REACHED_BY_DEFAULT for s in _listening()):
+        pytest.skip("`holdfast run` would deploy to the server on 127.0.0.1:8080")
     one = Reader(tmp_path)
     yield one
     one.close()
@@ -122,6 +130,7 @@ def test_the_quick_start_does_what_it_says(reader: Reader) -> None:
     assert volumes[0] == volumes[1] == volumes[2], "the page says that volumes stay"
 
 
+@pytest.mark.slow
 def test_the_readme_does_what_it_says(reader: Reader) -> None:
     follow(reader, ROOT / "README.md")
     assert reader.run("holdfast connect -- get greeting").stdout.split() == ["greeting", "hello"]

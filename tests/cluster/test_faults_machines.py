@@ -191,6 +191,7 @@ def small_disks(
         raise
 
 
+@pytest.mark.slow
 def test_a_full_disk_is_survived(small_disks: tuple[Cluster, Scheduler]) -> None:
     """The task that runs goes on. To start another ends Mesos' agent, which cannot note it."""
     cluster, service = small_disks

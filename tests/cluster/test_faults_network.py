@@ -161,6 +161,7 @@ def test_a_standby_takes_over_from_a_leader_without_zookeeper(
     assert places(service) == before
 
 
+@pytest.mark.slow
 def test_a_leader_cut_off_altogether_cannot_write_when_it_is_back(
     service: Scheduler, svc_yml: Path
 ) -> None:

@@ -56,6 +56,7 @@ def running(service: Scheduler) -> set[str]:
     return {n for n, one in service.instances().items() if one["state"] == "running"}
 
 
+@pytest.mark.slow
 def test_the_schedule_of_mesos_is_answered_by_the_budget(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

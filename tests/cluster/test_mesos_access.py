@@ -94,6 +94,7 @@ ENOUGH = {
 }
 
 
+@pytest.mark.slow
 def test_authenticated_and_allowed_what_it_needs(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

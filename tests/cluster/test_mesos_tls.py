@@ -41,6 +41,7 @@ def scheduler(cluster: Cluster, folder: Path, *options: str, **more: Any) -> Sch
     return Scheduler(cluster, svc_yml, folder, options=options, **more)
 
 
+@pytest.mark.slow
 def test_deployed_and_kept_over_a_failover_with_tls(encrypted: Cluster, tmp_path: Path) -> None:
     """Subscribed, launched, the agent asked what it can do, its executor answered: all by TLS."""
     (agent,) = encrypted.agents

@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -36,6 +37,7 @@ def by_hand(name: str, amount: float, resource_id: str, framework: str) -> dict[
     return {"type": "SCALAR", "name": name, "scalar": scalar, "reservations": [reservation]}
 
 
+@pytest.mark.slow
 def test_found_by_asking_and_freed_by_name(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
     """A reservation as of a lost record, and a volume of another framework; one agent's."""
     cluster = cluster_factory(ClusterSpec(agents=2))

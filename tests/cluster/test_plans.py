@@ -5,6 +5,7 @@ import signal
 from pathlib import Path
 from typing import Any
 
+import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -104,6 +105,7 @@ def reserved_cpus(cluster: Cluster) -> float:
     return float(sum(amounts))
 
 
+@pytest.mark.slow
 def test_a_service_of_several_tasks_and_plans(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

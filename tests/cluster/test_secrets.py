@@ -79,6 +79,7 @@ def volume(scheduler: Scheduler) -> Path:
     return agent.work_dir / "volumes" / "roles" / "demo-role" / str(id_)
 
 
+@pytest.mark.slow
 def test_secrets(one_agent: Cluster, tmp_path: Path) -> None:
     """In files and variables of the task, and nowhere else.
 

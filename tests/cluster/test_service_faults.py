@@ -190,6 +190,7 @@ def test_impossible_resources_are_explained(small: Cluster, tmp_path: Path) -> N
         assert "cpus: needs 1000.1, the agent offers 4" in str(agents)
 
 
+@pytest.mark.slow
 def test_a_foreign_volume_is_kept_and_goes_only_with_its_owner_named(
     small: Cluster, tmp_path: Path
 ) -> None:

@@ -69,6 +69,7 @@ pods:
 """
 
 
+@pytest.mark.slow
 def test_tasks_of_one_pod(one_agent: Cluster, tmp_path: Path) -> None:
     """Archive, template, ports, limits; ONCE and FINISH; then illness, and a changed server.
 

@@ -110,6 +110,7 @@ def test_a_standby_asks_again_on_a_new_connection(
     assert (doubt(leader, standby) is None) == answers
 
 
+@pytest.mark.slow
 def test_a_snapshot_with_the_same_sessions(tmp_path: Path, service: str) -> None:
     folder, snapshot = tmp_path / "zookeeper", tmp_path / "snapshot"
     folder.mkdir()

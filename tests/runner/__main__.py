@@ -60,7 +60,8 @@ def main(arguments):
     options = parser.parse_args(arguments)
     began = time.monotonic()
 
-    failed, tiers = check_and_collect({} if options.list else stages.CHECKS)
+    checks = stages.CHECKS | (stages.SLOW_CHECKS if options.all or options.checks else {})
+    failed, tiers = check_and_collect({} if options.list else checks)
     slow, heavy = in_turn(tiers) if options.all else ([], [])
     if options.list:
         print(*slow, *heavy, sep="\n")

@@ -22,9 +22,9 @@ CHECKS = {
         done
         exit "${code-0}"
     """,
-    "documentation": "./docs-site",
     "layers": "lint-imports",
 }
+SLOW_CHECKS = {"documentation": "./docs-site"}
 PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.runner.plugin", "-qq", "-rfE")
 # Many tests wait for their servers, so two cores need four workers.
 SIDE_BY_SIDE = ("-n", "4", "--dist", "loadfile", "--no-loadscope-reorder")

@@ -61,6 +61,7 @@ class Impatient(BusyScheduler):
             )
 
 
+@pytest.mark.slow
 def test_a_queued_kill_does_not_follow_a_launch_that_has_failed(monkeypatch):
     def seen():
         found = [
@@ -87,6 +88,7 @@ class Flooded(BusyScheduler):
         super()._cycle_soon(low + 0.2, high + 0.2)
 
 
+@pytest.mark.slow
 def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
     def seen():
         outcome = run(

@@ -30,6 +30,7 @@ def test_it_starts_when_the_former_instance_has_stopped(cluster):
     assert "db-1-node" not in cluster.tasks()
 
 
+@pytest.mark.slow
 def test_it_waits_for_an_unreachable_one(cluster):
     cluster.cut().change(HEIR, replace(TWO, count=1))
     cluster.waits(name="heir-0", launches=0)

@@ -133,6 +133,7 @@ def test_the_policy_replaces_what_cannot_write(volume):
 
 
 @pytest.mark.parametrize("replaced_before", [False, True])
+@pytest.mark.slow
 def test_an_agent_marked_as_gone_counts_as_fenced(replaced_before):
     cluster = Storage(DB)
     cluster.old.cut_off()
@@ -254,6 +255,7 @@ def test_a_task_that_runs_once_is_a_writer_too():
     cluster.waits()
 
 
+@pytest.mark.slow
 def test_a_restore_waits():
     pod = replace(DB, tasks=(WITH_DATA, services._backup("nightly")), min_serving_copies=None)
     spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))

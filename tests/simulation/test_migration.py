@@ -94,11 +94,13 @@ def check_crashes(capture, disk, plan):
 
 
 @first_capture_others_slow
+@pytest.mark.slow
 def test_a_crash_at_any_write_of_the_upgrade_is_harmless(capture):
     check_crashes(capture, Disk(capture), migration.plan_upgrade)
 
 
 @first_capture_others_slow
+@pytest.mark.slow
 def test_a_crash_at_any_write_of_the_rollback_is_harmless(capture):
     disk = Disk(capture).start()
     check_crashes(capture, disk, migration.plan_rollback)

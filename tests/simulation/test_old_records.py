@@ -40,6 +40,7 @@ def run_with_copies(monkeypatch: pytest.MonkeyPatch, service: str) -> Outcome:
 
 
 @pytest.mark.parametrize("service", sample(["serial", "goals", "parallel"]))
+@pytest.mark.slow
 def test_what_older_records_do_not_know_is_left_alone(
     monkeypatch: pytest.MonkeyPatch, service: str
 ) -> None:

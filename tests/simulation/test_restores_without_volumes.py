@@ -106,6 +106,7 @@ def starts_without_its_backup(cluster):
 
 
 @pytest.mark.parametrize("pod", [{"task": WITH_DATA}, {"external": (PLAIN,)}])
+@pytest.mark.slow
 def test_no_server_starts_on_a_half_restored_volume(pod):
     cluster = failing(**pod)
     assert "plan force" not in failing_restore(cluster.view, "db-0").text

@@ -104,7 +104,7 @@ def sound(seed, service):
 
 @pytest.mark.parametrize("service", SETS)
 def test_one_seed_of_each_set(service):
-    assert sound(3, service).steps
+    assert sound(0, service).steps
 
 
 @pytest.mark.slow

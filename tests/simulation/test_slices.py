@@ -14,6 +14,7 @@ SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2)))
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("service", sample([*sorted(SERVICES), MANY], "serial"))
+@pytest.mark.slow
 def test_the_guarantees_hold(service: str, seed: int) -> None:
     outcome = run(seed, faults.plan(seed), service=f"{service}+slices")
     assert not outcome.violations, report(outcome, 30)

@@ -73,6 +73,7 @@ def test_a_fenced_volume_does_not_wait():
 
 
 @pytest.mark.parametrize("way_out", ["confirmed", "marked as gone", "back"])
+@pytest.mark.slow
 def test_the_operator_is_asked_if_the_agent_is_cut_off_meanwhile(way_out):
     cluster = unmounting()
     cluster.old.cut_off()
@@ -87,6 +88,7 @@ def test_the_operator_is_asked_if_the_agent_is_cut_off_meanwhile(way_out):
     cluster.until(lambda: cluster.launches() == 2, seconds=60)
 
 
+@pytest.mark.slow
 def test_a_failed_unmount_after_the_task_has_ended():
     cluster = unmounting()
     (executor,) = cluster.old.executors

@@ -121,6 +121,7 @@ def test_every_alert_has_a_test() -> None:
 
 @promtool
 @pytest.mark.parametrize("command", ["check rules alerts.yml", "test rules alerts.test.yml"])
+@pytest.mark.slow
 def test_prometheus_takes_them_and_they_fire_when_they_should(command: str) -> None:
     done = subprocess.run(
         ["promtool", *command.split()], cwd=ALERTS.parent, capture_output=True, text=True

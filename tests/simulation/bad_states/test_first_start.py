@@ -25,6 +25,7 @@ def crash(stage):
     stage.agent().end_task(stage.task(), "TASK_FAILED")
 
 
+@pytest.mark.slow
 def test_a_server_that_passes_its_check_and_then_crashes_is_no_success(stage, follow):
     deploy(stage)
     stage.world.worn["db-0", "db-0-server"] = ""

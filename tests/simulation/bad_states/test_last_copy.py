@@ -81,6 +81,7 @@ def test_a_host_with_replaced_data_may_go_once_that_is_given_up(stage, operator,
 
 
 @pytest.mark.parametrize("way", ["all are replaced", "one goes back"])
+@pytest.mark.slow
 def test_peers_are_copies_only_while_their_data_descends_from_the_volume(stage, operator, way):
     install(stage, pod={"count": 2, "min-serving-copies": 1})
     first, second = stage.volume("db-0"), stage.volume("db-1")

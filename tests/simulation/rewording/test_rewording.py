@@ -65,6 +65,7 @@ def test_a_reworded_scheduler_decides_the_same_on_what_releases_stored():
 @pytest.mark.parametrize(
     "name", [DRAINED, *(pytest.param(name, marks=pytest.mark.slow) for name in SCENARIOS[1:])]
 )
+@pytest.mark.slow
 def test_records_that_are_converted_from_format_2_at_each_restart(name):
     with old_labels():
         outcome = simulate(name, by_way_of_format_2)

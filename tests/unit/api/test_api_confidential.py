@@ -98,6 +98,7 @@ def paths() -> Iterator[str]:
             yield re.sub(r"{(\w+)(:path)?}", lambda found: names.get(found[1], "db-0"), path)
 
 
+@pytest.mark.slow
 def test_a_secret_given_to_a_plan_is_told_by_nobody(
     world: World, engine: Engine, link: Link, log: io.StringIO
 ) -> None:

@@ -5,6 +5,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 import requests
 from fastapi import FastAPI, Response
 from starlette.types import ASGIApp
@@ -30,6 +31,7 @@ def two_routes() -> FastAPI:
     return app
 
 
+@pytest.mark.slow
 def test_the_command_imports_no_routes() -> None:
     code = "import sys, holdfast.daemon.main; print(*sys.modules); import rich"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

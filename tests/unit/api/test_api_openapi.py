@@ -34,6 +34,7 @@ def codes(name: str) -> set[str]:
     return set(of_service()[name]["responses"])
 
 
+@pytest.mark.slow
 def test_it_is_openapi_3_1(document):
     assert document["openapi"].startswith("3.1.")
 

@@ -329,6 +329,7 @@ def test_a_full_folder_for_temporary_files_is_not_taken_for_the_repository(archi
         subprocess.run(["umount", "--lazy", small], check=True)
 
 
+@pytest.mark.slow
 def test_commands_do_not_see_the_credentials(archive):
     assert archive.run("env") == ""
     assert archive.restore(restore="cat > back; env >> back") == ""
@@ -352,6 +353,7 @@ def test_a_restore_that_was_cut_off_begins_anew(archive):
     assert (data / "pg/file").exists(), "what was restored is nobody's to remove"
 
 
+@pytest.mark.slow
 def test_a_restore_on_trial_reaches_nothing_of_the_service(archive):
     data = archive.folder / "data"
     (data / "file").write_text("living")

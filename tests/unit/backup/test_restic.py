@@ -177,6 +177,7 @@ def test_each_way_out_fits_into_the_line_of_an_executor():
     assert max(len(f"backup 01234567 was not verified: {each}") for each in ADVICE.values()) < 190
 
 
+@pytest.mark.slow
 def test_a_wrong_password_is_told(archive):
     archive.settings["RESTIC_PASSWORD"] = "another"
     assert "RESTIC_PASSWORD into `env-file`" in archive.run("echo one")

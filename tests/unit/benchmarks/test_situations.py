@@ -47,6 +47,7 @@ def test_the_measured_events_reach_the_core(name: str) -> None:
         assert any(isinstance(each, Write | Decline) for each in effects)
 
 
+@pytest.mark.slow
 def test_a_status_makes_as_many_calls_with_many_services() -> None:
     one, many = (calls_in(situations.many_services(services)) for services in (1, 40))
     assert many <= one * SURPLUS

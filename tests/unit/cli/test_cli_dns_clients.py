@@ -98,6 +98,7 @@ def test_an_answer_over_tcp_has_what_fits():
 
 
 @pytest.mark.parametrize("everywhere", ["0.0.0.0", "[::]"])
+@pytest.mark.slow
 def test_the_answer_comes_from_the_address_that_was_asked(everywhere):
     """RFC 2181, 4.1. A connected socket takes no other."""
     if ":" in everywhere and not socket.has_dualstack_ipv6():

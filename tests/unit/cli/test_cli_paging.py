@@ -19,6 +19,7 @@ def test_the_status_counts_all_states_and_has_pages(run, source):
     assert [each["name"] for each in last["instances"]] == ["etcd-498", "etcd-499"]
 
 
+@pytest.mark.slow
 def test_explain_lists_some_and_says_how_to_see_the_rest(run, source):
     source.view = waiting()
     told = run("explain").stdout

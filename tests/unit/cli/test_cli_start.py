@@ -123,6 +123,7 @@ def test_a_terminal_that_lacks_a_character_shows_its_number(url: str, source: So
 EVIL = "\x1b]0;owned\x07\x1b[2J\x9b31m\rall is well"
 
 
+@pytest.mark.slow
 def test_nobody_else_writes_to_the_terminal(url: str, source: Source) -> None:
     """A file of the service, the answer to an order, and a refusal."""
     source.view = replace(source.view, files={"VERSION": f"one\n{EVIL}"})

@@ -26,6 +26,7 @@ def test_it_is_built_once(kept, tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("damage", [lambda b: b"", lambda b: b[:-9], lambda b: b[:-1] + b"x"])
+@pytest.mark.slow
 def test_a_damaged_one_is_replaced(kept, damage):
     built, whole = executor_archive(kept), kept.read_bytes()
     kept.write_bytes(damage(whole))

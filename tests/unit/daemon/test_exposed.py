@@ -96,6 +96,7 @@ def test_a_file_of_variables_is_warned_of_if_it_has_credentials(folder, line, wa
 
 
 @pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
+@pytest.mark.slow
 def test_the_credentials_of_a_repository_are_warned_of(folder):
     (folder / "archive.env").write_text("RESTIC_PASSWORD=x\n")
     (folder / "archive.env").chmod(0o644)

@@ -169,6 +169,7 @@ def test_a_hanging_instance_does_not_keep_others_waiting(
     assert until_known(watch) == "etcd-1"
 
 
+@pytest.mark.slow
 def test_instances_with_certificates_of_the_scheduler_are_trusted(
     watches: list[LeaderWatch], tmp_path: Path
 ) -> None:

@@ -293,6 +293,7 @@ def test_an_executor_that_does_not_get_the_lock_leaves_the_key(machines):
 
 
 @needs_loop_disks
+@pytest.mark.slow
 def test_nothing_starts_without_the_right_key(machines):
     machine, key = machines(whole=True), new_key()
     assert "has no folder" in machine.refuses(key._replace(new=False), causes.NOT_ENCRYPTED)

@@ -45,6 +45,7 @@ launches = st.builds(
 
 
 @given(launches)
+@pytest.mark.slow
 def test_decoding_what_was_encoded_gives_the_same(launch: TaskLaunch) -> None:
     assert TaskLaunch.decode(launch.encode()) == launch
 

@@ -58,6 +58,7 @@ def test_a_value_is_masked_whichever_characters_are_escaped(value, printed):
 
 
 @given(st.text(alphabet="\\ux%&#;'\"d8c3ab"))
+@pytest.mark.slow
 def test_broken_escapes_leave_a_text_as_it_is(text):
     assert mask_of("MARK-value").message(text) == text
 

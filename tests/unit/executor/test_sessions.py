@@ -62,6 +62,7 @@ def holdfast(agent: FakeAgent, executor: RunningExecutor) -> Iterator[Holdfast]:
             each.wait(10)
 
 
+@pytest.mark.slow
 def test_a_command_runs_where_the_task_does(holdfast: Holdfast, executor: RunningExecutor) -> None:
     script = "pwd; echo $GREETING; echo trouble >&2; exit 3"
     done = holdfast("--", "sh", "-c", script)

@@ -305,6 +305,7 @@ def test_a_chat_as_a_webhook_is_doubted_without_sending(tmp_path):
     assert "use `apprise`" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_verbose_test_shows_no_path(server, tmp_path):
     target(tmp_path, webhook=f"{server.url}/{TOKEN}")
     command = [sys.executable, "-m", "holdfast_cli.main", "-v", "notify", "test", "notify.yml"]

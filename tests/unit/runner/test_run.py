@@ -39,9 +39,11 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p timeout")
     monkeypatch.setattr(changes, "seed", lambda _: "seed")
     monkeypatch.setattr(stages, "SIDE_BY_SIDE", ())
+    monkeypatch.setattr(stages, "SLOW_CHECKS", {})
     return tmp_path
 
 
+@pytest.mark.slow
 def test_a_failed_stage_hides_no_other(project, monkeypatch, capfd):
     (project / "tests/unit/test_broken.py").write_text("import no_such_module")
     monkeypatch.setattr(stages, "CHECKS", {"bad": "echo why; false", "good": "echo noise"})
@@ -54,6 +56,7 @@ def test_a_failed_stage_hides_no_other(project, monkeypatch, capfd):
     assert output.splitlines()[-1].startswith("3 passed, 3 failed, 1 skipped, 2 left out in ")
 
 
+@pytest.mark.slow
 def test_a_plain_run_takes_the_quick_tests_and_the_options_of_the_user(project, monkeypatch, capfd):
     monkeypatch.setenv("PYTEST_ADDOPTS", "-k 'not teardown'")
     monkeypatch.setattr(stages, "CHECKS", {})

@@ -36,6 +36,7 @@ def test_pieces_are_consecutive_tests_of_one_file():
         ("tests/services/test_etcd_cluster.py", ETCD),
     ],
 )
+@pytest.mark.slow
 def test_a_change_selects_its_tests_also_beside_a_large_group(path, tests):
     for chosen in choices(path, "services/redis/svc.yml"):
         assert set(tests) <= set(chosen)
@@ -46,6 +47,7 @@ def test_a_readme_selects_nothing():
 
 
 @pytest.mark.parametrize("changed", [[], list(map(file_of, TESTS))], ids=["nothing", "all"])
+@pytest.mark.slow
 def test_every_test_has_its_turn_within_the_budget(changed):
     found = choices(*changed)
     assert set().union(*found) == set(TESTS)

@@ -3,6 +3,7 @@
 import inspect
 import json
 
+import pytest
 from hypothesis import HealthCheck, Phase, given
 
 from holdfast.inputs.keys import Keys
@@ -40,6 +41,7 @@ def test_every_key_of_the_format_is_written() -> None:
 
 @SLOW
 @given(services())
+@pytest.mark.slow
 def test_any_valid_service_is_read_and_stored_as_written(spec: ServiceSpec) -> None:
     assert model(to_yaml(spec)) == spec
     document = json.loads(json.dumps(to_json(spec), allow_nan=False))

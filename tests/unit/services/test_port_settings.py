@@ -29,6 +29,7 @@ FIXED = {
 
 
 @pytest.mark.parametrize("name", sample(FIXED, "ceph", "zookeeper"))
+@pytest.mark.slow
 def test_only_these_ports_cannot_change_and_a_stuck_update_can_go_back(name):
     settings = declared_in((SERVICES / name / FILE).read_text()).settings
     ports = {key: each for key, each in settings.items() if each.type is Type.PORT}

@@ -79,6 +79,7 @@ def test_canaries_are_followers_and_hold_up_all_others():
     assert when(world, "stopping node of slow-3") >= 200, "nothing passes a canary that leads"
 
 
+@pytest.mark.slow
 def test_the_plan_and_explain_say_why(monkeypatch):
     seen = []
 

@@ -446,6 +446,7 @@ def test_a_framework_that_mesos_never_knew_is_wiped_at_once() -> None:
     assert ef.Wipe() in [e for now in (1.0, 2.0) for e in multi.step([ev.Tick()], now)]
 
 
+@pytest.mark.slow
 def test_what_a_removed_service_holds_is_given_up_after_a_time(two: MultiWorld) -> None:
     two.start(removal_timeout=600.0)
     other = two.task_ids("/team/two")
@@ -468,6 +469,7 @@ def test_what_a_removed_service_holds_is_given_up_after_a_time(two: MultiWorld) 
     assert two.task_ids("/team/two") == other
 
 
+@pytest.mark.slow
 def test_without_a_time_nothing_is_given_up(two: MultiWorld) -> None:
     lost = next(a for a in two.agents.values() if any(i in a.tasks for i in two.task_ids("one")))
     lost.reachable = False

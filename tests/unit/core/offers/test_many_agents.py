@@ -104,6 +104,7 @@ def test_no_agent_gets_a_second_instance_while_another_has_none():
     assert len({place.hostname for place in places(world)}) == 45
 
 
+@pytest.mark.slow
 def test_instances_return_to_their_volumes_without_being_tried_for_each_group():
     world = world_of(AGENTS)
     use(world, offers_of(world))

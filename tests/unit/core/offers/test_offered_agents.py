@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from unittest.mock import patch
 
+import pytest
 from hypothesis import Phase, given
 from hypothesis import strategies as st
 
@@ -126,6 +127,7 @@ AGENTS = st.lists(
 
 @examples(100, phases=(Phase.explicit, Phase.generate))
 @given(services(), st.data())
+@pytest.mark.slow
 def test_what_comes_of_offers_is_as_if_each_agent_was_asked_for_each_instance(
     spec: ServiceSpec, data: st.DataObject
 ) -> None:

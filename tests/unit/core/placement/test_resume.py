@@ -290,6 +290,7 @@ ROLES = st.sampled_from((ANY_ROLE, "slave_public"))
 
 @examples(300)
 @given(st.data())
+@pytest.mark.slow
 def test_whatever_is_asked_for_the_operations_end_in_exactly_that(data: st.DataObject) -> None:
     """A new instance, then changes of all kinds; some never reach the agent."""
     role_ = data.draw(ROLES)

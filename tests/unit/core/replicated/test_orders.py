@@ -288,6 +288,7 @@ def test_the_claim_of_a_deleted_image_of_another_installation_can_be_destroyed(w
     assert name not in world.cluster.remembered
 
 
+@pytest.mark.slow
 def test_a_missing_volume_is_dated_from_its_loss_and_has_no_copy(world):
     lost = world.settle(600).now
     del world.cluster.images[image(world, own(world).id).name]
