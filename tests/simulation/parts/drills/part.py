@@ -18,6 +18,7 @@ from tests.simulation.parts.drills.faults import HARMLESS, OWN, PHASES
 from tests.simulation.parts.drills.services import Shape
 from tests.simulation.parts.drills.site import Site
 from tests.simulation.parts.drills.store import Store
+from tests.simulation.parts.leaders import removed_leader
 from tests.simulation.parts.many.tenant import Tenant
 from tests.simulation.scheduler import Crash, Scheduler, TracedFramework
 
@@ -165,7 +166,7 @@ class Drills(Part):
         found = [f"the drill {view.drill.name} is {view.drill.phase}"] if view.drill else []
         found += [f"{run.name} has failed" for run in open_failures(view.drills)]
         found += ["drills are scheduled"] if self._is_scheduled() else []
-        return found
+        return found if self.world.leaders else found + removed_leader.missing(self.world)
 
     def _is_scheduled(self) -> bool:
         return (
@@ -181,6 +182,8 @@ class Drills(Part):
             self.world.order(ev.Verb.DRILL_DISMISS, "")
         if self._is_scheduled() and self.world.newest.alive:
             self.change(hours="")
+        if not self.world.leaders:
+            removed_leader.name_successor(self.world, self.store.leader)
 
 
 class DrilledTenant(Tenant):

@@ -8,11 +8,11 @@ from holdfast.core.roles.election import Answer
 from holdfast.core.roles.leaders import listening_tasks
 from tests.simulation.faults import host_of
 from tests.simulation.part import Part
+from tests.simulation.parts.leaders import removed_leader
 from tests.simulation.parts.leaders.faults import IN_STORIES, OF_LEADERS
 from tests.simulation.parts.leaders.judge import LeaderJudge
 from tests.simulation.parts.leaders.recheck import compare_elections
 from tests.simulation.parts.leaders.servers import Servers
-from tests.simulation.parts.leaders.services import ENDPOINT
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import Reached
 
@@ -94,15 +94,7 @@ class Leaders(Part):
     def missing(self) -> list[str]:
         running = (each for each in self.world.newest.view.switchovers if each.is_running)
         found = [f"the switchover has not ended in which {each.words}" for each in running]
-        return found + ["the removed leader has no successor"] * self._is_leader_removed()
+        return found + removed_leader.missing(self.world)
 
     def let_go(self) -> None:
-        """A removed leader cannot say that it has given up, so the operator names the next one.
-        Any other dispute must end by itself."""
-        leader, roles = self.servers.leader, self.world.newest.view.roles
-        if leader and self._is_leader_removed() and leader.pod in roles[ENDPOINT].withheld:
-            self.world.order(ev.Verb.ENDPOINT_LEADER, ENDPOINT, instance=leader.pod)
-
-    def _is_leader_removed(self) -> bool:
-        role = self.world.newest.view.roles.get(ENDPOINT)
-        return role is not None and role.elected not in (None, *self.world.pod_names())
+        removed_leader.name_successor(self.world, self.servers.leader)

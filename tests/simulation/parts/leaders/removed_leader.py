@@ -1,0 +1,19 @@
+"""A removed leader cannot say that it has given up, so the operator names the next one.
+
+Any other dispute must end by itself.
+"""
+
+from holdfast.core import events as ev
+from tests.simulation.machine import Task
+from tests.simulation.parts.leaders.services import ENDPOINT
+
+
+def missing(world) -> list[str]:
+    role = world.newest.view.roles.get(ENDPOINT)
+    is_removed = role is not None and role.elected not in (None, *world.pod_names())
+    return ["the removed leader has no successor"] if is_removed else []
+
+
+def name_successor(world, leader: Task | None) -> None:
+    if leader and missing(world) and leader.pod in world.newest.view.roles[ENDPOINT].withheld:
+        world.order(ev.Verb.ENDPOINT_LEADER, ENDPOINT, instance=leader.pod)
