@@ -250,6 +250,17 @@ class ReplicatedRecords:
     def note_storage(self, storage: str, seen: StorageSeen) -> None:
         self.now = replace(self.now, storages=self.now.storages.set(storage, seen))
 
+    def keep_storages(self, inspected: set[str]) -> None:
+        """Forget what was seen of all other classes, because it would become outdated."""
+        for storage in set(self.now.storages) - inspected:
+            self.now = replace(self.now, storages=self.now.storages.delete(storage))
+
+    def unlist(self, id_: str) -> None:
+        """Take a destroyed volume out of the listing of each class. Several may share its pool."""
+        for storage, seen in self.now.storages.items():
+            if seen.images and id_ in seen.images:
+                self.note_storage(storage, replace(seen, images=seen.images.delete(id_)))
+
     def note_trouble(self, id_: str, trouble: Trouble | None) -> None:
         if trouble is not None:
             self.now = replace(self.now, troubles=self.now.troubles.set(id_, trouble))

@@ -85,6 +85,7 @@ class StorageRunner:
         self._in_use.update(volume.storage for volume in self._records.volumes.values())
         for pod in (each for each in ledger.pods.values() if each.replicated):
             self._in_use.update(has_storages(pod, ledger.replicas).values())
+        self._records.keep_storages(self._in_use)
         self._search = Search(ledger, self._in_use, classes_of(ledger.service.name, classes))
         self._changes = ledger.follow() if self._in_use else {}
         self._attaches = FailedAttaches(ledger, out, new_id) if self._in_use else None
@@ -283,6 +284,7 @@ class StorageRunner:
             return
         if isinstance(made, ask.Remove) and image.size_mb is None:
             self._records.drop(id_)
+            self._records.unlist(id_)
             drop_key(self._ledger, id_)
             self._passed.pop(id_, None)
             self._out.log(f"destroyed volume {id_} of {volume.pod} in storage {storage}")
