@@ -127,3 +127,14 @@ def test_a_copy_that_lacks_volumes_on_an_unreachable_agent_is_refused(spec):
     world.replace("db-0")
     assert world.told().unreachable
     assert checked_copy(world.store.load(), world.told())[1] == []
+
+
+def test_no_task_joins_the_recorded_executor_while_an_unrecorded_task_runs(spec):
+    world = deployed(spec)
+    agent, newer = world.agent_of_pod("db-0"), "db__db-0-server__newer"
+    world._status(agent, newer, TaskState.RUNNING, "SOURCE_MASTER")
+    world.forget()
+    world.end("db-0-helper")
+    assert world.settle().names_launched() == []
+    world._status(agent, newer, TaskState.KILLED)
+    assert world.settle(30).names_launched() == ["db-0-helper"]

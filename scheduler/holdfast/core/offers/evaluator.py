@@ -223,7 +223,7 @@ class OfferEvaluator:
             wanted = replace(wanted, otherwise=None)
         grows_later = False
         if wanted.join:
-            placement = self._join(owner, wanted, agents.by_key, result)
+            placement = self._join(owner, wanted, agents.by_key, result, now)
             how = "in its running executor"
         elif self._resizing.awaits_free_part(wanted, agents, now):
             return None
@@ -263,7 +263,11 @@ class OfferEvaluator:
         wanted: Requirement,
         by_key: Mapping[PoolKey, AgentPool],
         result: Evaluation,
+        now: float,
     ) -> Placement | None:
+        if unrecorded := unrecorded_task(self._ledger, wanted, now):  # its executor may be another
+            result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
+            return None
         pod = self._ledger.pods[wanted.name]
         held = pod.reservation
         assert held is not None
