@@ -67,6 +67,8 @@ class TriggerJudge(Judge):
                 self._new_target(data["id"])
             elif path == "deployed" and data is not None:
                 self._deployed = data["config"]
+            elif path == f"{TRIGGERS}cleanup" and data is not None:
+                self._note_shrink(TRIGGER_RECORD.from_json(data).counts.get("db"))
         self._note_instances()
         for path, data in writes:
             if path.startswith(TRIGGERS) and data is not None:
@@ -85,6 +87,13 @@ class TriggerJudge(Judge):
                 self.reasons["users"] = self._clock.now
         if id_ != self._target_id:
             self._target_id, self._target_since = id_, self._clock.now
+
+    def _note_shrink(self, count):
+        """A count that the operator asked for may be raised again within the same commit."""
+        former = self._triggers.get("cleanup")
+        is_asked = any(self._editions(each)["count"] == count for each in self._configs)
+        if is_asked and former and count < former.counts.get("db", 0):
+            self._count = count
 
     def _note_instances(self):
         """Note a growth once it is deployed, and other volumes or servers."""

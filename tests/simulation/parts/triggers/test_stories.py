@@ -70,3 +70,12 @@ def test_a_repair_that_ends_in_the_commit_of_a_growth_is_complete():
     trace = told(f"80:{GROW},80.5:{SHRINK},130:{GROW}")
     last = trace.split("version 3")[1].split("operator: update start sim")[0]
     assert "run 1 of plan repair is complete" in last
+
+
+def test_a_count_that_shrinks_and_grows_in_one_commit_is_followed_by_a_cleanup():
+    world = briefly(201942, "26.49:update:5566,34.66:update:9217", 30.0, "triggers")
+    assert not world.judge.violations
+    shrunk, grown = (line.split()[0] for line in world.trace if "db.count" in line)
+    assert shrunk == grown
+    trace = "\n".join(world.trace)
+    assert trace.index("task leave is TASK_FINISHED") < trace.index("plan cleanup starts")
