@@ -49,11 +49,12 @@ class MoveAgent(Agent):
 
     def _begin(self, executor: Executor, task: Task) -> None:
         transfer = TaskLaunch.decode(task.info["data"]).transfer if is_transfer(task.info) else None
-        marked = any(self.world.moves.data.on(id_).marked for id_ in volumes_of(executor))
+        marked = [c for c in map(self.world.moves.data.on, volumes_of(executor)) if c.marked]
         if executor.id in self.sealed:
             self.end_task(task, "TASK_KILLED", "the executor starts no task after a last pass")
         elif marked and (transfer is None or transfer.sends):
-            self.world.judge.violate("HALF", f"{task.id} is launched on a half copy")
+            if not all(content.guessed for content in marked):
+                self.world.judge.violate("HALF", f"{task.id} is launched on a half copy")
             self.end_task(task, "TASK_FAILED", "the volume is a half copy")
         elif transfer is None:
             super()._begin(executor, task)

@@ -19,7 +19,8 @@ class Content:
 
     `marked` is the file by which the product knows a half copy. `served`: a task of an instance has
     run on it. `read`: a sender has. `named`: an operator wants its instance to return to this data.
-    `foreign`: somebody else's files were on its disk.
+    `foreign`: somebody else's files were on its disk. `guessed`: an operator has named it after a
+    rebuild that could not tell why it was retired.
     """
 
     volume: str
@@ -30,6 +31,7 @@ class Content:
     read: bool = False
     named: bool = False
     foreign: bool = False
+    guessed: bool = False
 
 
 class Data:

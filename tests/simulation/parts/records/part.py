@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.rebuild import decisions, older_copy
 from holdfast.rebuild.choices import CannotRebuild, Choices
@@ -103,6 +104,11 @@ class Rebuilds(Part):
         if verb is ev.Verb.VOLUMES_RESTORE:
             self.removed.pop(target, None)
             self._has_returned = True
+            for left in self.world.newest.view.retired.values():
+                if any(volume.id == target for volume in left.reservation.volumes):
+                    self.world.moves.data.on(target).guessed |= (
+                        left.reason.code is CauseCode.REBUILT
+                    )
 
     def storing(self, writes: Writes) -> None:
         for path, data in writes:

@@ -162,3 +162,14 @@ def test_a_restore_of_which_mesos_shows_nothing_is_not_repeated(monkeypatch, at,
     assert result in world.seen
     assert any("its restore count as done" in line for line in world.trace)
     assert len(last_copies(world.newest.view)) == 2  # the volumes from before the restore
+
+
+@pytest.mark.slow
+def test_nothing_runs_on_a_half_copy_that_mesos_has_forgotten_and_the_way_back_is_open():
+    forgotten = "49:reserved/rebuild:0,50:pod_move:0,110:rebuild:0"
+    world = briefly(1, f"{forgotten},130:go_back:0,160:go_back:0", 30.0, "records of local")
+    assert not world.judge.violations
+    assert any("the volume is a half copy" in line for line in world.trace)
+    pod = world.newest.view.pods["db-0"]
+    assert pod.has_live_tasks
+    assert world.rebuilds._used["db-0"] == {volume.id for volume in pod.reservation.volumes}
