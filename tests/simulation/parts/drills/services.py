@@ -129,6 +129,6 @@ SHAPES = {
 NEIGHBOURS = (
     Shape("one", "alpha", commands=False),
     Shape("two", "beta", optional=True, commands=False),
-    Shape("three", "gamma", count=1, copies=None, drills=False),
+    Shape("three", "gamma", count=1, copies=None, drills=False, commands=False),
 )
 """The services of one framework."""
