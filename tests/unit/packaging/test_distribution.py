@@ -39,7 +39,7 @@ def test_pip_is_told_to_install_the_checkout() -> None:
         for command in re.findall(r"\bpip install ([^`#\n]+)", text)
         for what in installed(command)
     }
-    assert ("README.md", ".") in found
+    assert ("docs/install/installing.md", ".") in found
     known = re.compile(r"\.(\[[\w$]+\]|/\w+)?|setuptools>=\d+")
     assert not [each for each in found if not known.fullmatch(each[1])]
 
