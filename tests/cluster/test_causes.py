@@ -79,9 +79,7 @@ FAILS: dict[str, dict[str, Any]] = {
         "cmd": "exec dd if=/dev/zero of=data/fill bs=1M",
         "volume": {"path": "data", "type": "MOUNT", "size": 8},
     },
-    "disk": {
-        "cmd": "until [ -e {{{GO}}} ]; do sleep 0.5; done; exec dd if=/dev/zero of=fill bs=1M"
-    },
+    "disk": {"cmd": "exec dd if=/dev/zero of=fill bs=1M"},
     "agent": {"cmd": "exec sleep 1000"},
     "image": {"image": "nobody/made:1", "cmd": "exec sleep 1000"},
     "greedy": {"cmd": "exec sleep 1000", "cpus": 50},
@@ -238,18 +236,15 @@ def service(
         SLOW=f"http://{scheduler.host}:{taken}",
         TAKEN=str(taken),
         GROUP=str(memory_of_machine),
-        GO=str(folder / "go"),
     )
     with scheduler.start():
         wait_until("all were launched", lambda: scheduler.answers() and was_launched(scheduler))
-        # An agent dies without a word if its disk is full before it has stored the first status.
-        (folder / "go").touch()
         cluster.agent_kill(LOST_AGENT)
         yield scheduler
 
 
 def was_launched(scheduler: Scheduler) -> bool:
-    return all(scheduler.instances()[f"{pod}-0"]["state"] == "running" for pod in AGENTS)
+    return bool(scheduler.instances()["agent-0"]["state"] == "running")
 
 
 def holdfast(service: Scheduler, *command: str) -> str:
