@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
+from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
@@ -18,8 +19,6 @@ import requests
 import urllib3
 from requests.adapters import HTTPAdapter
 from requests.utils import get_environ_proxies
-
-from holdfast.frozen import frozen
 
 CONNECT_SECONDS = 5.0
 """How long a connection may take to come about."""
@@ -37,7 +36,7 @@ class BadAnswer(requests.RequestException):
     """The answer is too long, or takes too long."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Answer:
     """A complete answer."""
 

@@ -5,12 +5,11 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import dataclass
 from math import inf
 
-from holdfast.frozen import frozen
 
-
-@frozen
+@dataclass(frozen=True, slots=True)
 class Pace:
     """Work takes at most this `share` of the time, but rests no longer than `longest` seconds."""
 

@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
 from contextvars import copy_context
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, Protocol, TypeVar
@@ -29,7 +29,6 @@ from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS, Leaders
 from holdfast.engine.event_log import EventLog
 from holdfast.engine.timer import Timer
-from holdfast.frozen import frozen, replace
 from holdfast.images.checker import ImageChecker
 from holdfast.mesos.agents import NO_AGENTS, Agents
 from holdfast.mesos.inventory import Inventory, NoInventory
@@ -82,7 +81,7 @@ class FrameworkSource(Protocol):
     def order(self, make: Callable[[str], Order]) -> "Future[Reply]": ...
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Answer:
     """The answer to a command: an HTTP status and a JSON body."""
 
@@ -94,7 +93,7 @@ class Unanswered(Exception):
     """The engine did not answer. The message says what that means for the command."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Context:
     """The scheduler, as a request sees it.
 

@@ -8,6 +8,7 @@ there, so the change can be repeated after a crash, and mends folders that diffe
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 
 from holdfast.backup import folders, index
@@ -17,7 +18,6 @@ from holdfast.backup.restic import open_folder
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD, why_password_unused
 from holdfast.core.view import View
-from holdfast.frozen import frozen
 from holdfast.service.hosted import backup_folders, index_folder, keys_folder, records_folder
 
 LOOK_SECONDS, WAIT_SECONDS = 1.0, 3600.0
@@ -36,7 +36,7 @@ class State(StrEnum):
     FAILED = "failed"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Progress:
     """How far a change is, or how it has ended."""
 

@@ -1,6 +1,7 @@
 """Copies the scheduler's own records to a repository, and reads them back when they are lost."""
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from threading import Event
 from typing import Any
@@ -16,7 +17,6 @@ from holdfast.core.backups.repositories import why_unread
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.repository import retention, upkeep
 from holdfast.core.repository.trouble import Failed
-from holdfast.frozen import frozen
 from holdfast.secrets.sealing import KEYS, without_keys
 from holdfast.service.hosted import index_folder, records_folder
 from holdfast.service.policy.model import SitePolicy
@@ -46,7 +46,7 @@ class NoCopy(Exception):
     """The records cannot be read from the repository; the text says why."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RecordsArchive:
     """The copies of the records of one framework."""
 

@@ -12,7 +12,6 @@ from pathlib import Path
 from holdfast.backup.agent.restic_urls import URL
 from holdfast.backup.urls import plain_url, why_refused
 from holdfast.core.repository.work import PASSWORD, why_password_unused
-from holdfast.frozen import frozen
 from holdfast.inputs.env_file import read_env_file
 from holdfast.inputs.keys import Keys
 from holdfast.inputs.problems import InputError, Problem, Report, Stopped
@@ -77,7 +76,7 @@ class Repository:
         return mask.message(text)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Repositories:
     """All repositories, and the program that works on them. `records` names the one for the
     scheduler's own records; "" if they are not copied. `warnings` are about all files at the start.
@@ -113,7 +112,7 @@ class Repositories:
         }
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _ForAgents(Mapping[str, RepositoryAccess]):
     """Has the credentials as the env-files were last read."""
 

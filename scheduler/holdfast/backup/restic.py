@@ -5,6 +5,7 @@ import os
 import stat
 import tempfile
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from holdfast.backup import folders
@@ -17,7 +18,6 @@ from holdfast.core.repository import upkeep
 from holdfast.core.repository.contents import Partial
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import FORMER_PASSWORD, OTHER_PASSWORDS, PASSWORD
-from holdfast.frozen import frozen
 
 SECONDS = 18.0
 """The time in which a repository must answer. The command line waits 30 s."""
@@ -84,7 +84,7 @@ def _note_of(url: str) -> str:
     return os.devnull
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Size:
     """The bytes of a backup: as its command wrote them, and in the repository. Blocks that other
     backups have, too, count for each. None for what could not be measured."""

@@ -1,9 +1,9 @@
 """The result of one rule for one part of a service."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.service.places import Path
 
 
@@ -31,7 +31,7 @@ def worst(statuses: Iterable[Status]) -> Status:
     return min(statuses, key=rank)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Finding:
     """`text` gives the evidence. `subject` is an instance, a pod type or a volume; "" stands for
     the whole service. `pod` is the pod type that it belongs to, `path` the place in svc.yml.

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from enum import StrEnum
 from typing import Any
@@ -10,7 +10,6 @@ from typing import Any
 from holdfast import __version__
 from holdfast.compliance.findings import Finding, Status, rank, worst
 from holdfast.compliance.rules import BENCHMARK, RULES
-from holdfast.frozen import frozen
 from holdfast.printable import printable
 from holdfast.service.places import Locate
 from holdfast.service.policy.breach import Rule
@@ -34,7 +33,7 @@ class Verdict(StrEnum):
     UNKNOWN = "unknown"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Judged:
     """The findings of one service. `locate` finds lines, if it was read from a file.
     `demands` are the policy's values for its guardrails."""

@@ -1,18 +1,18 @@
 """Effects: what the core asks the engine to do. It carries out writes, then calls, then acks."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from holdfast.core.errors import Outcome
 from holdfast.core.storage.requests import Request
-from holdfast.frozen import frozen
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.extra_model import SwitchoverSpec
 from holdfast.service.model import Fault
 from holdfast_executor.contract.drill import Order
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Write:
     """Store `data` at `path` (relative to the service's root); None deletes the record."""
 
@@ -20,7 +20,7 @@ class Write:
     data: Mapping[str, Any] | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Accept:
     """ACCEPT with v1 Offer.Operation messages, in order; `refuse_seconds` goes for the rest."""
 
@@ -29,13 +29,13 @@ class Accept:
     refuse_seconds: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Decline:
     offer_ids: tuple[str, ...]
     refuse_seconds: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AcceptInverse:
     """ACCEPT_INVERSE_OFFERS: these machines may be serviced; asked again after `refuse_seconds`."""
 
@@ -43,38 +43,38 @@ class AcceptInverse:
     refuse_seconds: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DeclineInverse:
     offer_ids: tuple[str, ...]
     refuse_seconds: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Suppress:
     """Want no offers for the `roles`; for all of the framework when none is named."""
 
     roles: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Revive:
     """Want offers again for the `roles`; for all of the framework when none is named."""
 
     roles: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class UpdateFramework:
     """Tell the master the roles of the framework, and those without offers, as they are now."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Kill:
     task_id: str
     agent_id: str | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TellExecutor:
     """MESSAGE with the order of a drill. It may be lost; the core repeats it."""
 
@@ -83,31 +83,31 @@ class TellExecutor:
     order: Order
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Reconcile:
     """RECONCILE the given (task id, agent id) pairs; empty means implicit: the master tells all."""
 
     tasks: tuple[tuple[str, str | None], ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Teardown:
     """End the framework for good: the master kills whatever still runs of it."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Wipe:
     """Delete every record, and all else the store keeps of the service."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Acknowledge:
     task_id: str
     agent_id: str
     uuid: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AcknowledgeOperation:
     operation_id: str
     uuid: str
@@ -115,7 +115,7 @@ class AcknowledgeOperation:
     resource_provider_id: str | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InspectAgent:
     """Ask the agent what it can do; `AgentInspected` is the answer, and comes in any case."""
 
@@ -123,7 +123,7 @@ class InspectAgent:
     url: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AskDisruption:
     """Ask the URL of a disruption check, or run its command, with `question` as JSON;
     `DisruptionAnswered` is the answer to `id`, and comes in any case.
@@ -138,7 +138,7 @@ class AskDisruption:
     variables: Mapping[str, str]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RunSwitchover:
     """Run the command of `spec` in the container of that task, with these `variables` besides the
     task's, for at most so many `seconds`. `SwitchoverEnded` is the answer to `id`, in any case."""
@@ -153,7 +153,7 @@ class RunSwitchover:
     seconds: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class BeginFault:
     """Run `cmd` on the scheduler's machine, and `undo` after so many `seconds`, also if this
     scheduler is gone by then. For any other `fault` than COMMAND the playground has the commands.
@@ -170,7 +170,7 @@ class BeginFault:
     seconds: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class UndoFault:
     """Have `undo` run now, unless it has succeeded. Another scheduler may have begun the fault, on
     any machine, or nobody. A `cmd` that still runs is awaited, unless this `interrupts` it.
@@ -184,14 +184,14 @@ class UndoFault:
     interrupts: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class EndScheduler:
     """End this process at once, as a crash does, for the drill with that `id`."""
 
     id: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AskStorage:
     """Have the request carried out in the class `storage`, for that service. `StorageAnswered` is
     the answer to `id`, and comes in any case."""
@@ -202,7 +202,7 @@ class AskStorage:
     request: Request
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Relabel:
     """Send these calls of `operations.relabel` to the master, in order. `RelabelAnswered` is the
     answer to `id`, and comes in any case."""
@@ -212,12 +212,12 @@ class Relabel:
     calls: tuple[dict[str, Any], ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AskQuotas:
     """Ask the master about the quotas of roles; `QuotasTold` is the answer, in any case."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReadFetchError:
     """Read in the output of a launch why its agent could not fetch the files of the task.
 
@@ -235,14 +235,14 @@ class ReadFetchError:
     ended_at: float | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RotateAuthority:
     """Take the scheduler's own authority one step further, if that is its `signer` still."""
 
     signer: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class KeepKey:
     """Make the key of a new volume, or derive it from the `secret`, and store it with the records.
 
@@ -257,7 +257,7 @@ class KeepKey:
     origin: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DropKey:
     """Destroy the key of a volume. With `shred`, a record stays that says so."""
 
@@ -265,7 +265,7 @@ class DropKey:
     shred: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Reply:
     """The answer to the command `id`: how it ended, and a JSON body."""
 
@@ -274,7 +274,7 @@ class Reply:
     body: Mapping[str, Any]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Log:
     """One line for the log and for `explain`: what was decided, and why.
 
@@ -288,7 +288,7 @@ class Log:
     at: float = 0.0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Journalled:
     """A command that was taken into the journal, with its answer; `service` as in `Log`."""
 

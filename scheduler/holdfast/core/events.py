@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping
-from dataclasses import KW_ONLY, field, fields
+from dataclasses import KW_ONLY, dataclass, field, fields
 from enum import StrEnum
 from typing import ClassVar
 
@@ -17,7 +17,6 @@ from holdfast.core.roles.election import Answer
 from holdfast.core.shortage import Shortage
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import ImageState, StorageState
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import (
     AgentFeatures,
     InverseOffer,
@@ -37,7 +36,7 @@ from holdfast_executor.contract.report import CheckState
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Subscribed:
     """The master accepted our subscription: first contact, or again after any interruption."""
 
@@ -45,14 +44,14 @@ class Subscribed:
     master: MasterInfo
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Disconnected:
     """The subscription ended; outstanding offers are void."""
 
     reason: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OffersReceived:
     """`held_since` is when the oldest of them came, if they have waited: for the turn of their
     service, or with a former core.
@@ -62,34 +61,34 @@ class OffersReceived:
     held_since: float | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OfferRescinded:
     offer_id: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InverseOffersReceived:
     """Machines are to be serviced: may what runs there be taken down?"""
 
     offers: tuple[InverseOffer, ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InverseOfferRescinded:
     offer_id: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StatusReceived:
     status: TaskStatus
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OperationStatusReceived:
     status: OperationStatus
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AgentFailed:
     """The master's hint that an agent (or an executor on it) is gone.
 
@@ -102,7 +101,7 @@ class AgentFailed:
     destroyed: bool | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CallFailed:
     """A call was not carried out, or (`sent`) may have been: its answer never came."""
 
@@ -111,7 +110,7 @@ class CallFailed:
     sent: bool
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AgentInspected:
     """What an agent said of itself, or the `reason` why that is not known."""
 
@@ -120,7 +119,7 @@ class AgentInspected:
     reason: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DisruptionAnswered:
     """Whether a disruption check of the service lets that happen it was asked about, or the
     `reason` why not."""
@@ -131,7 +130,7 @@ class DisruptionAnswered:
     reason: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StorageAnswered:
     """The `state` of the storage for an inspection, and that of the image after a change. Without
     one the request has failed, in whole or in part, and `text` says why."""
@@ -143,7 +142,7 @@ class StorageAnswered:
     text: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RoleAnswered:
     """What an instance said when it was asked whether it leads that endpoint."""
 
@@ -152,7 +151,7 @@ class RoleAnswered:
     answer: Answer
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SwitchoverEnded:
     """The command of a switchover has ended. `failure` says how, and is "" after a success. `said`
     is the last line of its output."""
@@ -163,7 +162,7 @@ class SwitchoverEnded:
     said: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillReported:
     """An executor has told what it knows of a drill."""
 
@@ -171,7 +170,7 @@ class DrillReported:
     report: drill.Report
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FaultCommandEnded:
     """The `cmd` of the drill `id` has ended so many seconds `ago`, or its `undo`. `failure` says
     how, with the last line of its output, and is "" after a success."""
@@ -182,7 +181,7 @@ class FaultCommandEnded:
     ago: float = 0.0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillTold:
     """The receiver of a `route` has accepted a notification of a failure in the drill `id`."""
 
@@ -190,7 +189,7 @@ class DrillTold:
     route: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillSiteChanged:
     site: DrillSite
 
@@ -198,7 +197,7 @@ class DrillSiteChanged:
 DrillEvent = DrillReported | FaultCommandEnded | DrillTold | DrillSiteChanged
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RelabelAnswered:
     """`refusal` says why a call has failed. With `no_effect`, no label and no offer has changed."""
 
@@ -207,21 +206,21 @@ class RelabelAnswered:
     no_effect: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class QuotasTold:
     """The quotas that the master told, by role; none when it did not."""
 
     quotas: Mapping[str, Quota]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AgentsDeactivated:
     """By id, all agents that make no offers on an operator's order, and `since` when."""
 
     since: Mapping[str, float]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FetchErrorRead:
     """The answer to a `ReadFetchError`. The text is "" when the agent does not tell."""
 
@@ -231,7 +230,7 @@ class FetchErrorRead:
     ended_at: float | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class VolumesMeasured:
     """The use of volumes, by persistence id, as their executors measured it.
 
@@ -242,14 +241,14 @@ class VolumesMeasured:
     states: Mapping[str, VolumeState] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ChecksReported:
     """The state of checks, by task id and kind, as their executors reported it."""
 
     tasks: Mapping[str, Mapping[str, CheckState]]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ProgressReported:
     """An executor has told how far the task of a backup or a move is."""
 
@@ -257,21 +256,21 @@ class ProgressReported:
     progress: Progress
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ShortageChanged:
     """Other secrets than before are missing, or none any more."""
 
     shortage: Shortage
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PolicyRead:
     """The file of `--policy` has changed, or has become unusable."""
 
     policy: PolicyInForce
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RepositoriesChecked:
     """The `troubles` of the repositories of a service in words, by name, and those whose password
     is `changing`. `doubts` are on the env-files of those that work all the same. `seen`
@@ -286,17 +285,17 @@ class RepositoriesChecked:
     disks: Mapping[str, tuple[int, int]] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FrameworkRemoved:
     """The framework is torn down; the master has nothing of it any more."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Tick:
     """Time passed."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Backlog:
     """In all that time more events of the master have waited than a step takes."""
 
@@ -304,7 +303,7 @@ class Backlog:
     until: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class EchoWanted:
     """Somebody waits for `FrameworkView.heard_until` to reach the present."""
 
@@ -355,7 +354,7 @@ class Verb(StrEnum):
     STATE_REFRESH = "state refresh"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Command:
     """An operator's command for `target`, answered with a `Reply` effect that has the same `id`.
 
@@ -385,7 +384,7 @@ class Command:
         return [*self.subject(), f"with {', '.join(names)}"] if names else self.subject()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RestartPod(Command):
     verb = Verb.POD_RESTART
     stopped: tuple[str, ...] = ()
@@ -393,7 +392,7 @@ class RestartPod(Command):
     force: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReplacePod(Command):
     verb = Verb.POD_REPLACE
     empty: tuple[str, ...] = ()
@@ -402,7 +401,7 @@ class ReplacePod(Command):
     force: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class MovePod(Command):
     """Move the instance with its data `to` that host, or to any that fits.
 
@@ -428,7 +427,7 @@ class CancelMove(Command):
     verb = Verb.POD_MOVE_CANCEL
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FailOverPod(Command):
     """With `force` also an instance that Mesos takes for running."""
 
@@ -436,7 +435,7 @@ class FailOverPod(Command):
     force: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Recover(Command):
     """Run the proposed actions that the operator has `seen`; the rest is as in `ReplacePod`."""
 
@@ -446,7 +445,7 @@ class Recover(Command):
     stopped: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RestorePod(Command):
     """Restore the backup whose id is `target`, at a point in `time` as the operator typed it.
 
@@ -476,7 +475,7 @@ class RestorePod(Command):
         return ["backup", "snapshot", *given]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class VerifyBackup(Command):
     """`classes` are those of data that the backup carries."""
 
@@ -489,7 +488,7 @@ class VerifyBackup(Command):
         return ["backup", "snapshot"]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AskRestoreTimes(Command):
     """Ask the service to which times the backup `target` leads. The fields are as in RestorePod."""
 
@@ -501,7 +500,7 @@ class AskRestoreTimes(Command):
         return []
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DeleteBackup(Command):
     """Allow and journal that a backup of `instance` is deleted, or journal the `failure` to do so.
 
@@ -518,7 +517,7 @@ class DeleteBackup(Command):
         return [name for name in Command.arguments(self) if name != "found"]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ChangePassword(Command):
     """Journal that the password of a repository is about to be changed, or how that has ended."""
 
@@ -527,7 +526,7 @@ class ChangePassword(Command):
     failure: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ResumePod(Command):
     verb = Verb.POD_RESUME
     tasks: tuple[str, ...] = ()
@@ -537,7 +536,7 @@ class ResumePod(Command):
         return list(dict.fromkeys(self.tasks))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PausePod(Command):
     verb = Verb.POD_PAUSE
     tasks: tuple[str, ...] = ()
@@ -547,7 +546,7 @@ class PausePod(Command):
         return [*dict.fromkeys(self.tasks), *(["--force"] if self.force else [])]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ExecInPod(Command):
     verb = Verb.POD_EXEC
     task: str
@@ -557,7 +556,7 @@ class ExecInPod(Command):
         return [self.task]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DestroyVolume(Command):
     verb = Verb.VOLUMES_DESTROY
     owner: str | None = None
@@ -570,13 +569,13 @@ class ForgetVolume(Command):
     verb = Verb.VOLUMES_FORGET
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RestoreVolume(Command):
     verb = Verb.VOLUMES_RESTORE
     force: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ResizeVolume(Command):
     """`size` is in MB. `path` chooses the volume if the instance has several."""
 
@@ -592,13 +591,13 @@ class ShrinkVolume(ResizeVolume):
     verb = Verb.VOLUMES_SHRINK
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SnapshotVolume(Command):
     verb = Verb.VOLUMES_SNAPSHOT
     name: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class KillOrphan(Command):
     verb = Verb.ORPHANS_KILL
     agent: str | None
@@ -612,7 +611,7 @@ class StartMaintenance(Command):
     verb = Verb.MAINTENANCE_START
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class EmptyHost(Command):
     """Move all instances off the host; the rest is as in `MovePod`."""
 
@@ -625,7 +624,7 @@ class EndMaintenance(Command):
     verb = Verb.MAINTENANCE_END
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PlanCommand(Command):
     phase: str | None = None
     step: str | None = None
@@ -637,7 +636,7 @@ class PlanCommand(Command):
         return []
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StartPlan(PlanCommand):
     verb = Verb.PLAN_START
     parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -666,13 +665,13 @@ class ForceCompletePlan(PlanCommand):
     verb = Verb.PLAN_FORCE_COMPLETE
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SetLeader(Command):
     verb = Verb.ENDPOINT_LEADER
     instance: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SwitchOver(Command):
     """Have the leader of the endpoint hand the lead `to` that instance, or to any that is fit."""
 
@@ -683,7 +682,7 @@ class SwitchOver(Command):
         return [*self.subject(), f"to {self.to}"] if self.to else self.subject()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RunDrill(Command):
     """Run the drill of that name. The answer has the id of the run as `drill`.
 
@@ -712,13 +711,13 @@ class DismissDrill(Command):
 DrillCommand = RunDrill | StopDrill | DismissDrill
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RotateCertificates(Command):
     verb = Verb.AUTHORITY_ROTATE
     force: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StoreFile(Command):
     verb = Verb.STATE_STORE_FILE
     content: str = field(repr=False)
@@ -728,7 +727,7 @@ class RefreshState(Command):
     verb = Verb.STATE_REFRESH
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DefineService:
     """An operator gives a service another definition, or, where there are many, adds one.
 
@@ -746,7 +745,7 @@ class DefineService:
     settings: PresentSettings | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SchedulerStarted:
     """Another scheduler of the service was started, and stands by."""
 

@@ -1,6 +1,7 @@
 """Makes the snapshot of a service's core that the API reads."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import cache, partial
 
 from holdfast.core.offers.guardrails import barred_moves
@@ -19,7 +20,6 @@ from holdfast.core.records.plan import Plan
 from holdfast.core.view import Link, Upkeep, View
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.core.work.last_copy import last_copies
-from holdfast.frozen import replace
 
 
 def make_view(parts: Parts, session: Session, now: float) -> View:

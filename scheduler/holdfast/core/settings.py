@@ -1,13 +1,13 @@
 """Core settings: backoff, reconciliation, suppress."""
 
 from collections.abc import Collection, Mapping
+from dataclasses import dataclass
 
 from holdfast.core.tasks.reconciler import PERIOD
 from holdfast.core.tasks.status import DEFAULT_BACKOFF, CrashBackoff
-from holdfast.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CoreSettings:
     """`reconciliation` is the time between two rounds of it, in seconds.
 

@@ -1,18 +1,17 @@
 """Which secrets and certificates cannot be delivered, which secrets changed, and who signs."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple, Self
 
 from holdfast.core.records.encryption import Keys
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, SecretSpec, TaskSpec
 from holdfast.service.runtimes import missing_runtime
 from holdfast_executor.contract.confidential import Secret
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PodSecrets:
     """What each task of a pod is given of secrets, and whether by the agent's API, as with an
     `image`: that takes variables as text alone. With `own`, these are the secrets of one task."""
@@ -56,7 +55,7 @@ class Stage(StrEnum):
     FORMER = "the former one is still trusted"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Signer:
     """Who signs certificates: `id` stands for it and for all that tasks are told to trust.
 
@@ -76,7 +75,7 @@ class Signer:
         return self.above[1] if self.above else self.ends
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Shortage:
     """What cannot be delivered now.
 

@@ -1,7 +1,7 @@
 """Snapshot of the core for the API, made after each step."""
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from immutables import Map
 
@@ -32,7 +32,6 @@ from holdfast.core.shortage import Shortage, Signer
 from holdfast.core.tasks.progress import Report
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.core.volumes.quarantined import Quarantined
-from holdfast.frozen import frozen
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -52,7 +51,7 @@ _FAULTS = (
 )
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Upkeep:
     """What is known of maintenance: closed hosts by name, what Mesos was answered by agent id, the
     pod instances that count as `down`, each with whether it serves all the same, and those that
@@ -78,7 +77,7 @@ class Upkeep:
         return name in self.unready or name in self.overdue
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Link:
     """What Mesos has confirmed. The subscription began or ended when it `changed`.
 
@@ -96,7 +95,7 @@ class Link:
     """As in `News`. Unlike `reconciling`, an update does not cause it."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class View:
     """The state of a service at one moment. Everything in it is immutable or never changed.
 

@@ -3,7 +3,7 @@
 import os
 import sys
 from collections.abc import Callable, Mapping
-from dataclasses import fields
+from dataclasses import fields, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -38,7 +38,6 @@ from holdfast.engine.exit import (
     Ending,
     Fatal,
 )
-from holdfast.frozen import replace
 from holdfast.images.checker import ImageChecker
 from holdfast.inputs.arguments import Amount, given_twice
 from holdfast.inputs.env_file import read_env_file

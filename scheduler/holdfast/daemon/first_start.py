@@ -5,6 +5,7 @@ It continues only after the master has confirmed that there is nothing of the se
 
 import sys
 from collections.abc import Callable, Collection, Container, Sequence
+from dataclasses import dataclass
 from threading import Event
 
 import structlog
@@ -13,7 +14,6 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.placement.owner import FRAMEWORK_ID, SERVICE
 from holdfast.core.tasks.presence import Claim, claims, foreign_claims
 from holdfast.engine.exit import EXIT_ALREADY_THERE, EXIT_REFUSED_BY_MASTER, Fatal
-from holdfast.frozen import frozen
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.inventory import NoInventory
@@ -42,7 +42,7 @@ each start asks the master.
 log = structlog.get_logger("holdfast")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FirstStart:
     """A framework that is about to subscribe for the first time. `service` is None for a framework
     with many services.

@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict
+from dataclasses import asdict, dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -70,7 +70,6 @@ from holdfast.engine.loop import Engine, Threads
 from holdfast.engine.quotas import QuotaAsker
 from holdfast.engine.relabeller import Relabeller
 from holdfast.engine.storage_asker import StorageAskers
-from holdfast.frozen import frozen, replace
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.connection import SchedulerConnection
@@ -99,7 +98,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger("holdfast")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Leader:
     """The leading scheduler, with everything that was prepared while it waited to be elected.
 

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 import structlog
@@ -15,7 +16,6 @@ from holdfast.daemon.first_start import LEADER_SECONDS
 from holdfast.daemon.options import Options
 from holdfast.daemon.service_folders import SVC_YML, VARIABLES, read_services
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_RECORDS, Fatal
-from holdfast.frozen import frozen
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory, ask_operator
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
@@ -32,7 +32,7 @@ if TYPE_CHECKING:  # a usual start does without them
 log = structlog.get_logger("holdfast")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class LostRecords:
     """Those of a framework that Mesos has and ZooKeeper has not.
 

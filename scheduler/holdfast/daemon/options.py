@@ -1,13 +1,13 @@
 """The options of the command line, as the rest of the process reads them."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
 from holdfast.api.auth.settings import ApiSettings
-from holdfast.frozen import frozen
 from holdfast.mesos.settings import MesosSettings
 from holdfast.secrets.settings import SecretSettings
 from holdfast.service.admission.commands import DIGEST, OPTION, digest
@@ -15,7 +15,7 @@ from holdfast.service.service_section import DEFAULT_USER
 from holdfast.zookeeper.settings import ZkSettings
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Options:
     """The options of the command line."""
 

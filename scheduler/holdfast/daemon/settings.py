@@ -7,6 +7,7 @@ meaning here are in `IGNORED`, with the reason; docs/reference/options.md has th
 import math
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from holdfast.core.launch.paused import SLEEP
@@ -14,7 +15,6 @@ from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.reconciler import PERIOD
 from holdfast.core.tasks.status import DEFAULT_BACKOFF, CrashBackoff
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.units import CPUS, MEGABYTES, MILLISECONDS, SECONDS, Unit, hint
 from holdfast.service.model import ServiceSpec
 from holdfast.service.redact import has_login
@@ -53,7 +53,7 @@ class BadSettings(Exception):
         self.problems = problems
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StatsdTarget:
     """The address for metrics, and the seconds between two reports."""
 
@@ -62,7 +62,7 @@ class StatsdTarget:
     interval: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Package:
     """The package that installed the scheduler, as it names itself; only for display."""
 
@@ -74,7 +74,7 @@ class Package:
 NO_PACKAGE = Package()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Settings:
     """The checked settings; None or the default for those that are not set.
 

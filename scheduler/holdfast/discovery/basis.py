@@ -1,14 +1,14 @@
 """Collects all that addresses depend on, so that they are listed again only after a change."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from holdfast.core.view import View
 from holdfast.discovery.instances import leader_of
 from holdfast.discovery.leader_watch import Leaders, Undecided
-from holdfast.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Basis:
     """The addresses and names are the same while this is equal. Unchanged parts are the same
     objects, so comparing them is cheap. It stands in for the `Leaders` that it was made from."""

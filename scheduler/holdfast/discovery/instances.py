@@ -1,20 +1,20 @@
 """Finds the instances behind an endpoint: their addresses, and whether clients can use them."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from holdfast.core.records.addresses import place
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
 from holdfast.core.work.replicated import is_fenced
 from holdfast.discovery.leader_watch import Leaders, NotAsked, waits_for_permission
-from holdfast.frozen import frozen
 from holdfast.netloc import netloc
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.model import Goal, PodSpec, PortSpec, TaskSpec
 from holdfast.service.task_env import task_host
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Listener:
     """An instance with an agent, and where it listens.
 

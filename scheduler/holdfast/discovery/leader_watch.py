@@ -7,6 +7,7 @@ from bisect import bisect_left, bisect_right
 from collections import ChainMap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from functools import lru_cache
 from string import Template
 from typing import Any, Protocol
@@ -22,7 +23,6 @@ from holdfast.core.roles.election import Answer
 from holdfast.core.roles.leaders import listening_tasks
 from holdfast.core.view import View
 from holdfast.engine import command
-from holdfast.frozen import frozen
 from holdfast.http_session import ask, open_session
 from holdfast.netloc import url_host
 from holdfast.service.admission.commands import Key, SchedulerCommand
@@ -83,7 +83,7 @@ NO_LEADERS: Leaders = _NoLeaders()
 """Nobody is asked."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Question:
     """Whether an instance leads; `ready` is as in `Answer`, `variables` are for the check."""
 

@@ -1,14 +1,13 @@
 """The DNS names of services: those that dcos-commons promises, and one for each endpoint."""
 
 from collections.abc import Iterable, Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 from ipaddress import ip_address
 
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery.instances import Listener, endpoint_spec, names_with_ports, serving
 from holdfast.discovery.leader_watch import Leaders, Undecided
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import TaskState
 from holdfast.service.task_env import service_domain, task_host
 
@@ -16,7 +15,7 @@ API = "api"
 """The name of the leading scheduler, whose standbys answer nobody."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Port:
     """A port, and the name of the host that listens on it."""
 
@@ -24,7 +23,7 @@ class Port:
     host: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Names:
     """DNS records: `addresses` by name, and ports with their host by name.
 

@@ -4,12 +4,12 @@ import shlex
 import subprocess
 import threading
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 import orjson
 
 from holdfast.engine import command
-from holdfast.frozen import frozen
 from holdfast.service.model import Fault
 
 FAULTS = (
@@ -19,7 +19,7 @@ FAULTS = (
 ANSWER_SECONDS = 30.0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Playground:
     """`zookeeper` has the servers of this scheduler, which tell whether it runs on that cluster."""
 

@@ -10,8 +10,8 @@ import threading
 import time
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.service.admission.commands import SchedulerCommand
 from holdfast.service.admission.policy import Policy, needs_permission
 
@@ -44,7 +44,7 @@ class NotAllowed(Exception):
     """The command was not run. The message says how to allow it, without a subject."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Ended:
     """How a command ended: its exit code, negative for a signal; why it was killed, if it was; and
     the end of its output."""

@@ -5,9 +5,9 @@ import itertools
 import threading
 from collections import deque
 from collections.abc import Callable, Collection
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.printable import printable
 
 
@@ -23,7 +23,7 @@ KEPT = {Kind.COMMAND: 500, Kind.DECISION: 1000, Kind.REFUSED: 200}
 """Maximum events of each kind, so that many refused requests cannot push out the commands."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Event:
     """`id` increases with every event, also across restarts of the scheduler. `at` is its time.
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent import futures
 from concurrent.futures import Executor, Future
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from typing import Any, Protocol
@@ -39,7 +39,6 @@ from holdfast.engine.sender import (
 )
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
-from holdfast.frozen import frozen, replace
 from holdfast.pace import Precedence
 from holdfast.secrets.delivery import Delivery
 from holdfast.state.store import Store, StoreUnavailable, Writes
@@ -97,7 +96,7 @@ class Follower(Protocol):
         ...
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Threads:
     """Two executors with one thread each: one waits for ZooKeeper, and one for the master."""
 
@@ -118,7 +117,7 @@ class _Step:
     times: StepTimes
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Unstored:
     """A step that another thread is storing."""
 

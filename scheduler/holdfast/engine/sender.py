@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from concurrent.futures import Executor, Future
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import groupby
 from math import inf
@@ -22,7 +22,6 @@ from holdfast.core.framework.outbox import FOR_ALL
 from holdfast.core.framework.overlap import doubted_by, without_question
 from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.engine.messages import message_of
-from holdfast.frozen import replace
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast.secrets.delivery import Delivery

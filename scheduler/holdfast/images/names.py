@@ -1,15 +1,15 @@
 """Finds the registry of an image as Mesos does, so that the scheduler asks what agents will ask."""
 
 import re
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.images.errors import ImageRefused
 from holdfast.service.image_name import NOT_AN_IMAGE, parse_image
 
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ImageName:
     """`registry` is a URL without path. `version` is the digest, or else the tag."""
 

@@ -8,6 +8,7 @@ import json
 import re
 import time
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 from urllib.parse import urlencode, urljoin, urlsplit
@@ -15,7 +16,6 @@ from urllib.parse import urlencode, urljoin, urlsplit
 import requests
 from requests.utils import parse_header_links
 
-from holdfast.frozen import frozen
 from holdfast.http_session import Answer, ask, open_session, proxies_for, within
 from holdfast.images.errors import ImageRefused, Unreachable
 from holdfast.images.logins import login_for
@@ -38,7 +38,7 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _TOKEN = re.compile(r"[!-~]+")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Manifest:
     """A manifest or a list of them. `digest` is computed from the bytes that the registry sent."""
 

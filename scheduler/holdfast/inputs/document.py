@@ -7,25 +7,25 @@ converts them, as the parser of dcos-commons (Jackson) does. Null is an empty pl
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import yaml
 
-from holdfast.frozen import frozen
 from holdfast.inputs.characters import pasted_in
 from holdfast.inputs.limits import LONGEST_KEY, Limit
 from holdfast.inputs.problems import Report, Stopped
 from holdfast.inputs.yaml_errors import Fault, explain
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Null:
     """A key without a value."""
 
     line: int
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Scalar:
     """A text, number or boolean; `quoted` if it can only be a text."""
 
@@ -34,7 +34,7 @@ class Scalar:
     quoted: bool
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ListNode:
     """A sequence."""
 
@@ -42,7 +42,7 @@ class ListNode:
     items: "Sequence[Node]"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class MapNode:
     """A mapping in the order of the file; `lines` has the line of each key."""
 

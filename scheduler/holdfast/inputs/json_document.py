@@ -4,9 +4,9 @@ import json
 import math
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from holdfast.frozen import frozen
 from holdfast.inputs.characters import damage_in
 from holdfast.inputs.limits import Limit
 from holdfast.inputs.problems import InputError, Kind, Problem, Warn
@@ -18,7 +18,7 @@ _HALF_CHARACTER = re.compile("[\ud800-\udfff]")
 _NUMBER = re.compile(r"-?([0-9]++(\.[0-9]++)?([eE][-+]?[0-9]++)?|Infinity|NaN)")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class JsonDocument:
     """The value, and the line of each key by the keys and list positions that lead to it."""
 

@@ -1,9 +1,8 @@
 """The keys that a mapping can have, and advice about one that it cannot have."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from holdfast.frozen import frozen
 from holdfast.inputs.characters import invisible_in
 from holdfast.inputs.spelling import closest, folded
 
@@ -11,7 +10,7 @@ _MOST_PLACES = 3
 _MISSPELT = 0.75
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Keys:
     """The allowed keys of a mapping, and `synonyms` that other programs have for them.
 

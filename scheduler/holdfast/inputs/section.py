@@ -7,11 +7,11 @@ all errors at once. The caller discards the result if there were errors.
 import math
 import re
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 from typing import TypeVar
 
-from holdfast.frozen import frozen
 from holdfast.inputs.characters import invisible_in
 from holdfast.inputs.document import ListNode, MapNode, Node, Null, Scalar, describe, parse
 from holdfast.inputs.keys import Keys
@@ -32,7 +32,7 @@ _ONE_TEXT = "write it as one text in quotes"
 E = TypeVar("E", bound=StrEnum)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Entry:
     """A named child of a mapping; `line` is the line of its key."""
 
@@ -42,7 +42,7 @@ class Entry:
     path: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Section:
     """A mapping whose keys were checked."""
 

@@ -1,16 +1,15 @@
 """Credentials and TLS settings for requests to masters and agents."""
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
 import requests
 from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase, HTTPBasicAuth
 
-from holdfast.frozen import frozen
 from holdfast.http_session import open_session
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Access:
     """HTTP Basic credentials or a service `account`, if any.
 

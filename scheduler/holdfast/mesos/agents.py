@@ -5,9 +5,9 @@ import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import partial
 
-from holdfast.frozen import frozen
 from holdfast.mesos.access import Access
 from holdfast.mesos.agent_api import AgentApi, Call, NoAnswer, agent_urls
 from holdfast.mesos.machines import Machine, ask_machines
@@ -25,7 +25,7 @@ FRESH_SECONDS = 3.0
 """For how long a measurement of an agent is handed out, from its start: many may look on."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Usage:
     """What a pod instance uses now; None and no volume where its agent does not measure it."""
 

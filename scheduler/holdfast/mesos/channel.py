@@ -1,6 +1,7 @@
 """Sends calls to the master, on other connections than the event stream."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
@@ -8,7 +9,6 @@ import orjson
 import requests
 from urllib3.exceptions import NewConnectionError
 
-from holdfast.frozen import frozen
 from holdfast.http_session import CONNECT_SECONDS
 from holdfast.mesos.access import Access
 from holdfast.mesos.pipeline import NotConnected, Pipeline
@@ -43,7 +43,7 @@ class CallOutcome(StrEnum):
     UNKNOWN = "unknown"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CallResult:
     """The result of a call.
 

@@ -5,12 +5,12 @@ https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 
 import json
 from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit, urlunsplit
 
 import requests
 
-from holdfast.frozen import frozen
 from holdfast.http_session import CONNECT_SECONDS
 from holdfast.mesos.access import Access
 from holdfast.mesos.large_answer import parse_answer
@@ -35,7 +35,7 @@ class NoInventory(Exception):
         self.status = status
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Running:
     """A task or an executor; `since` is in seconds since the epoch, if known.
 
@@ -52,7 +52,7 @@ class Running:
     volumes: frozenset[str] = frozenset()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Inventory:
     """Reservations and tasks; `silent` has the hostnames of agents that have not yet registered
     with this master.

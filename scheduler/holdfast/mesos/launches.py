@@ -3,9 +3,9 @@
 import base64
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from typing import NamedTuple
 
-from holdfast.frozen import frozen
 from holdfast.mesos.agent_api import Call, Missing
 from holdfast_executor.contract import notes_of, output_count
 
@@ -23,7 +23,7 @@ class Listing(NamedTuple):
     at: int
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Sandbox:
     """The folder of one executor. Each method asks the agent, and raises NoAnswer."""
 

@@ -1,9 +1,9 @@
 """The agents that the master knows, with their state and their free resources (GET_AGENTS)."""
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory, ask_operator
 from holdfast.mesos.messages import Json, Offer
@@ -25,7 +25,7 @@ class AgentState(StrEnum):
     UNKNOWN = "unknown"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Machine:
     """An agent; `free` is what it could offer for new reservations."""
 

@@ -6,11 +6,10 @@ raw messages.
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from holdfast.frozen import frozen
 from holdfast.mesos.status_signs import NO_SIGNS, Signs
 
 Json = dict[str, Any]
@@ -41,7 +40,7 @@ class TaskState(StrEnum):
     UNKNOWN = "TASK_UNKNOWN"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DiskSource:
     """A disk other than the agent's root disk (mesos.v1.Resource.DiskInfo.Source).
 
@@ -56,7 +55,7 @@ class DiskSource:
     raw: Json
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Resource:
     """One resource of an offer.
 
@@ -89,7 +88,7 @@ class Resource:
         return NEW_KEY in self.labels
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Held:
     """A resource of an agent with a dynamic reservation for a role."""
 
@@ -98,7 +97,7 @@ class Held:
     resource: Resource
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Quota:
     """The limits of a role and its current use, by the name of the resource."""
 
@@ -106,7 +105,7 @@ class Quota:
     consumed: Mapping[str, float]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FrameworkSeen:
     """A framework as the master knows it.
 
@@ -122,7 +121,7 @@ class FrameworkSeen:
     away: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Presence:
     """What the master knows of all frameworks.
 
@@ -138,7 +137,7 @@ class Presence:
     took_over: float | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Unavailability:
     """Planned maintenance of an agent's machine, in seconds since the epoch; `end` is None if
     unknown.
@@ -148,7 +147,7 @@ class Unavailability:
     end: float | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InverseOffer:
     """The master asks whether an agent can be taken down at that time."""
 
@@ -157,7 +156,7 @@ class InverseOffer:
     unavailability: Unavailability
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Offer:
     """One agent's resources, offered to one role. `agent_url` is the base URL of the agent's API.
 
@@ -177,7 +176,7 @@ class Offer:
     unavailability: Unavailability | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AgentFeatures:
     """The features of an agent, from its options and version (GET_FLAGS, GET_VERSION).
 
@@ -192,7 +191,7 @@ class AgentFeatures:
     version: tuple[int, ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TaskStatus:
     """A status update. `uuid` is set if the update must be acknowledged.
 
@@ -220,7 +219,7 @@ class TaskStatus:
     signs: Signs = NO_SIGNS
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OperationStatus:
     """The status of an offer operation that has an id."""
 
@@ -232,7 +231,7 @@ class OperationStatus:
     message: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class MasterInfo:
     """The leading master; `url` is the base URL of its API."""
 

@@ -10,6 +10,7 @@ import os
 import re
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass
 from http.client import HTTPException, HTTPResponse
 from urllib.parse import urlsplit
 
@@ -17,7 +18,6 @@ import requests
 import urllib3
 from urllib3.connection import HTTPConnection, HTTPSConnection
 
-from holdfast.frozen import frozen
 from holdfast.http_session import CONNECT_SECONDS
 
 MOST_CALLS = 100
@@ -40,7 +40,7 @@ class NotConnected(Exception):
     """Nothing was sent."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Answers:
     """The status and text of the answers to the first calls.
 

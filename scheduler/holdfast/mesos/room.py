@@ -1,13 +1,13 @@
 """What agents have left for new reservations, as the master's GET_STATE tells."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import Json, Offer, Resource
 from holdfast.mesos.parse import parse_attributes, parse_domain, parse_resource
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Room:
     """What each of the `agents` could offer. `unknown` says why there may be more than these."""
 

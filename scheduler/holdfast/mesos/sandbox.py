@@ -6,10 +6,10 @@ https://mesos.apache.org/documentation/latest/operator-http-api/#read_file
 import codecs
 import re
 from collections.abc import Callable
+from dataclasses import dataclass, replace
 from time import sleep
 from typing import NamedTuple
 
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.agent_api import NEEDED_ACLS, Call, Missing, NoAnswer
 from holdfast.mesos.launches import PIECE_BYTES, Sandbox, executors, launches
 from holdfast.mesos.output_files import OutputFiles
@@ -47,7 +47,7 @@ def cursor_in(text: str) -> Cursor | None:
     return Cursor(found[1], found[2], int(found[3]), found[4], int(found[5]), int(found[6]))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OutputWanted:
     """The output of a task, `stdout` or `stderr`, of the executor that was launched last.
 
@@ -73,7 +73,7 @@ class OutputWanted:
     limit: int | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Output:
     """The output. Reading continues from the `cursor`, or from the offset `next` of the same
     `executor`, which has `left` more bytes. `gaps` say what is missing before the text.

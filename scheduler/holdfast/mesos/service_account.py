@@ -6,7 +6,7 @@ https://docs.d2iq.com/mesosphere/dcos/2.2/security/ent/service-auth/
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 import orjson
@@ -14,7 +14,6 @@ import requests
 import structlog
 from requests.auth import AuthBase
 
-from holdfast.frozen import frozen
 from holdfast.http_session import ask, open_session
 from holdfast.inputs.json_document import parse_json
 from holdfast.inputs.limits import PEM
@@ -40,7 +39,7 @@ class CredentialError(ValueError):
     """The text is not the credential of a service account; the message contains no part of it."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Credential:
     """What DC/OS stores as the secret of a service account."""
 

@@ -2,12 +2,12 @@
 
 import ssl
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
-from holdfast.frozen import frozen
 from holdfast.inputs.passwords import read_password
 from holdfast.inputs.pem import check_pem
 from holdfast.inputs.problems import InputError
@@ -35,7 +35,7 @@ class MesosSettingsError(Exception):
     """An option is invalid; the text contains no secret. No connection was made."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class MesosSettings:
     """The options of the command line."""
 

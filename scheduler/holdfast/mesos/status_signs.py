@@ -6,10 +6,10 @@ a released executor that keeps running after an upgrade. None follows a rewordin
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import lru_cache
 
-from holdfast.frozen import frozen, replace
 from holdfast_executor.contract import causes
 from holdfast_executor.contract.encryption import ENCRYPTED_LABEL
 
@@ -43,7 +43,7 @@ class Sign(StrEnum):
     """The backup program made a backup, and did not leave that to another instance."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Signs:
     """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths.
     `restore_mark` is that of a half restored volume. `missing_volume` is the path of a volume for

@@ -5,6 +5,7 @@ import socket
 import ssl
 import threading
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from http.client import RemoteDisconnected
 from typing import Any
 
@@ -15,7 +16,6 @@ from requests.adapters import HTTPAdapter
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 
-from holdfast.frozen import frozen
 from holdfast.http_session import CONNECT_SECONDS
 from holdfast.mesos.access import Access
 from holdfast.mesos.messages import Json
@@ -30,7 +30,7 @@ class StreamEnded(Exception):
     """The stream ended; the text says why."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Answer:
     """The master's answer to SUBSCRIBE. `reason` is its text if the status is not 200."""
 

@@ -1,15 +1,15 @@
 """What containers use now, as their agents measure it (GET_CONTAINERS)."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.mesos.agent_api import Call, NoAnswer
 from holdfast.mesos.messages import Json
 
 MEGABYTE = 1024 * 1024
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Sample:
     """The statistics of one executor's container; each is None when its agent does not measure it.
 

@@ -5,13 +5,12 @@ of its own, since each is told of other things.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from typing import Annotated, NamedTuple
 
 from pydantic import PlainSerializer
 
 from holdfast.codec import OMIT_EMPTY, Codec
-from holdfast.frozen import frozen, replace
 from holdfast.notify.alerts import Level
 from holdfast.notify.lengths import size
 from holdfast.notify.message import Kind, Status
@@ -37,7 +36,7 @@ _Subjects = Annotated[
 """Stored as a sorted list of objects."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Incident:
     """What failed together and was told. It is over once nothing is `left` that is not well.
 
@@ -63,7 +62,7 @@ class Change(NamedTuple):
     status: Status
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Watch:
     """What is known for a route. Only the incidents are stored: the times begin anew.
 

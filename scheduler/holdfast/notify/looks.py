@@ -1,11 +1,10 @@
 """Looks at all services, follows the incidents of each route, and words what is to be told."""
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.framework.view import FrameworkView
-from holdfast.frozen import frozen
 from holdfast.notify import drills, words
 from holdfast.notify.alerts import Alerts, Level, by_subject, is_unknown, levels
 from holdfast.notify.incidents import Change, Incident, Watch, follow, follow_drill
@@ -14,7 +13,7 @@ from holdfast.notify.routes import PROBLEMS, Route, Routes
 from holdfast.notify.subjects import SCHEDULER, Subject
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Findings:
     """The result of one look, to be stored together. `incidents` has the changed ones by id,
     None for one that is over. The `notifications` have no numbers yet."""

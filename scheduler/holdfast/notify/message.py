@@ -1,11 +1,11 @@
 """Notifications: what one says, and its record."""
 
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, Codec
-from holdfast.frozen import frozen, replace
 
 SHOWN = 20
 """So many instances have a line each; of a lost rack nobody reads more."""
@@ -34,7 +34,7 @@ class Status(StrEnum):
     RESOLVED = "resolved"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Notification:
     """One message for one route. Whoever gets it twice knows it by its `id`.
 

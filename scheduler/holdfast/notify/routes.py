@@ -5,12 +5,11 @@ import binascii
 import re
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from holdfast.frozen import frozen
 from holdfast.inputs.keys import Keys
 from holdfast.inputs.limits import PASSWORD
 from holdfast.inputs.problems import InputError, Problem, Report, Stopped
@@ -76,7 +75,7 @@ class CannotSend(Exception):
     """Apprise is not there, or cannot do what a route says."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Route:
     """Who is told of what. `address` is a URL or key and may hold credentials, `secret` signs.
 
@@ -97,7 +96,7 @@ class Route:
         return not self.services or not service or service in self.services
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Routes:
     """The whole file. What fails for less than `after` seconds is told to nobody.
 

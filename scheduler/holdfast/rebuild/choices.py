@@ -1,8 +1,7 @@
 """What an operator decides where Mesos has no evidence, and the refusals that ask for it."""
 
 from collections.abc import Collection, Iterable
-
-from holdfast.frozen import frozen, replace
+from dataclasses import dataclass, replace
 
 RIGHT_FILE = "Give the svc.yml that was deployed last, with its variables"
 
@@ -17,7 +16,7 @@ class Undecided(CannotRebuild):
     """Mesos does not tell which data an instance has. An operator can say it."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Choices:
     """The options of the operator.
 

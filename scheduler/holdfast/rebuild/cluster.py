@@ -5,10 +5,10 @@ https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 
 import math
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.records.pods import DEAD, UNCERTAIN
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import Json, Resource, TaskState, TaskStatus
 from holdfast.mesos.parse import (
     parse_attributes,
@@ -19,7 +19,7 @@ from holdfast.mesos.parse import (
 )
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SeenFramework:
     """A framework that the master has not ended; `connected` while it has a scheduler."""
 
@@ -28,7 +28,7 @@ class SeenFramework:
     connected: bool
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SeenAgent:
     """An agent, and what is reserved on it dynamically, for whichever role.
 
@@ -46,7 +46,7 @@ class SeenAgent:
     in_use: frozenset[str]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SeenTask:
     """A task with its last status. `ports` are the numbers in its DiscoveryInfo, by name.
 
@@ -83,7 +83,7 @@ class SeenTask:
         return self.first or (math.inf if self.state is TaskState.STAGING else 0.0)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SeenExecutor:
     """A running executor of whichever framework. `info` is its ExecutorInfo.
 
@@ -101,7 +101,7 @@ class SeenExecutor:
     info: Json
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Cluster:
     """All of it at one moment.
 

@@ -2,13 +2,13 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 
 from holdfast.core.framework.load import new_records
 from holdfast.core.framework.scheduler import MULTI_PATH
 from holdfast.core.placement.owner import FRAMEWORK_ID, POD, SERVICE
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.load import Record
-from holdfast.frozen import frozen
 from holdfast.rebuild.choices import NO_CHOICES, CannotRebuild, Choices
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.instances import only_copies
@@ -17,7 +17,7 @@ from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path
 from holdfast.service.model import ServiceSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Rebuilt:
     """All records of the framework, not stored yet, and the lines that describe them."""
 

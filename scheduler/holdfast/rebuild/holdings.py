@@ -7,17 +7,17 @@ until something else shows where they belong.
 import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, RESERVATION, RESOURCE_ID
 from holdfast.core.records.half_restored import REPLACES_LABEL, RESTORE_LABEL
 from holdfast.core.records.moves import RECEIVER
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import Resource, TaskState
 from holdfast.rebuild.cluster import SeenAgent, SeenTask
 from holdfast.rebuild.instances import Instance
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Holding:
     """What one reservation of a pod instance has on an agent; or one `loose` volume."""
 

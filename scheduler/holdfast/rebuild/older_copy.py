@@ -1,6 +1,7 @@
 """Makes a copy of the records safe to continue with: instances may have got data since."""
 
 from collections import defaultdict
+from dataclasses import replace
 
 from holdfast.core.placement.owner import POD, SERVICE
 from holdfast.core.records.contents import doubt_copies
@@ -12,7 +13,6 @@ from holdfast.core.records.pods import NEVER_STARTED, Pod, Retired
 from holdfast.core.records.preparation import note_outdated, outdated
 from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.unrecorded import WAY_BACK
-from holdfast.frozen import replace
 from holdfast.rebuild.choices import CannotRebuild
 from holdfast.rebuild.cluster import Cluster, SeenTask
 from holdfast.service.hosted import record_path, split_path

@@ -7,9 +7,9 @@ only one, or that Mesos remembers a launch on each and this one came last.
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
 from holdfast.core.records.pods import NEVER_STARTED
-from holdfast.frozen import frozen
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster, SeenExecutor, SeenTask
 from holdfast.rebuild.holdings import Holding
@@ -17,7 +17,7 @@ from holdfast.rebuild.instances import Instance
 from holdfast.service.model import PodSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Evidence:
     """All that tells where the data of one instance is. `holdings` are its `holdings_of`."""
 

@@ -4,6 +4,7 @@ All or nothing: a pod instance without a record would be started a second time, 
 """
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
 
 from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.instances.replace import REPLACE, from_backup
@@ -19,7 +20,6 @@ from holdfast.core.records.runs import Suspension
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.replicated.lost_restores import is_rebuilt
-from holdfast.frozen import frozen, replace
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
@@ -36,7 +36,7 @@ from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast_executor.contract.replicated import replicated_ids
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RebuiltService:
     """The records of a service, not stored yet, and what an operator should know of them."""
 

@@ -19,7 +19,6 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.shortage import Signer, Stage
-from holdfast.frozen import frozen
 from holdfast.secrets.errors import AuthorityError
 from holdfast_executor.contract.confidential import Certificate
 
@@ -36,7 +35,7 @@ TASK_KEY_BITS = 2048
 """As in dcos-commons."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Issued:
     """The key and certificate of a task."""
 

@@ -5,7 +5,7 @@ What deals with certificates is imported when it is needed: it slows the start.
 
 import datetime
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
@@ -14,7 +14,6 @@ from holdfast.core.backups.faults import repository_fault
 from holdfast.core.launch.complete import Complete
 from holdfast.core.launch.secrets import Needs
 from holdfast.core.shortage import PodSecrets, Shortage
-from holdfast.frozen import frozen
 from holdfast.inputs.text import encoding_of
 from holdfast.mesos.parse import parse_labels
 from holdfast.secrets.history import History
@@ -51,7 +50,7 @@ or less if the stack is limited; svc.yml may use the other half.
 """
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RepositoryAccess:
     """What programs on agents are told of a repository, with the credentials, and for which
     `services`; None for all.
@@ -63,7 +62,7 @@ class RepositoryAccess:
     """The variables of restic in `told`, whose credentials are masked in messages."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Looked:
     """Why a launch would lack secrets of a pod, "" if it would not; valid while `stamps` do not
     change.

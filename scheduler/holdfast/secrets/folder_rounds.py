@@ -7,9 +7,8 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from holdfast.frozen import frozen
 from holdfast.secrets.key_folder import DamagedKey, FolderError, KeyFolder
 from holdfast.secrets.key_mirror import Wanted
 from holdfast.secrets.sealing import StoredKey
@@ -19,7 +18,7 @@ PATIENCE_SECONDS = 2.0
 first launch."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Read:
     """The keys that were `found`, and why files are `unread`; under "" why the folder is."""
 
@@ -27,7 +26,7 @@ class Read:
     unread: Mapping[str, str] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Written:
     """What was `wanted`, and why it has `failed`, by volume id."""
 

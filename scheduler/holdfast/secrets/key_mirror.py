@@ -4,17 +4,16 @@ Each side replaces its own attribute with a value that never changes afterwards,
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from threading import Event
 
-from holdfast.frozen import frozen
 from holdfast.secrets.sealing import StoredKey
 
 Wanted = Mapping[str, StoredKey | None]
 """By volume id what is in ZooKeeper, and known to be good; None for a key that was dropped."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Seen:
     """The `keys` that the repository had when it was last read or written, and why the last try
     has failed, if it has."""

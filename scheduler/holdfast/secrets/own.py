@@ -7,19 +7,18 @@ two steps.
 
 import datetime
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
 from cryptography import x509
 
 from holdfast.core.shortage import Stage
-from holdfast.frozen import frozen, replace
 from holdfast.secrets import authority
 from holdfast.secrets.authority import Authority, to_pem
 from holdfast.secrets.errors import AuthorityError
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OwnAuthority:
     """`signs` is in use, `coming` replaces it next, `former` was replaced and is still trusted.
 

@@ -3,6 +3,7 @@
 import base64
 import os
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Annotated
 
 from cryptography.exceptions import InvalidTag
@@ -11,7 +12,6 @@ from cryptography.hazmat.primitives.hashes import SHA512
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from holdfast.codec import OMIT_EMPTY, Codec
-from holdfast.frozen import frozen
 from holdfast.state.store import Record
 from holdfast_executor.contract.encryption import KEY_BYTES
 
@@ -21,7 +21,7 @@ KEYS = "keys/"
 _NONCE_BYTES = 12
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StoredKey:
     """The key of a volume of that `service`; `identifier` is the kernel's name of it.
 

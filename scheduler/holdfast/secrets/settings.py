@@ -2,6 +2,7 @@
 
 import datetime
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -10,7 +11,6 @@ import click
 import structlog
 
 from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
-from holdfast.frozen import frozen
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.passwords import read_keys
 from holdfast.inputs.pem import check_no_passphrase, read_pem
@@ -59,7 +59,7 @@ class _FolderThatMayHang(click.Path):
         return Path(value)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SecretSettings:
     """The options of the command line, and the environment variables that can contain secrets."""
 

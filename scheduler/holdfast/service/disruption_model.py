@@ -1,9 +1,9 @@
 """The disruption check of a pod: whom to ask before its instances are stopped."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DisruptionCheck:
     """A URL to ask or a command to run before each stop; the other one is empty.
 

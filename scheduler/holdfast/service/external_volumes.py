@@ -1,8 +1,8 @@
 """Names the external volumes of pod instances, and finds those that several of them write to."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.service.model import AccessMode, CsiAccess, ExternalVolumeSpec, PodSpec, ServiceSpec
 from holdfast_executor.contract.replicated import DRIVER
 
@@ -46,7 +46,7 @@ def forbidden_mount(pod: PodSpec) -> str | None:
     return f"{DRIVER} would mount it without fencing; use `type: REPLICATED`" if found else None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class VolumeUser:
     """A pod instance that can write to an external volume."""
 

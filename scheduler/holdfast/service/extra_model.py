@@ -1,12 +1,12 @@
 """Endpoints, clients and validation rules of a service."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 PICK = "~"
 """In the path of a rule, it precedes a regular expression for the names of entries."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RoleCheck:
     """Tells whether an instance leads: a URL to ask or a command to run; the other one is empty.
 
@@ -17,7 +17,7 @@ class RoleCheck:
     command: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SwitchoverSpec:
     """The shell command `cmd` runs in the container of the leader, and hands the lead over.
 
@@ -31,7 +31,7 @@ class SwitchoverSpec:
     input: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class EndpointSpec:
     """A name under which clients find pod instances.
 
@@ -52,7 +52,7 @@ class EndpointSpec:
     switchover: SwitchoverSpec | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ClientSpec:
     """A program for operators: the shell command `cmd` runs in the container of `task` of `pod`.
 
@@ -67,7 +67,7 @@ class ClientSpec:
     leader: str | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RuleSpec:
     """A rule for the value at `path` in svc.yml; `message` says why, or what to do.
 

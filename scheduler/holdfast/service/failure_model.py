@@ -1,9 +1,9 @@
 """Settings for the automatic replacement of failed pod instances."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReplacementPolicy:
     """When a failed pod instance is replaced automatically.
 
@@ -16,7 +16,7 @@ class ReplacementPolicy:
     per_hour: int = 2
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DisasterSpec:
     """How many losses within `window` seconds stop automatic replacement.
 

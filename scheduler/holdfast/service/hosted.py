@@ -1,9 +1,9 @@
 """A definition sent to a running scheduler, with all that is needed to read it again."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 from holdfast.codec import Codec
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.problems import Warn
 from holdfast.service.instance_names import service_key
 from holdfast.service.load import loads
@@ -13,7 +13,7 @@ HOSTED_PATH = "definition"
 """Where the records of a service that was added to a framework have it."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Hosted:
     """The text of a svc.yml, the variables to fill in, and its templates by name."""
 

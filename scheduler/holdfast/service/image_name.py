@@ -4,8 +4,7 @@ Mesos puts the name into a URL unchanged, where `?`, `#`, `%` or `..` would lead
 """
 
 import re
-
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 NOT_AN_IMAGE = "expected [HOST[:PORT]/]REPOSITORY[:TAG][@sha256:DIGEST]"
 MAX_LENGTH = 512
@@ -15,7 +14,7 @@ _HOST = re.compile(r"(\w[\w.-]*|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?", re.ASCII)
 _IN_REGISTRY = re.compile(rf"({_PART}(?:/{_PART})*)(?::({_PART}))?(?:@(\w+:[0-9a-f]+))?", re.ASCII)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Image:
     """A part that the name lacks is empty. `host` includes the port."""
 

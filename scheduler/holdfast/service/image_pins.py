@@ -1,9 +1,8 @@
 """Gives definitions the digests of their images. A name is resolved once: then its pin stays."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.problems import Problem
 from holdfast.service.model import ImagePin, ServiceSpec
 
@@ -11,7 +10,7 @@ Pins = Mapping[str, ImagePin | None]
 """By pod type. None: the pod runs its image by name."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CheckedImages:
     """What came of asking registries: by pod type the `pins`, or why the image is `refused`."""
 

@@ -6,10 +6,10 @@ The format is that of dcos-commons.
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from itertools import chain, islice
 from pathlib import Path
 
-from holdfast.frozen import frozen
 from holdfast.inputs.document import MapNode, Null, Scalar, parse
 from holdfast.inputs.limits import DEFINITION, TEMPLATE
 from holdfast.inputs.problems import InputError, Problem, Report, Stopped, Warn
@@ -72,7 +72,7 @@ _KNOWN = "; `holdfast plan preview` shows it as a running scheduler fills it in"
 ReadTemplate = Callable[[str], str]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Definition:
     """A service, the warnings about its file, and the line of each part."""
 

@@ -2,8 +2,8 @@
 
 import re
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.service.model import ServiceSpec
 from holdfast.service.plan_parameters import is_possible, tasks_of
 from holdfast.service.template_variables import known_variables
@@ -25,7 +25,7 @@ _OF_SHELLS = frozenset(
 )
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Missing:
     """`needed` are those without which a command ends at once (`${NAME:?}`); others are empty."""
 

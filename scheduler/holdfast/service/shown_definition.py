@@ -1,10 +1,10 @@
 """Hides values whose names look like secrets in the text of a svc.yml, however it spells them."""
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
 
 import yaml
 
-from holdfast.frozen import frozen
 from holdfast.service.load import filled_in
 from holdfast.service.redact import NOT_SHOWN, looks_secret, shown_pairs, without_logins
 from holdfast.service.secret_places import in_secret_places
@@ -18,7 +18,7 @@ _VARIABLE = ("", "&")
 """The kinds of Mustache tags that a value replaces."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ShownDefinition:
     """A svc.yml and its variables, as users with the role `read-only` may see them."""
 

@@ -2,8 +2,8 @@
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast_executor import contract
 
@@ -14,7 +14,7 @@ MOST_OF_PEERS = 100_000
 _NOT_IN_ENV_NAME = re.compile(r"[^A-Z0-9_]")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Domains:
     """The DNS domains of tasks and virtual addresses (settings SERVICE_TLD and VIP_TLD)."""
 

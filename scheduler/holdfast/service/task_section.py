@@ -3,8 +3,8 @@
 import posixpath
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.inputs.document import MapNode, Null, Scalar
 from holdfast.inputs.problems import InputError
 from holdfast.inputs.section import Entry, Section, open_section
@@ -41,7 +41,7 @@ _FOR_OTHERS = f"; {KEEP_BRACES}; `render: false` copies the file unchanged"
 _INLINE = ("cpus", "gpus", "memory", "resource-limits", "ports")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TaskSources:
     """Inputs for a task besides its own keys: template files, variables for its pod, and the ids of
     the pod's resource sets.

@@ -6,9 +6,9 @@ source line before rendering, and removed afterwards.
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from itertools import pairwise
 
-from holdfast.frozen import frozen
 from holdfast_executor.contract import mustache
 
 _OPEN, _CLOSE = "\ue0f0", "\ue0f1"  # private-use characters, which mean nothing in Mustache or YAML
@@ -18,7 +18,7 @@ KEEP_BRACES = "to keep all braces, write {{=<% %>=}} as the first line; variable
 """Advice for templates that contain braces of other programs."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Rendered:
     """A rendered text; `lines[i]` is the source line of its line i, `remarks` are about its
     tags. `variables` has the names that each source line fills in, `defaults` the texts of

@@ -1,9 +1,8 @@
 """Predicts what an update does to each pod instance."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import fields
+from dataclasses import dataclass, fields, replace
 
-from holdfast.frozen import frozen, replace
 from holdfast.service.changes import executor_changed, pod_changed, running_part, volume_identity
 from holdfast.service.differences import field_name, task_differences
 from holdfast.service.instance_names import type_and_index
@@ -22,7 +21,7 @@ OTHER_DISK = "stays on its disk; `holdfast pod move` takes an instance to the ne
 OTHER_STORAGE = "keeps its volumes; `holdfast pod move POD --storage {}` converts an instance"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InstancePreview:
     """The effect of an update on one pod instance, and the reason."""
 

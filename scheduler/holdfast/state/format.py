@@ -5,10 +5,10 @@ Releases 0.1.0 and 0.2.0 both wrote 1 there, and refuse anything else.
 
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from holdfast import __version__, releases
-from holdfast.frozen import frozen
 from holdfast.state.store import SchemaMismatch, Writes
 
 SCHEMA_PATH = "schema"
@@ -17,7 +17,7 @@ _VALUE = re.compile(rb"(converting from )?([1-9][0-9]{0,5})")
 _REMEDY = "Start the version that wrote the records, or a later one"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Schema:
     """While `converting`, the records are a mix of two formats, and only their copy counts, which
     has the format `number`."""

@@ -14,18 +14,16 @@ import re
 import tempfile
 import uuid
 from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
-
-from holdfast.frozen import frozen
 
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 _NAME = re.compile(r"holdfast-[0-9a-f]{12}-[0-9a-f]{32}\.lock")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class LockFile:
     """One file under one running kernel. A copy of it has another device or inode, or is under
     another kernel. The name is random, so a machine that was cloned earlier has no such file.
@@ -38,7 +36,7 @@ class LockFile:
     owner: int
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Found:
     """A file on this machine, and whether the kernel has confirmed that nobody locks it."""
 

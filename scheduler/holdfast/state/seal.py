@@ -7,16 +7,16 @@ transaction of a scheduler that does not give it. `core/records/handover.py` jud
 import hashlib
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Any
 
-from holdfast.frozen import frozen
 from holdfast.state.store import RESERVED_PATHS, Nodes
 
 _PIECE_BYTES = 2047
 """For more, hashlib lets other threads run, and a commit would wait for them after each record."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Seal:
     """`records` is a digest of all records. The node `epoch` was `created` by that transaction of
     ZooKeeper, and has that `version` with this seal: a copy of the node differs in one of them.
@@ -27,7 +27,7 @@ class Seal:
     records: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Handover:
     """The evidence of a new leader.
 

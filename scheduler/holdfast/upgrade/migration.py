@@ -10,9 +10,9 @@ The writes are safe in any number of transactions, as long as their order is kep
 """
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from urllib.parse import quote, unquote
 
-from holdfast.frozen import frozen
 from holdfast.releases import BASE_FORMAT
 from holdfast.state.format import SCHEMA_PATH, OldestReader, Schema
 from holdfast.state.store import Nodes, Record, decode, encode
@@ -27,7 +27,7 @@ _MANIFEST = "schema"
 """The path, in a copy, of the number of its records. It is written last, and deleted first."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Migration:
     """The `records` that the store has after the `steps`; `former` is the format of the copy."""
 

@@ -8,6 +8,7 @@ import socket
 import ssl
 from collections import deque
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
 from urllib.parse import urlsplit
@@ -33,7 +34,6 @@ from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry
 from kazoo.security import ACL, make_digest_acl
 
-from holdfast.frozen import frozen
 from holdfast.netloc import netloc
 from holdfast.zookeeper.multi_read import MultiRead
 
@@ -51,7 +51,7 @@ class ZkAddressError(ValueError):
     """The text is not the address of a ZooKeeper ensemble."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ZkAddress:
     """`hosts` is "a:2181,b:2181", `path` is absolute ("/" if missing), `auth` an optional digest
     login.
@@ -66,7 +66,7 @@ class ZkAddress:
         return self.hosts + self.path.rstrip("/")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ZkTls:
     """PEM files: `ca` signed the servers' certificates; ours are for servers that require one."""
 

@@ -2,13 +2,12 @@
 
 import struct
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from kazoo.exceptions import EXCEPTIONS
 from kazoo.protocol.serialization import GetChildren, GetData, stat_struct
 from kazoo.protocol.states import ZnodeStat
-
-from holdfast.frozen import frozen
 
 _HEADER = struct.Struct("!i?i")
 """Before each part: its type, whether the list ends here, and an error code."""
@@ -17,7 +16,7 @@ _INT = struct.Struct("!i")
 _ERROR = -1
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class MultiRead:
     """A request for kazoo's connection. Its result has an item for each read, in their order: what
     kazoo returns for that read, or the exception that it raises.

@@ -1,12 +1,12 @@
 """Reads the scheduler's options for its ZooKeeper: login and TLS."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
-from holdfast.frozen import frozen
 from holdfast.inputs.passwords import read_password
 from holdfast.inputs.pem import check_pem
 from holdfast.inputs.problems import InputError
@@ -24,7 +24,7 @@ class ZkSettingsError(Exception):
     """An option is invalid; the text contains no secret. No connection was made."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ZkSettings:
     """The options of the command line. All are files, because every user can see the arguments of a
     process.

@@ -2,12 +2,11 @@
 
 import base64
 import json
-from dataclasses import field, fields, replace
+from dataclasses import dataclass, field, fields, replace
 
 import pytest
 
 from holdfast.core.launch.executor_release import required_by
-from holdfast.frozen import frozen
 from holdfast.service.changes import executor_changed, pod_changed, refusals
 from holdfast.service.model import (
     BY_MOVE,
@@ -32,7 +31,7 @@ from tests.unit.executor.test_executor_features import changed
 from tests.unit.executor.test_volume_locks import RESOURCES, is_free
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class LaterVolume(VolumeSpec):
     guard: str = field(default="", metadata=RESTARTS | FOR_EXECUTOR)
     note: str = field(default="", metadata=FREE)

@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Collection
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import Protocol
 
 import jwt
@@ -18,7 +19,6 @@ from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.auth.origins import is_for_other_page, is_known_host, names_of_this_machine
 from holdfast.api.auth.passwords import PasswordChecks, TooMany
 from holdfast.engine.event_log import EventLog, Kind
-from holdfast.frozen import frozen
 from holdfast.logs import SparingLog
 from holdfast_executor.contract.session_order import PATH as SESSIONS
 
@@ -54,7 +54,7 @@ def needed_role(method: str, path: str) -> Role | None:
     return None if is_open else Role.READ_ONLY
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Caller:
     name: str
     role: Role

@@ -10,8 +10,6 @@ from enum import StrEnum
 import argon2
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 
-from holdfast.frozen import frozen
-
 ANY_ACCOUNT = "*"
 ANYBODY = "anonymous"
 
@@ -23,13 +21,13 @@ class Role(StrEnum):
     OPERATOR = "operator"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class User:
     role: Role
     password_hash: str = field(repr=False)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Token:
     """`expires` is in seconds since the epoch, None for never."""
 
@@ -38,7 +36,7 @@ class Token:
     expires: float | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Accounts:
     """DC/OS accounts by `uid`, and the keys that sign their tokens, by key id."""
 

@@ -1,6 +1,7 @@
 """Reads the scheduler's options for the API: credentials and TLS."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -8,14 +9,13 @@ import click
 import structlog
 
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.frozen import frozen
 
 F = TypeVar("F", bound=Callable[..., Any])
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 log = structlog.get_logger("holdfast")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ApiSettings:
     """The options of the command line."""
 

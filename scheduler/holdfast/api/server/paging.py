@@ -1,13 +1,13 @@
 """Query parameters that choose a part of a long list. Without them, an answer has all of it."""
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Annotated, Any, TypeVar
 
 from fastapi import Depends, Query, Response
 
 from holdfast.api.answers import as_json
 from holdfast.api.server.parameters import between
-from holdfast.frozen import frozen
 
 T = TypeVar("T")
 
@@ -26,7 +26,7 @@ Instances = Annotated[
 ]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Page:
     """The part of a list that a request asks for."""
 

@@ -5,6 +5,7 @@ rules are the same; each of them raises CannotRestore with the way out.
 """
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from holdfast.core.backups.fit import too_small
@@ -17,7 +18,6 @@ from holdfast.core.repository.manifest import FILES
 from holdfast.core.repository.method import restore_command
 from holdfast.core.repository.trouble import Failed
 from holdfast.core.repository.work import LATEST
-from holdfast.frozen import frozen
 from holdfast.service.backup_section import UNPACK, writable_mounts
 from holdfast.service.instance_names import service_key, type_of
 from holdfast.service.model import (
@@ -36,7 +36,7 @@ NAMED = 10
 """So many backups are named to somebody who does not know an id: a lost service lists none."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Choice:
     """The `backups` that instances of the `pod` type get, by instance. If one is `for_all`, the
     other instances get their data from the first. `notes` are sentences for the operator."""
@@ -63,7 +63,7 @@ class Choice:
         }
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Beginning:
     """What the instances of a new service begin with, by name, and sentences for the operator."""
 

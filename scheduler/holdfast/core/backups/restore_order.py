@@ -1,6 +1,7 @@
 """Judges the command to restore a backup, before anything stops for it."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 from holdfast.core.backups.checks import BackupChecks, Verdict
 from holdfast.core.backups.choice import Choice, ended_at, in_place
@@ -23,7 +24,6 @@ from holdfast.core.records.restores import WaitingRestore
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec, VolumeKind, backup_task
 
@@ -36,7 +36,7 @@ RETURN_SECONDS = 60.0
 """So long after `snapshot: stop` a server is waited for, so that the check can run beside it."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Restore:
     """All instances that stop, by their `names`, and the `sources` of those that get a backup."""
 

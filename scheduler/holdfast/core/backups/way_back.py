@@ -1,5 +1,7 @@
 """Tells that a restore fails or takes long, and the commands that lead out of it."""
 
+from dataclasses import dataclass
+
 from holdfast.core.backups.give_up import can_give_up, give_up_command
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.homes import former_data, former_replicated
@@ -11,7 +13,6 @@ from holdfast.core.replicated.supply import why_missing
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import STALLED_SECONDS, View
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec, backup_task
 
@@ -22,7 +23,7 @@ RESTORE_TRIES, SERVER_TRIES = 2, 3
 """After so many failures it is not a passing one. Servers may fail until their peers are there."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FailingRestore:
     """`text` has the cause and the `commands` that lead out. If it is `lasting`, nobody should wait
     for it any longer."""

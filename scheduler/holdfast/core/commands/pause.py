@@ -6,13 +6,13 @@ each pod instance, and outlives everything until they are resumed. As in dcos-co
 """
 
 from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
 
 from holdfast.core.errors import NotFound
 from holdfast.core.events import PausePod, ResumePod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 
 PAUSED, PAUSING, RESUMING = "PAUSED", "PAUSING", "RESUMING"
@@ -38,7 +38,7 @@ def step_shown(pod: Pod | None, tasks: Iterable[str], paused: Collection[str]) -
     return PAUSED if each == {PAUSED} else PAUSING
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PauseChange:
     """That tasks of a pod instance, by their short names, are to be paused or resumed.
 

@@ -1,10 +1,10 @@
 """A condition: something that needs a person, or that is under way."""
 
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
 from holdfast.core.conditions.codes import Code, Severity
-from holdfast.frozen import frozen
 
 
 class About(StrEnum):
@@ -42,7 +42,7 @@ class Subject(NamedTuple):
 SCHEDULER, SERVICE, DEFINITION = map(Subject, (About.SCHEDULER, About.SERVICE, About.DEFINITION))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Condition:
     """`since` is when it began, in seconds since the epoch; if no record tells, when this scheduler
     first saw it. `text` says what is wrong, and can be read without the subject. `command` is what

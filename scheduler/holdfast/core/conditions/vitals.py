@@ -1,10 +1,8 @@
 """What the scheduler's process knows of itself, beside the core."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import NamedTuple
-
-from holdfast.frozen import frozen
 
 
 class Failing(NamedTuple):
@@ -38,7 +36,7 @@ class TooFewStandbys(NamedTuple):
     waiting: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Vitals:
     """Times are in seconds since the epoch. `now` is the core's time; None if it is not known.
 

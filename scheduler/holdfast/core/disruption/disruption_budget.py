@@ -1,6 +1,7 @@
 """Disruption budget: at most `max-unavailable` instances of a type may be down at a time."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 
 from immutables import Map
 from sortedcontainers import SortedSet
@@ -8,7 +9,6 @@ from sortedcontainers import SortedSet
 from holdfast.core.disruption.holds import holds
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
-from holdfast.frozen import frozen
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ServiceSpec
 
@@ -20,7 +20,7 @@ Down = Callable[[str], Mapping[str, bool]]
 one that has started again counts until it was ready for `min-ready-secs`."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class BudgetExceeded:
     """Why the instances `taken` must stay: with `down` there would be more than `most` down.
 

@@ -6,7 +6,7 @@ only a yes lets it happen. Nothing of this is stored: a new scheduler asks again
 
 import heapq
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from string import Template
 
@@ -19,7 +19,6 @@ from holdfast.core.records.addresses import values, values_of_one
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.frozen import frozen, replace
 from holdfast.netloc import url_host
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.disruption_section import PEER, POD_INSTANCE
@@ -61,7 +60,7 @@ class DisruptionAction(StrEnum):
     MAINTENANCE = "maintenance"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Disruption:
     """What is to be done, to which tasks of which instance, and why; an answer is for it all."""
 
@@ -75,7 +74,7 @@ class Disruption:
         return type_of(self.pod)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Refused:
     """A stop that is wanted for that `reason`, and that its check has refused `since` then."""
 

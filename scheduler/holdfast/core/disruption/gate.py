@@ -30,7 +30,6 @@ from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import NO_ECHO
 from holdfast.core.tasks.news import News
 from holdfast.core.weakly import weakly
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 
@@ -137,7 +136,7 @@ class StopRequest:
     ahead: Collection[str] = ()  # those of its type that are to stop for the same reason
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Denial:
     """The first rule that forbids a stop, and why."""
 

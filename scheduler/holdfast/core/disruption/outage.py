@@ -1,12 +1,12 @@
 """Tells what a service loses while some of its instances are down, also if no data is lost."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.status import RoleStatus
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, ServiceSpec
 
 
@@ -19,7 +19,7 @@ class Loss(StrEnum):
     LEADER = "leader"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Outage:
     """One loss. With `service_down`, clients are not served until an instance is back."""
 

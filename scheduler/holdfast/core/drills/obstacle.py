@@ -1,8 +1,7 @@
 """Why a drill does not run."""
 
+from dataclasses import dataclass
 from enum import StrEnum
-
-from holdfast.frozen import frozen
 
 
 class Kind(StrEnum):
@@ -14,7 +13,7 @@ class Kind(StrEnum):
     NOT_NOW = "not-now"  # something is open or under way
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Obstacle:
     """`instances` are those that the operator would have to name."""
 

@@ -1,6 +1,7 @@
 """Tells what a drill would do now, and what forbids it. It changes nothing and asks nobody."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 
 from holdfast.core.drills import kinds, rails
 from holdfast.core.drills.obstacle import Kind, Obstacle
@@ -10,7 +11,6 @@ from holdfast.core.errors import Conflict, Invalid, NotFound
 from holdfast.core.events import RunDrill
 from holdfast.core.records.drills import Place
 from holdfast.core.view import View
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.spelling import did_you_mean
 from holdfast.inputs.units import SECONDS
 from holdfast.service.drills.scenarios import longest
@@ -20,7 +20,7 @@ from holdfast.service.model import DrillSpec, DrillsSpec, Fault, Hits
 __all__ = ["Kind", "Obstacle", "Prospect", "prospect"]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Prospect:
     """`words` say what `spec` would do. Its fault ends by itself after `seconds` at the latest; 0
     for one that is over at once, or is work that Holdfast completes. The first of the `obstacles`

@@ -1,16 +1,15 @@
 """All evidence of one service."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 
 from immutables import Map
 
 from holdfast.core.evidence.checks import Checked, Failing, Health, Warned
 from holdfast.core.evidence.volumes import Measured
-from holdfast.frozen import frozen, replace
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Evidence:
     """`listening` is since when reports can arrive; None while the scheduler is not subscribed.
 

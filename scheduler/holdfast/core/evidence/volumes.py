@@ -4,13 +4,12 @@ Each shortage begins at one limit and ends at a lower one, so that it does not c
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
 from holdfast.core.evidence.history import History, Point, growth
-from holdfast.frozen import frozen, replace
 from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_executor.contract.volume_use import NO_SPACE, VolumeState, VolumeUse
 
@@ -60,7 +59,7 @@ class Fault(NamedTuple):
     error: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Measured:
     """All that is known of a volume besides its last use. Times are seconds since the epoch.
 

@@ -1,12 +1,13 @@
 """Identity of the framework for the Mesos master and for ZooKeeper."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
+
 from holdfast.service.admission.admit import Source, require_admission
 from holdfast.service.admission.policy import Policy
 from holdfast.service.model import ServiceSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Framework:
     """What the master and the store are told of it. `web_url` None is the API itself; `region` is
     where pods of its services go that name none. Tasks run as `task_users` alone, if there are any.

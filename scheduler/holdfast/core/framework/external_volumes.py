@@ -5,6 +5,7 @@ definitions that both name a volume share it on purpose, which gets a warning.
 """
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 
 from holdfast.core.records.pods import Pod, Retired, Task
 from holdfast.core.records.stored_service import StoredService
@@ -14,14 +15,13 @@ from holdfast.core.records.writers import (
     unreachable_writers,
 )
 from holdfast.core.uninstall import after_unmount, forget_command, left_mounted
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import shared_with_others, writable_volumes
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import Goal, ServiceSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _WithTarget:
     """The tasks of one service with the definition of another, which may deny `fenced`."""
 

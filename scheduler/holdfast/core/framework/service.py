@@ -5,6 +5,7 @@ would that starts with them.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
@@ -30,7 +31,6 @@ from holdfast.core.updates.update import (
     take_start,
 )
 from holdfast.core.view import View
-from holdfast.frozen import replace
 from holdfast.service.admission.commands import command_ids
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path

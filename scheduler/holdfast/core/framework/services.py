@@ -2,19 +2,19 @@
 
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
 from immutables import Map
 
 from holdfast.core.framework.guard import claims_of
 from holdfast.core.framework.service import HostedService
 from holdfast.core.records.ledger import Ledger
-from holdfast.frozen import frozen
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import task_prefix
 from holdfast.service.model import ServiceSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Noted:
     spec: ServiceSpec
     roles: tuple[str, ...]

@@ -1,14 +1,13 @@
 """Snapshot of all services of a framework for the API."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from math import inf
 
 from holdfast.core.framework.guardrails import classes_in
 from holdfast.core.records.plan import Plan
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.view import View
-from holdfast.frozen import frozen, replace
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.policy.model import NO_POLICY
@@ -16,7 +15,7 @@ from holdfast.service.policy.model import NO_POLICY
 MOST_REMOVED = 100
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FrameworkView:
     """All services at one moment, by name. `hosted` has those that operators added.
 

@@ -1,13 +1,13 @@
 """Checks whether other instances have copies of an instance's data."""
 
 from collections.abc import Container, Mapping
+from dataclasses import replace
 from itertools import islice
 
 from holdfast.core.records.causes import LEFT_TO_PEERS, SHARED, Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import any_plan_tasks, serves
-from holdfast.frozen import replace
 from holdfast.service.model import PodSpec
 
 

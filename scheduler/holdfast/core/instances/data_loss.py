@@ -1,6 +1,7 @@
 """Finds what data a replacement would lose, and requires a confirmation by name."""
 
 from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
 
 from immutables import Map
 
@@ -11,7 +12,6 @@ from holdfast.core.records.contents import has_only_a_part
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import NO_REPLICAS, Replicas
-from holdfast.frozen import frozen, replace
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
@@ -20,7 +20,7 @@ PATIENCE_SECONDS = 600.0
 does not name it so, as those of dcos-commons' clients: a reboot is over by then."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DataLoss:
     """The data on `hostname` that `pod` does without once it is replaced.
 

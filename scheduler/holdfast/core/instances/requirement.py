@@ -1,13 +1,12 @@
 """Requirement: the tasks to start when an offer fits."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Requirement:
     """Tasks of a pod instance to start: `spec` is it under the configuration `config_id`.
 
@@ -27,7 +26,7 @@ class Requirement:
     otherwise: "Requirement | None" = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Reason:
     """Why an instance waits, put into words only when somebody reads it.
 
@@ -55,7 +54,7 @@ class Reason:
         return self.text + (f" (for {max(0.0, now - self.since):.0f} s)" if self.since else "")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class WorkResult:
     """Why the instance waits, if it does, and the tasks of it to start once an offer fits."""
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.policy import FEATURE
 from holdfast.core.records.turns import RunId, mode_of
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.work import Commands, Mode, Work
-from holdfast.frozen import frozen
 from holdfast.service.backup_section import UNPACK
 from holdfast.service.hosted import backup_folder
 from holdfast.service.lost_failures import unsure_steps
@@ -38,7 +37,7 @@ SYSTEM_PATH = ("/usr/local/bin", "/usr/bin", "/bin")
 _PYTHON = ("exec", "python3", "-IS", "-c")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class BackupFacts:
     """What the launch needs of other records than the instance's own; see `Work`.
 

@@ -4,11 +4,11 @@ The ExecutorInfo is stored with the instance, and Mesos keeps it, so it survives
 """
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from functools import lru_cache
 
 from holdfast import __version__
 from holdfast.core.records.pods import Json, Pod
-from holdfast.frozen import frozen
 from holdfast.mesos.parse import parse_labels
 from holdfast.service.changes import pod_changed
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
@@ -22,7 +22,7 @@ _START_OF_0_2_0 = "exec python3 -IS -c "
 """These releases set no labels, and start their executors with different commands."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ExecutorRelease:
     """The version and the features of an executor."""
 

@@ -6,12 +6,12 @@ be killed, the server could not start. This way the server joins the executor, a
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, TypeVar
 
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.placement.difference import Json
 from holdfast.core.records.pods import Pod
-from holdfast.frozen import replace
 from holdfast.mesos import operations
 from holdfast.mesos.parse import parse_labels
 from holdfast.service.model import PodSpec, ResourceSetSpec, TaskSpec, backup_task

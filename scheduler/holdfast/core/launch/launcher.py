@@ -1,6 +1,7 @@
 """Launches pod instances: makes their records, and the operations that start them."""
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 
 from holdfast.core.instances.encryption import as_launched, keys_to_make
 from holdfast.core.instances.replace import CREATE
@@ -22,7 +23,6 @@ from holdfast.core.replicated.attachments import mounts_for
 from holdfast.core.repository.work import Mode
 from holdfast.core.shortage import Signer
 from holdfast.core.tasks.status import STEADY_SECONDS
-from holdfast.frozen import replace
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import executor_id, task_id

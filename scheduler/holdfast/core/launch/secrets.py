@@ -5,11 +5,11 @@ the ExecutorInfo; or the scheduler puts the values into TaskInfo.data when it se
 """
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from holdfast.core.records.pods import Certified, Json, Reservation, Task
 from holdfast.core.shortage import PodSecrets, Signer
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.task_env import Domains, task_host, task_instance_name
 from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES
@@ -25,7 +25,7 @@ COMMON_NAME_MAX = 64
 """RFC 5280 ub-common-name; dcos-commons keeps the end of what is longer."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Needs:
     """The secrets of each pod that has any, and whether certificates are needed, all over a
     service. A change of a `watched` secret starts a plan. Keys of volumes are derived from the

@@ -3,7 +3,7 @@
 import hashlib
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
@@ -27,7 +27,6 @@ from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.core.records.replicated import NO_REPLICAS, REPLICATED_LABEL, Replicas
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.work import Mode
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
 from holdfast.service.model import (
@@ -56,7 +55,7 @@ INFINITE = "Infinity"
 """How a number without bound is written in JSON, which has none (protobuf's JSON mapping)."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class LaunchSettings:
     """What every launch needs to know of the scheduler.
 
@@ -79,7 +78,7 @@ class LaunchSettings:
     runtimes: ServedRuntimes | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Launch:
     """Tasks about to start: the record as it will be, and what their launch is made of.
 

@@ -5,6 +5,7 @@ that it borrows from the agent's free resources, without a reservation.
 """
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
 from holdfast.core.launch.containers import MESOS
 from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
@@ -28,7 +29,6 @@ from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.attachments import mounts_of
 from holdfast.core.storage.claim import RECEIVES
-from holdfast.frozen import frozen
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.instance_names import executor_id, task_id
@@ -46,7 +46,7 @@ WANTED = {"cpus": 1.0, "mem": 2048.0}
 KILL_GRACE_SECONDS = 2
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Extra:
     """The `resources` that an end borrows, with the `port` of a receiver."""
 

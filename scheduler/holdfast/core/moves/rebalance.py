@@ -5,6 +5,7 @@ Each move is tried with the placement that the core uses, after the moves before
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
 from holdfast.core.moves.launch import borrowed
 from holdfast.core.moves.obstacles import obstacle, source_full, source_lost, unreachable_words
@@ -20,7 +21,6 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import size_key
 from holdfast.core.replicated.near_copy import remoteness, too_far
 from holdfast.core.view import View
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import Offer
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Constraint, Operator, PodSpec
@@ -36,7 +36,7 @@ Room = Mapping[tuple[str, str], Free]
 """What earlier moves leave free, by agent id and pre-reserved role."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Proposed:
     """A move between two hosts. It `mends` these rules, or else makes way for a later move."""
 
@@ -46,7 +46,7 @@ class Proposed:
     mends: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Unmended:
     """A rule of a pod type that does not hold after the moves, and why."""
 
@@ -55,7 +55,7 @@ class Unmended:
     why: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Proposal:
     """The `moves` must be ordered in this sequence."""
 
@@ -81,7 +81,7 @@ def propose(view: View, agents: Sequence[Offer]) -> Proposal:
     return Proposal(tuple(moves), tuple(unmended))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Layout:
     """Where the instances are after these moves, and how far each rule is from being true."""
 

@@ -1,10 +1,11 @@
 """Judges a session of a move by what its two tasks have reported. Pure."""
 
+from dataclasses import dataclass, replace
+
 from holdfast.core.records.moves import Move, TransferTask
 from holdfast.core.records.pods import UNCERTAIN
 from holdfast.core.replicated.failover import driver_error
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast_executor.contract import transfer
@@ -21,7 +22,7 @@ FINAL = (*LACKING, transfer.TARGET_FULL, transfer.NOT_EMPTY, transfer.CANNOT_COP
 """Another session with the same two agents would fail in the same way."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Failure:
     """Why a session has failed. `of_target`: another target may do. `final`: this one will not."""
 

@@ -1,6 +1,7 @@
 """Remembers what agents support, and asks each agent once, when it first matters."""
 
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from functools import lru_cache
 
 from holdfast.core.effects import InspectAgent
@@ -8,7 +9,6 @@ from holdfast.core.events import AgentInspected
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.pool import AgentPool
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import LimitsSpec, PodSpec, SeccompSpec
 
@@ -29,7 +29,7 @@ MOST_AGENTS = 10_000
 """What is known of so many agents is kept; the one that was asked first is forgotten first."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Need:
     """Something of svc.yml that an agent must be set up for, and how to do that."""
 
@@ -151,7 +151,7 @@ def about_agent(host: str, refusal: Refusal) -> str:
     return refusal.detail.replace("the agent", f"agent {host}", 1)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Inspection:
     """What an agent told at `at`, or why it is not known; both empty while it is being asked."""
 

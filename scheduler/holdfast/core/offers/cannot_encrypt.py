@@ -1,6 +1,7 @@
 """Leaves out agents whose disks cannot encrypt. Only a launch finds that out: Mesos does not."""
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from holdfast.core.instances.encryption import cannot_encrypt, refused_volumes
 from holdfast.core.offers.unused import give_up
@@ -10,7 +11,6 @@ from holdfast.core.records.contents import discard
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import may_write
-from holdfast.frozen import replace
 from holdfast.service.model import PodSpec
 
 AGAIN_SECONDS = 300.0

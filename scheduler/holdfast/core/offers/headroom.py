@@ -6,6 +6,7 @@ the instance has stopped. Nothing of it is stored.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.agent_features import RULE as AGENT
@@ -16,7 +17,6 @@ from holdfast.core.placement.owner import ExecutorShare, role_for
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation
-from holdfast.frozen import frozen
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import PodSpec
 
@@ -27,7 +27,7 @@ AGAIN_SECONDS = 300.0
 """An instance that was stopped, and found the room gone, is let run for so long."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Heard:
     """What the agent lacked at that time for the instance to be as in `spec`; None for nothing."""
 

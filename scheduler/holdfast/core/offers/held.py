@@ -6,7 +6,7 @@ of a step does not grow with the cluster.
 
 from collections import deque
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from holdfast.core.events import OffersReceived
 from holdfast.core.instances.requirement import Requirement
@@ -15,7 +15,6 @@ from holdfast.core.offers.groups import Grouping
 from holdfast.core.pacing import take
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.records.ledger import Ledger
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import Offer
 
 GROUP = 200
@@ -25,7 +24,7 @@ MOST_RANKED = 500
 """Offers that a step puts in order."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Beside:
     """What must be known when the offers at hand are used.
 

@@ -5,6 +5,7 @@ the master is asked about quotas while instances wait for offers.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from holdfast.core.effects import AskQuotas
 from holdfast.core.events import QuotasTold
@@ -12,7 +13,6 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.placement.evaluate import amounts
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.pods import Pod
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import Quota
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.instance_names import type_of
@@ -50,7 +50,7 @@ class Quotas:
             self.known = event.quotas
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class QuotaLimits:
     """The quotas at one moment, and the service that they limit; read by any thread."""
 

@@ -5,6 +5,7 @@ the role. Whatever the answer is, the instance then starts on the labels that ar
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from holdfast.core.effects import Decline, Relabel
@@ -15,7 +16,6 @@ from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired
-from holdfast.frozen import replace
 from holdfast.mesos import operations
 from holdfast.mesos.messages import NEW_KEY, RESOURCE_ID, Json, Resource
 

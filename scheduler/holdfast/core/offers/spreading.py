@@ -4,13 +4,13 @@ Mesos does not offer all agents at once. Without this, the first offer would dec
 """
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.placement.constraints import Refusal, crowding, first_refusal, preferences
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.index import Peers, values_at
 from holdfast.core.records.ledger import Ledger
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 WAIT_SECONDS = 15.0
@@ -20,7 +20,7 @@ AGAIN_SECONDS = 300.0
 """A wait that began so long ago says nothing about the agents any more."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Seen:
     """An agent that has made an offer."""
 
@@ -30,7 +30,7 @@ class _Seen:
     attributes: Mapping[str, tuple[str, ...]]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Wait:
     """An instance has first looked for a place `since`, in the set of offers with that `number`."""
 

@@ -5,6 +5,7 @@ when an operator named it. What no record explains is kept and reported.
 """
 
 from collections.abc import Iterable
+from dataclasses import dataclass, replace
 from typing import Any
 
 from holdfast.core.effects import DropKey
@@ -26,7 +27,6 @@ from holdfast.core.records.pods import Retired
 from holdfast.core.records.unrecorded import WAY_BACK, newest
 from holdfast.core.records.writers import awaits_unmount, may_write
 from holdfast.core.volumes.quarantined import Quarantined
-from holdfast.frozen import frozen, replace
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
 
@@ -45,7 +45,7 @@ it out of the offers of an agent that is cut off, until it misses that agent aft
 _WHY_DESTROYED = {CauseCode.HALF_COPY: "a half copy", CauseCode.NEVER_STARTED: "where nothing ran"}
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class UnknownResource:
     """Something of a pod instance that no record knows, and what follows from that."""
 

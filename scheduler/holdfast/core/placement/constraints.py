@@ -8,9 +8,9 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from holdfast.core.records.index import Peers, Place, values_at
-from holdfast.frozen import frozen
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import Constraint, Operator
 from holdfast.service.patterns import PatternError, matches
@@ -18,7 +18,7 @@ from holdfast.service.patterns import PatternError, matches
 _NUMBER = re.compile(r"[+-]?[0-9]{1,30}(\.[0-9]*)?([eE][0-9]{1,2})?")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Refusal:
     """Why an agent was not taken: the rule that failed first, and the numbers behind it."""
 

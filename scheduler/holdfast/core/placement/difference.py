@@ -1,14 +1,13 @@
 """Computes the operations that turn an agent's offer into the required reservation."""
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
 from holdfast.core.records.pods import Reservation, Seen, Volume
-from holdfast.frozen import frozen, replace
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
 from holdfast.mesos.scalars import scalar_text
@@ -17,7 +16,7 @@ from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 Json = dict[str, Any]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReservedResources:
     """The reserved resources of a pod instance as messages, ready to be launched on."""
 
@@ -42,7 +41,7 @@ class ReservedResources:
         return parts
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Placement:
     """A pod instance that fits: its reservation, and the messages to get there.
 

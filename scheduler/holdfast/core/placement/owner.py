@@ -1,12 +1,11 @@
 """Whose reservations are: the roles and labels of a service's."""
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 from holdfast.core.records.encryption import ENCRYPTION_LABEL
 from holdfast.core.records.pods import Reservation, Volume
-from holdfast.frozen import frozen
 from holdfast.mesos import messages, operations
 from holdfast.service.model import ANY_ROLE, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
@@ -26,7 +25,7 @@ UNLABELLED = "unlabelled"
 """The owner of what names none."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ExecutorShare:
     """What the executor itself takes, once per pod instance; by default as in dcos-commons."""
 
@@ -49,7 +48,7 @@ def foreign_owner(
     return None if labels.get(SERVICE) == service and owner in framework_ids else owner
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Owner:
     """Whose reservations these are: they carry it as labels. `executor` is its executors' share.
 

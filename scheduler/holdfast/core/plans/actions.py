@@ -1,7 +1,7 @@
 """Decides the next action for one pod instance. Pure: a record and some work in, one action out."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from holdfast.core.launch.executor_release import lacks_in_words
@@ -10,7 +10,6 @@ from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
 from holdfast.core.tasks.cause import how_failed
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
 from holdfast.service.model import Goal, PodSpec
@@ -21,7 +20,7 @@ RELAUNCH = Cause(CauseCode.RELAUNCH, "it is being restarted")
 FOR_BACKUP = Cause(CauseCode.FOR_BACKUP, "its volumes are backed up while it is stopped")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Start:
     """Launch these tasks as soon as an offer fits. `waits_for` ends "it waits until ...".
 
@@ -33,7 +32,7 @@ class Start:
     waits_for: str = "an offer fits"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Stop:
     """Kill these live tasks before anything else."""
 
@@ -41,7 +40,7 @@ class Stop:
     reason: Cause
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Wait:
     """Nothing can be done yet. `until` is a time in seconds since the epoch, when it is known."""
 
@@ -52,7 +51,7 @@ class Wait:
 Move = Start | Stop | Wait | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Work:
     """Some tasks of a pod instance that a plan wants brought to their goal.
 

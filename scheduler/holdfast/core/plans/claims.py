@@ -1,6 +1,7 @@
 """Decides which plan may work on which tasks of a pod instance."""
 
 from collections.abc import Container, Mapping, Sequence, Set
+from dataclasses import dataclass
 from functools import lru_cache
 
 from holdfast.core.disruption.gate import Action
@@ -27,7 +28,6 @@ from holdfast.core.records.plan import AT_WORK, UNDER_WAY, Phase, Plan, Status, 
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import Aim, planned_tasks, turn_status
 from holdfast.core.records.turns import is_check
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, Strategy
 
 _no_orders = lru_cache(maxsize=64)(PlanOverrides)
@@ -36,7 +36,7 @@ Need = tuple[str, str]
 """A `task` or a resource `set` of the pod instance, by name."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Job:
     """The work a step of a plan has with a pod instance."""
 

@@ -11,6 +11,7 @@ and who is down. `moves` decides, and only on a whole picture. `WorkQueue` choos
 import shlex
 import sys
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 
 from sortedcontainers import SortedDict
@@ -68,7 +69,6 @@ from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.readiness import Readiness
-from holdfast.frozen import replace
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, Strategy
 

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from holdfast.core.instances.pod_plans import (
@@ -33,7 +33,6 @@ from holdfast.core.records.step_status import (
 )
 from holdfast.core.records.turns import is_check
 from holdfast.core.tasks.cause import often
-from holdfast.frozen import frozen, replace
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 
@@ -48,7 +47,7 @@ RESTORE = "restore"
 """The beginning of the name of the phase of recovery in which an instance gets a backup's data."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PlanInputs:
     """All that plans are derived from.
 

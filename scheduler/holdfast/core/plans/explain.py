@@ -1,6 +1,7 @@
 """Explains why pod instances wait. The text is made when somebody reads it."""
 
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import overload
 
@@ -16,7 +17,6 @@ from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Pod
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
@@ -27,7 +27,7 @@ RECENT_SECONDS = 24 * 3600.0
 """For so long an agent that has left the cluster may be the one that is missed."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Explanation:
     """Why a pod instance is not running yet: what it waits for, and each agent's first refusal."""
 
@@ -99,7 +99,7 @@ SHOWN_RULES = 3
 """How many of the rules that agents fail are told where there is one line for an instance."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Waiting:
     """Why an instance waits, and the first refusal of each agent by hostname.
 

@@ -5,13 +5,12 @@ definition. Nothing is decided by it.
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 
 from holdfast.core.records.plan import Phase, Status
-from holdfast.frozen import frozen, replace
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Finished:
     """The phases under one configuration, the one with the id `about`.
 

@@ -5,14 +5,14 @@ restarts the whole instance. Other work waits for the operator.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from holdfast.core.launch.executor_release import lacks_for, release_of
 from holdfast.core.records.pods import Pod
-from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Lack:
     """The `features` that the executor lacks, and whether the instance is restarted for them.
 

@@ -5,6 +5,7 @@ only that instance's steps derived anew. Messages of steps are left out; nothing
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from sortedcontainers import SortedDict, SortedSet
@@ -26,7 +27,6 @@ from holdfast.core.plans.derive import (
 )
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import UNDER_WAY, Phase, Plan, Status, Step
-from holdfast.frozen import replace
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PhaseSpec, PlanSpec, Strategy
 

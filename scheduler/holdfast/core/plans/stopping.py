@@ -1,6 +1,7 @@
 """Stops tasks, for an action or because no plan needs them any more."""
 
 from collections.abc import Callable, Container, Iterable
+from dataclasses import replace
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.copies import noting_peers
@@ -16,7 +17,6 @@ from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.step_status import any_plan_tasks
-from holdfast.frozen import replace
 
 UNPLANNED = Cause(CauseCode.UNPLANNED, "no plan needs it any more")
 LEAVING = Cause(CauseCode.DECOMMISSIONED, "it is being decommissioned")

@@ -1,12 +1,11 @@
 """The record of a backup of svc.yml: when it was last made, and restored on trial."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from holdfast.core.records.causes import Cause, cause_from_json, cause_to_json
-from holdfast.frozen import frozen
 
 BACKUPS = "backups/"
 
@@ -48,7 +47,7 @@ class Finding(NamedTuple):
     command: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Trial:
     """The last restore on trial of a backup; `fault` says why it failed, if it did."""
 
@@ -66,7 +65,7 @@ class Seen(NamedTuple):
     elsewhere: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class BackupRecord:
     """A backup by the name of its plan. Times are in seconds since the epoch.
 

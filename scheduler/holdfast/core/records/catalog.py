@@ -1,13 +1,12 @@
 """The listing of a service's backups, as its repositories have them. It is never stored."""
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from holdfast.core.repository import retention
 from holdfast.core.repository.contents import Snapshot, Stored, backups_in
 from holdfast.core.repository.manifest import Manifest
 from holdfast.core.repository.trouble import Trouble
-from holdfast.frozen import frozen, replace
 from holdfast.service.instance_names import type_and_index, type_of
 
 NAMED = 10
@@ -31,7 +30,7 @@ class Place:
         return self.folder.split("/")[2]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Backup:
     """A backup in a repository. Its properties are described at `Stored`."""
 
@@ -81,7 +80,7 @@ class Backup:
         return (self.name, self.instance) == (other.name, other.instance)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Unread:
     """A part of a repository that may have backups which are not listed. `why` has the cause and
     the way out. `instance` is "" if they may be of any instance."""
@@ -92,7 +91,7 @@ class Unread:
     instance: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Found:
     """The complete `backups` and the `incomplete` ones, the latest first. It proves that a backup
     does not exist only if nothing is `unread`. `folders` are those that exist and were read."""

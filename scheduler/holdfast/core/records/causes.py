@@ -5,10 +5,9 @@ codes are stored: none is ever changed or reused, and a new one needs a new form
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
-
-from holdfast.frozen import frozen
 
 
 class CauseCode(StrEnum):
@@ -79,7 +78,7 @@ OF_MOVES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
 """A record with such a code requires the feature `moves`."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Cause:
     """`subject` is the id or name that the code refers to, where a decision needs it."""
 

@@ -1,10 +1,11 @@
 """Tells from its record what a retired volume holds. `work/last_copy.py` builds on this."""
 
+from dataclasses import replace
+
 from holdfast.core.records.causes import KEPT, Cause, CauseCode
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Volume
-from holdfast.frozen import replace
 from holdfast.service.model import VolumeKind
 
 

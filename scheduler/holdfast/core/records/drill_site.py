@@ -1,13 +1,12 @@
 """What the scheduler's process has for drills. It is not stored."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from holdfast.frozen import frozen
 from holdfast.service.model import Fault
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillSite:
     """`playground` has the faults that a playground can be asked for, each with "" or with why it
     cannot cause it; None on any other cluster. `has_successor` says that a standby waits, or that

@@ -4,11 +4,11 @@ Times are seconds since the epoch, and None for what has not happened.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 
 from holdfast.codec import Codec
 from holdfast.core.records.failures import LastFailure
-from holdfast.frozen import frozen
 from holdfast.service.model import DrillSpec
 
 DRILLS = "drills/"
@@ -48,7 +48,7 @@ class Check(StrEnum):
     DATA = "data"  # each acknowledged write was read back
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Finding:
     """The outcome of a check. A check that does not apply, or was not reached, has none."""
 
@@ -74,14 +74,14 @@ class Happening(StrEnum):
     ENDED = "ended"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Moment:
     at: float
     kind: Happening
     text: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Writes:
     """The numbers from `first` to `last`, which were acknowledged between `began` and `ended`."""
 
@@ -95,7 +95,7 @@ class Writes:
         return self.last - self.first + 1
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Place:
     """The executor of an instance, and those of its tasks that a drill is concerned with."""
 
@@ -106,7 +106,7 @@ class Place:
     task_ids: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Writer:
     """One job of the probe that writes. Its executor last reported when it was `heard`.
 
@@ -122,7 +122,7 @@ class Writer:
     failure: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Before:
     """How a task had failed before the drill hit it."""
 
@@ -133,7 +133,7 @@ class Before:
     failed: LastFailure | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillRun:
     """One run of the drill `spec`, which `words` describes. `by` is who ordered it.
 

@@ -4,11 +4,10 @@ Each encrypted volume has a key of its own, which is known by the volume's id.
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, OMIT_NONE, Codec
-from holdfast.frozen import frozen
 
 FEATURE = "encryption"
 
@@ -17,7 +16,7 @@ ENCRYPTION_LABEL = "encryption"
 OWN, SECRET = "own", "secret:"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Encryption:
     """The key of a volume is derived from that `secret`; without one, the scheduler has made it.
 
@@ -52,7 +51,7 @@ def encryption_in(labels: Mapping[str, str]) -> Encryption | None:
     return Encryption("" if label == OWN else label.removeprefix(SECRET))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class KeyState:
     """The key of a volume of that `service`, as the scheduler keeps it.
 
@@ -77,7 +76,7 @@ class KeyState:
         return self.shredded and not self.uncopied and not self.copying
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Keys:
     """The keys that are `known`, by volume id.
 

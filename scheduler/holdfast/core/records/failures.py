@@ -1,11 +1,11 @@
 """The last failure of a task, kept over its relaunches."""
 
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, Codec
-from holdfast.frozen import frozen
 
 FORGOTTEN_SECONDS = 24 * 3600.0
 """After so long without a failure the next one is counted as the first."""
@@ -28,7 +28,7 @@ class FailureKind(StrEnum):
     OTHER = "other"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class LastFailure:
     """How a task failed last, at `at`: its `kind`, and its cause in words.
 

@@ -4,17 +4,17 @@ After its failover timeout a framework goes on under a new id, on volumes that a
 one before. So none of them is ever forgotten.
 """
 
+from dataclasses import dataclass
 from typing import Annotated
 
 from pydantic import Field
 
 from holdfast.codec import Codec
-from holdfast.frozen import frozen
 
 FRAMEWORK_PATH = "framework"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FrameworkIds:
     """`current` is None before the first subscription; `former` are those it had, oldest first."""
 

@@ -6,11 +6,11 @@ stored in one transaction with what the command changed. Values of parameters ar
 
 from collections import deque
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
 from holdfast.codec import Codec
 from holdfast.core.effects import Journalled, Reply
 from holdfast.core.errors import Outcome
-from holdfast.frozen import frozen
 
 KEPT = 500
 TEXT_LENGTH = 1000
@@ -26,7 +26,7 @@ STORED_STATUS = {
 """The number that stands for each outcome in a stored entry."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Entry:
     """One command. `what` names verb, target, phase, step, and parameters without values."""
 

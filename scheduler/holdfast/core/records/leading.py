@@ -1,11 +1,11 @@
 """The records about leaders that stop: the order of an update, and the latest switchovers."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
 from holdfast.codec import Codec
-from holdfast.frozen import frozen
 from holdfast.releases import REQUIRES
 
 UPDATE_ORDER_PATH = "update-order"
@@ -15,7 +15,7 @@ MOST_SWITCHOVERS = 10
 """So many are kept, besides those that are under way."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class UpdateOrder:
     """The instances that the update to the configuration `about` takes `last`, in that order.
 
@@ -32,7 +32,7 @@ class SwitchoverState(StrEnum):
     FAILED = "failed"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Switchover:
     """The instance `former` hands the lead of `endpoint` to one of the `candidates`.
 
@@ -66,7 +66,7 @@ class Switchover:
         return f"{self.former} hands the lead of {self.endpoint} to {' or '.join(self.candidates)}"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SwitchoverLog:
     """The latest switchovers of a service, the oldest first."""
 

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from immutables import Map
@@ -62,7 +63,6 @@ from holdfast.core.records.uninstall import (
     holding_path,
 )
 from holdfast.core.records.unrecorded import Unrecorded, newest
-from holdfast.frozen import replace
 from holdfast.service.changes import pod_changed, running_part
 from holdfast.service.encode import pod_config_id, to_json
 from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of

@@ -1,13 +1,14 @@
 """The records of machines under maintenance: accepted windows, and hosts an operator closed."""
 
+from dataclasses import dataclass, replace
+
 from holdfast.codec import Codec
-from holdfast.frozen import frozen, replace
 
 LEAD_SECONDS = 300.0
 """For so long before its window begins an agent counts as going down."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Window:
     """The master was told that the agent may be taken down from `start` to `end`.
 
@@ -36,7 +37,7 @@ class Window:
         return not before and not after
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Answered:
     """What the master was told last about an agent; `refusal` is empty when it was yes."""
 
@@ -49,7 +50,7 @@ def window_path(agent_id: str) -> str:
     return f"windows/{agent_id}"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Cordon:
     """An operator services the host since `at`: what is there is stopped, nothing starts there."""
 

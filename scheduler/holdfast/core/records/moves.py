@@ -1,7 +1,7 @@
 """The records of moves: an instance goes to another agent with its data, or a host is emptied."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Annotated, Any
 
@@ -15,7 +15,6 @@ from holdfast.core.records.encode import (
 )
 from holdfast.core.records.pods import DEAD, UNCERTAIN, Pod, Reservation
 from holdfast.core.records.replicated import FEATURE
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 
@@ -56,7 +55,7 @@ BEFORE_SWITCH = frozenset(
 ENDED = frozenset({MovePhase.DONE, MovePhase.FAILED, MovePhase.CANCELLED})
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TransferTask:
     """The task at one end of a transfer, in its `state` `since` then.
 
@@ -78,7 +77,7 @@ class TransferTask:
         return self.state not in DEAD and self.state not in UNCERTAIN
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Session:
     """One try to copy: a receiver that listens at `port`, then a sender. Both end together.
 
@@ -104,7 +103,7 @@ class Session:
         return replace(self, sender=task)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Move:
     """The last move of the instance `pod`, which is in its `phase` `since` then.
 
@@ -176,7 +175,7 @@ class Move:
         return replace(self, session=self.session and replace(self.session, over=True))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class MoveWait:
     """What a move waits for, and by host why agents do not fit. It is not stored.
 
@@ -189,7 +188,7 @@ class MoveWait:
     since: float = 0.0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Evacuation:
     """An operator empties the host since `at`: its instances move away, and no new one comes."""
 

@@ -5,19 +5,18 @@ as in dcos-commons (PlansQueries).
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from typing import Annotated, Any
 
 from holdfast.codec import OMIT_EMPTY, Codec, SortedSet
 from holdfast.core.errors import Outcome
 from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.frozen import frozen, replace
 from holdfast.releases import REQUIRES
 
 AFTER_REBUILD = "the records were rebuilt, and nobody has typed `holdfast plan resume recovery` yet"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Canary:
     """The canaries of a phase: its first steps not yet done, and how many were let go."""
 
@@ -29,7 +28,7 @@ class Canary:
         return self.steps[self.released :]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PlanOverrides:
     """The operators' word on one plan.
 

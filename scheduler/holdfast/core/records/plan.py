@@ -4,9 +4,9 @@ The statuses and their aggregation follow dcos-commons, so that its tools read t
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.service.model import Strategy
 
 ONE_BY_ONE = (Strategy.SERIAL, Strategy.SERIAL_CANARY)
@@ -32,7 +32,7 @@ UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
 AT_WORK = frozenset({Status.PREPARED, Status.STARTING, Status.STARTED})
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Step:
     """Some tasks of one pod instance brought to their goal together.
 
@@ -48,7 +48,7 @@ class Step:
     held: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Phase:
     """Steps taken up in an order. An interrupted phase takes up no more of them.
 
@@ -96,7 +96,7 @@ class Phase:
         return tuple(open_[:held_from])
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Plan:
     """Phases taken up in an order. `errors` are why the service asked for cannot be the target, or
     why the run of a backup has failed.

@@ -5,7 +5,7 @@ before the call that acts on it is sent.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Annotated, Any
 
@@ -16,7 +16,6 @@ from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.groups import Group, group_of
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     ANY_ROLE,
@@ -50,7 +49,7 @@ NEVER_STARTED = frozenset({TaskState.DROPPED, TaskState.ERROR})
 """The task was refused before any of its code ran."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Volume:
     """A persistent volume of a pod instance. `id` is its persistence id, unique for ever.
 
@@ -97,7 +96,7 @@ class Volume:
         return VolumeSpec(self.path, int(self.size_mb), self.kind, profiles, encryption=encryption)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Port:
     """A port given to a task of the pod instance; tasks of one resource set share its ports.
 
@@ -110,7 +109,7 @@ class Port:
     on_host: bool = True
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Seen:
     """What of a reservation was on offer before its last change, so that it surely exists.
 
@@ -134,7 +133,7 @@ class Seen:
         )
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Reservation:
     """What a pod instance holds on one agent.
 
@@ -224,7 +223,7 @@ class Reservation:
         return {p.name: p.number for p in self.ports if p.task == task}
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Certified:
     """What a task was launched with: when its certificates end, in seconds since the epoch, and the
     id of whoever signed them."""
@@ -246,7 +245,7 @@ class Mount(StrEnum):
     """The container is gone, and the end of the task is still to be reported."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Task:
     """The last launch of one task of a pod instance, and what became of it.
 
@@ -317,7 +316,7 @@ class Task:
         return self.running and self.proving is None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class BackupSource:
     """The data that an instance begins with: a `snapshot`, made by a `backup` of svc.yml.
 
@@ -343,7 +342,7 @@ NO_SOURCES: Mapping[str, BackupSource] = Map()
 """Of a service whose instances all begin with EMPTY volumes."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Home:
     """Where an instance served before a restore. It returns there if it is `preferred`, and waits a
     while for that agent if it is `awaited`."""
@@ -355,7 +354,7 @@ class Home:
     preferred: bool = True
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Predecessor:
     """Where the instance was that another one takes over from.
 
@@ -369,7 +368,7 @@ class Predecessor:
     home: Annotated[Home | None, OMIT_EMPTY] = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Origin:
     """Where an instance served before it moved."""
 
@@ -377,7 +376,7 @@ class Origin:
     hostname: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Pod:
     """One pod instance.
 
@@ -479,7 +478,7 @@ class Pod:
         )
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Retired:
     """What a pod instance has left behind: its volumes are kept until destroyed by name.
 
@@ -510,7 +509,7 @@ class Retired:
         return group_of(self.former.type, self.reason, self.at)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DestroyIntent:
     """An operator's word that the volume `volume_id` may be destroyed.
 

@@ -1,9 +1,9 @@
 """The operator's policy as a scheduler has it, and the record that outlasts its file."""
 
+from dataclasses import dataclass, replace
 from typing import Any
 
 from holdfast.codec import Codec
-from holdfast.frozen import frozen, replace
 from holdfast.releases import REQUIRES
 from holdfast.service.policy.model import NO_POLICY, SitePolicy
 
@@ -11,7 +11,7 @@ POLICY_PATH = "policy"
 FEATURE = "guardrails"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PolicyText:
     """The `text` of the last valid file, and the absolute path that it was read from."""
 
@@ -27,7 +27,7 @@ def policy_to_json(kept: PolicyText) -> dict[str, Any]:
     return {**POLICY_TEXT.to_json(kept), REQUIRES: [FEATURE]}
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PolicyInForce:
     """`site` was read from the `file`. `trouble` says why the file of `--policy` is not in force
     as it is now, `since` that time; "" if it is."""

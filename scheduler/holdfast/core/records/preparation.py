@@ -6,13 +6,13 @@ Without that proof, the work counts as done.
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Left
 from holdfast.core.records.step_status import planned_tasks
-from holdfast.frozen import replace
 
 
 def on_data(ledger: Ledger, pod: Pod, left: Left | None = None) -> Pod:

@@ -1,12 +1,13 @@
 """Record of former replacements, which limits and disasters depend on."""
 
+from dataclasses import dataclass, replace
+
 from holdfast.codec import Codec
-from holdfast.frozen import frozen, replace
 
 HOUR = 3600.0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReplacementHistory:
     """`replacements` are the times (seconds since the epoch) of those by policy in the last hour
     and of the last one; `disaster` since when there is one, `ended` when the last was over."""

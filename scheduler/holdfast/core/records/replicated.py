@@ -1,7 +1,7 @@
 """The records of replicated volumes, and what was last seen of their storage."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from typing import Annotated, Any
 
 from immutables import Map
@@ -16,7 +16,6 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import ImageState, PoolState
-from holdfast.frozen import frozen, replace
 from holdfast.releases import REQUIRES
 from holdfast.service.instance_names import type_of
 
@@ -29,7 +28,7 @@ REPLICATED_LABEL = "holdfast_replicated"
 FOUND = Cause(CauseCode.REBUILT, "the storage knows of a later use than the records")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Left:
     """Why and when a volume lost its instance, and what that needs in order to return to it.
 
@@ -47,7 +46,7 @@ class Left:
     interim: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReplicatedVolume:
     """A volume of the instance `pod` in the class `storage`, ordered `at` that time.
 
@@ -91,7 +90,7 @@ class ReplicatedVolume:
         return group_of(type_of(self.pod), left.reason, left.at) if left else None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Trouble:
     """A request has failed `since` then, the last time in this way."""
 
@@ -100,7 +99,7 @@ class Trouble:
     since: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StorageSeen:
     """What this scheduler knows of one class. It is not stored.
 
@@ -119,7 +118,7 @@ class StorageSeen:
     unusable: Map[str, float] = field(default_factory=Map)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Replicas:
     """All that is known of a service's replicated volumes at one moment.
 

@@ -6,10 +6,9 @@ from dataclasses import dataclass, field
 from immutables import Map
 
 from holdfast.core.records.pods import BackupSource
-from holdfast.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class WaitingRestore:
     """A command that has no final answer yet. It would stop the instances with these `names`, and
     counts `until` that time, unless it is repeated."""
@@ -19,7 +18,7 @@ class WaitingRestore:
     until: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RestoreResult:
     """How the `task` of a restore has ended `at` that time, in the reservation with that id."""
 

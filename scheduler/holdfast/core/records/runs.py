@@ -5,11 +5,11 @@ Release 0.3.0 ignores them, so they require no feature.
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, Codec
-from holdfast.frozen import frozen
 from holdfast.service.instance_names import type_and_index
 
 RUNS, RESULTS = "backup-runs/", "backup-results/"
@@ -45,7 +45,7 @@ class ResultCode(StrEnum):
         return self in (ResultCode.MADE, ResultCode.VERIFIED)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Result:
     """What an instance has done in the `run` with that number.
 
@@ -70,7 +70,7 @@ class Result:
     caveats: Annotated[int, OMIT_EMPTY] = 0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InstanceResults:
     """The results of an `instance` in the last runs of a `plan`, the oldest first.
 
@@ -102,7 +102,7 @@ class InstanceResults:
         return max(0.0, self.good.ended - self.good.began) if self.good else None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Run:
     """A run of the first `count` instances, or `only` of one, which may verify a `backup_id`.
 
@@ -135,7 +135,7 @@ class Suspension(StrEnum):
     STOP = "stop"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RunLog:
     """The last runs of a `plan`, the oldest first. The schedule's next time is its first after
     `due_from`, unless it is `suspended`."""

@@ -1,16 +1,16 @@
 """The sizes that were ordered for volumes, beyond what svc.yml asks for."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from holdfast.frozen import frozen
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 SIZES_PATH = "sizes"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class OrderedSize:
     """The least size of a volume, in MB, as ordered at that time (seconds since the epoch).
 

@@ -6,12 +6,11 @@ gives no order by starting: that file may be meant for another service.
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Any
 from urllib.parse import quote
 
-from holdfast.frozen import frozen, replace
 from holdfast.releases import REQUIRES
 from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id, from_json, to_json
@@ -27,7 +26,7 @@ MOST_ORDERED = 20
 """Definitions that are remembered of each."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SchedulerStart:
     """A scheduler as it was started.
 

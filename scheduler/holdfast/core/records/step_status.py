@@ -1,12 +1,12 @@
 """Computes the status of a pod instance's tasks on the way to their goals."""
 
 from collections.abc import Collection, Container, Iterable
+from dataclasses import dataclass
 from typing import Protocol
 
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Task
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, TaskSpec
 
@@ -24,7 +24,7 @@ class SameConfig(Protocol):
     def __call__(self, config_id: str, task: str | None = None, /) -> bool: ...
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Aim:
     """What counts as done: `same_config` under which configuration, `run` in which run.
 

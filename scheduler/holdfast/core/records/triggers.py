@@ -1,13 +1,12 @@
 """The record of a plan that starts by itself: what it still has to do, and its latest run."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
 from holdfast.codec import Codec
 from holdfast.core.records.runs import Suspension
-from holdfast.frozen import frozen
 from holdfast.releases import REQUIRES
 
 TRIGGERS = "triggers/"
@@ -31,7 +30,7 @@ class RunState(StrEnum):
     STOPPED = "stopped"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PlanRun:
     """One run. Its `number` is that in the overrides of the plan, which have its progress.
 
@@ -53,7 +52,7 @@ class PlanRun:
     timed_out_at: float = 0.0
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TriggerRecord:
     """Times are seconds since the epoch, and 0 for what is not so.
 

@@ -5,17 +5,16 @@ is stored, and `Task.run` tells what it was for.
 """
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from holdfast.core.records.pods import BackupSource, Pod, Task
 from holdfast.core.repository.work import Mode
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Turn:
     """The `task` is launched once, as of that `run`, with these `parameters` in its environment.
 

@@ -4,12 +4,12 @@
 on. What was held when it began has a record each, so that the plan can be told again after a crash.
 """
 
+from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
 from pydantic import Field
 
 from holdfast.codec import Codec
-from holdfast.frozen import frozen
 from holdfast.state.store import LAST_RECORD
 
 UNINSTALLING_PATH = LAST_RECORD
@@ -41,7 +41,7 @@ class Left(NamedTuple):
     owner: str | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Uninstalling:
     """How far it is: `deregistering` once nothing is held any more, `done` when all is wiped.
 
@@ -55,7 +55,7 @@ class Uninstalling:
     left: tuple[Left, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class HeldReservation:
     """What one reservation held when the uninstall came to it; `id` is that of its `Retired`."""
 

@@ -6,17 +6,17 @@ or an operator confirms that it has stopped. A volume whose driver fences needs 
 """
 
 from collections.abc import Container, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from holdfast.core.records.pods import Mount, Pod, Retired, Task
 from holdfast.core.records.stored_service import Records
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Writer:
     """The `tasks`, by id, of the instance `pod` that may write to `volumes` from `hostname`.
 

@@ -1,7 +1,7 @@
 """Makes one decision for each failed pod instance."""
 
 from collections.abc import Collection, Container, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import islice
@@ -12,7 +12,6 @@ from holdfast.core.instances.copies import only_copy
 from holdfast.core.records.overrides import AFTER_REBUILD
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
 from holdfast.core.recovery.failure import Failure, FailureCause
-from holdfast.frozen import frozen, replace
 from holdfast.service.model import PodSpec
 
 EMPTY = "starts it elsewhere with an EMPTY volume"
@@ -31,7 +30,7 @@ class Choice(StrEnum):
     ASK = "ask the operator"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RecoveryDecision:
     """The decision about a pod instance that failed at `since`, and why.
 
@@ -53,7 +52,7 @@ class RecoveryDecision:
         return f"{self.pod}: {self.choice}: {self.reason}"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RecoveryInputs:
     """What decisions depend on besides the policy.
 

@@ -1,12 +1,12 @@
 """Finds out which pod instances have failed, how, and since when."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.maintenance import Window
 from holdfast.core.records.pods import Pod
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec
 
@@ -36,7 +36,7 @@ class FailureCause(StrEnum):
     """Its place is in reach, but an unreachable task may still write to its external volume."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Failure:
     """A pod instance without any task that runs, though one should. `since`: seconds, epoch.
 

@@ -1,13 +1,13 @@
 """Proposes the commands that fix what is broken."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.volumes.proposed import ProposedGrowth
-from holdfast.frozen import frozen
 
 REPLACE_POD = "pod replace"
 FAIL_OVER = "pod failover"
@@ -15,7 +15,7 @@ CONTINUE_PLAN = "plan continue"
 GROW_VOLUME = "volumes grow"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ProposedCommand:
     """One order, such as `pod replace etcd-0`, and why."""
 

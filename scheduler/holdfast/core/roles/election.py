@@ -7,13 +7,11 @@ withheld, and an operator is told. All functions return a new `Election`; times 
 
 import math
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import TypeVar
 
 from immutables import Map
-
-from holdfast.frozen import frozen, replace
 
 T = TypeVar("T")
 
@@ -34,7 +32,7 @@ PROVEN_SECONDS = 60.0
 """A former leader that follows for so long while its readiness check passes is like any other."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Answer:
     """What a task said. `leads` is None if it did not answer. `ready` is False while it starts or
     is being stopped, True if its readiness check has passed, and None if it has no such check."""
@@ -53,7 +51,7 @@ class Standing(IntEnum):
     PROVEN = 2
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Seen:
     """What is known of the running task of an instance.
 
@@ -80,7 +78,7 @@ class Seen:
         return self.leads and not self.silent
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Election:
     """What is known of an endpoint.
 

@@ -1,15 +1,15 @@
 """The role of an endpoint, as the decisions on stops and switchovers need to know it."""
 
 from collections.abc import Callable, Container
+from dataclasses import dataclass
 
 from holdfast.core.roles.election import Election, Seen, Standing
-from holdfast.frozen import frozen
 
 FRESH_SECONDS = 5.0
 """An older answer is no evidence: instances are asked once a second, and get 3 s to answer."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Role:
     """Who leads an endpoint of the pod type `pod`.
 
@@ -30,7 +30,7 @@ class Role:
     followers: Container[str] = frozenset()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Saying(Container[str]):
     """The instances whose answer is fresh at that time, and passes the test."""
 

@@ -1,12 +1,10 @@
 """The leader of an endpoint, as the API, notifications and the log show it."""
 
 from collections.abc import Mapping
-from dataclasses import field
-
-from holdfast.frozen import frozen
+from dataclasses import dataclass, field
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RoleStatus:
     """`leader` gets the clients. `withheld` say that they lead, and get none. `elected` had the
     clients last. `since` is when the leader, or whether it is disputed, last changed. `silent` are

@@ -2,6 +2,7 @@
 kinds."""
 
 import re
+from dataclasses import dataclass, replace
 
 from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.causes import Cause, CauseCode, reported
@@ -11,7 +12,6 @@ from holdfast.core.repository.trouble import Trouble
 from holdfast.core.storage.faults import Fault, error_in
 from holdfast.core.tasks.missing import not_started, with_remedy
 from holdfast.core.tasks.normal_end import normal_end
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import (
     OVER_MEMORY,
@@ -202,7 +202,7 @@ def with_trouble(failed: LastFailure, status: TaskStatus) -> LastFailure:
     return replace(failed, trouble=int(code))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class InstanceCause:
     """Why a pod instance does not serve, or did not: what `failed` of its `task`.
 

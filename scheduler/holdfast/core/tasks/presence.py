@@ -5,9 +5,9 @@ another ZooKeeper: subscribed as new, it would run a second time, on empty volum
 """
 
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, POD, RESOURCE_ID, SERVICE, UNLABELLED
-from holdfast.frozen import frozen
 from holdfast.mesos.messages import Held, Presence, Resource
 from holdfast.service.model.services import own_role
 
@@ -17,7 +17,7 @@ MOST_TOLD = 10
 """Pod instances: of so many it is told what is reserved for them."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Claim:
     """What Mesos has of the service under one framework id, in words.
 

@@ -4,6 +4,7 @@ The record of a task stays ready: plans and recovery do not act on a check that 
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from holdfast.core import events as ev
 from holdfast.core.evidence.checks import (
@@ -20,7 +21,6 @@ from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_
 from holdfast.core.tasks.encryption import note_encryption, note_policy
 from holdfast.core.tasks.readiness import health_check_of
 from holdfast.core.tasks.volume_faults import note_state
-from holdfast.frozen import replace
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.replicated import mounted_epochs
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState

@@ -3,6 +3,7 @@
 import json
 import math
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
 
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.records.causes import DRAINED, Cause
@@ -17,7 +18,6 @@ from holdfast.core.tasks.cause import (
     message_of,
     with_trouble,
 )
-from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.model import Goal, PodSpec, TaskSpec
@@ -33,7 +33,7 @@ LARGEST = 700.0
 """The natural logarithm of a number that a float can still hold."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CrashBackoff:
     """The pauses after failures, in seconds: the `first`, each `factor` times longer, at `most`.
 

@@ -3,6 +3,7 @@
 import heapq
 import math
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from functools import partial
 
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
@@ -33,7 +34,6 @@ from holdfast.core.tasks.status import CrashBackoff, pod_after
 from holdfast.core.tasks.transfers import move_after, note_current, note_missed_receiver
 from holdfast.core.tasks.unsettled import other_unsettled_tasks, unsettled_tasks
 from holdfast.core.tasks.volume_faults import note_missing
-from holdfast.frozen import replace
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.instance_names import executor_id

@@ -5,6 +5,7 @@ Nothing can be lost where nothing was placed or ran, whatever the last definitio
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from holdfast.core.records.kept_kind import with_kept_kind
 from holdfast.core.records.ledger import Ledger
@@ -13,7 +14,6 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import as_all_are
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.volumes.taken import taken_disk
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.problems import Problem
 from holdfast.service.admission.admit import Former, Source, admit
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
@@ -23,7 +23,7 @@ from holdfast.service.policy.limits import Taken
 from holdfast_executor.contract.replicated import replicated_ids
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Existing:
     """What there is of a service, whatever its definition, `target`, asks for.
 

@@ -5,7 +5,7 @@ services needs no such record: it has its svc.yml and its variables.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, Codec
@@ -14,7 +14,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.records.starts import SchedulerStart, same
 from holdfast.core.updates.update import file_id
-from holdfast.frozen import frozen, replace
 from holdfast.releases import REQUIRES
 from holdfast.service.encode import config_id
 from holdfast.service.settings.present import PresentSettings
@@ -24,7 +23,7 @@ FEATURE = "kept-settings"
 _OF_THE_SCHEDULER = "FRAMEWORK_"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SettingsRecord:
     """The `settings` of the configuration `config`.
 

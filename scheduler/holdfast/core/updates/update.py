@@ -1,6 +1,7 @@
 """Gives a service another definition: by order, or since a scheduler starts with a changed one."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass, replace
 
 from holdfast.core.errors import Outcome
 from holdfast.core.instances.availability import never_started
@@ -12,7 +13,6 @@ from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
 from holdfast.core.updates.guardrails import lost_spread
 from holdfast.core.updates.images import as_started, unproven_images
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.problems import Problem
 from holdfast.service.admission.admit import Source
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
@@ -80,7 +80,7 @@ def _listed(problems: Iterable[Problem]) -> tuple[str, ...]:
     return tuple(f"{problem.path}: {problem.message}" for problem in problems)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class UpdateAnswer:
     """The answer to an operator's command to update."""
 
@@ -151,7 +151,7 @@ def _settled(ledger: Ledger) -> tuple[()]:
     return ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class StartResult:
     """What came of a start: a line for the log, empty when there is nothing to tell.
 

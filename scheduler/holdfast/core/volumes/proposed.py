@@ -1,11 +1,9 @@
 """A volume that is to grow once an operator agrees."""
 
-from dataclasses import field
-
-from holdfast.frozen import frozen
+from dataclasses import dataclass, field
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ProposedGrowth:
     """A volume of a pod instance that is to grow to `size_mb` once an operator agrees."""
 

@@ -1,11 +1,10 @@
 """Reserved resources that no record explains."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 
-
-@frozen
+@dataclass(frozen=True, slots=True)
 class Quarantined:
     """Something reserved for our role that no record explains. It is kept and reported.
 

@@ -1,17 +1,17 @@
 """Tells what moves still need of a host, and how far it is emptied."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
 from holdfast.core.view import View
 from holdfast.core.work.last_copy import last_copies
 from holdfast.core.work.replicated import is_replicated
-from holdfast.frozen import frozen
 from holdfast.service.instance_names import type_and_index
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Emptying:
     """The instances that are still `there`, and why those of them have `failed` that do not move.
 

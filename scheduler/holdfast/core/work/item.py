@@ -1,8 +1,7 @@
 """One piece of long work, and its numbers in words."""
 
+from dataclasses import dataclass
 from enum import StrEnum
-
-from holdfast.frozen import frozen
 
 
 class Unit(StrEnum):
@@ -10,7 +9,7 @@ class Unit(StrEnum):
     STEPS = "steps"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class WorkItem:
     """Work of that `kind` for the `plan` that shows it. `name` is that of a backup or of the plan.
 

@@ -1,6 +1,7 @@
 """Describes how far each move is, from its record and the reports of its sender."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from holdfast.core.instances.availability import is_recent
 from holdfast.core.instances.data_loss import duration
@@ -12,7 +13,6 @@ from holdfast.core.view import STALLED_SECONDS as START_SECONDS
 from holdfast.core.view import View
 from holdfast.core.work.item import Unit, WorkItem, size
 from holdfast.core.work.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
-from holdfast.frozen import frozen
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import transfer
 
@@ -28,7 +28,7 @@ _AFTER_FIRST_PASS = {
 }
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Copied:
     """The sender's `stage` has `done` so many bytes of the `total`. Until the sender tells one, the
     total is `estimated` from the use of the volumes. `pause` is the expected time of the last pass

@@ -1,15 +1,15 @@
 """Tells what the storage of replicated volumes loses with machines that are taken down."""
 
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 
 from holdfast.core.replicated.near_copy import host_of
 from holdfast.core.storage.state import HostCopy, PoolState
 from holdfast.core.view import View
 from holdfast.core.work.replicated import fresh_pool, storages
-from holdfast.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class _Named:
     """A machine of which only the name is known. That is often its address."""
 

@@ -5,9 +5,9 @@ it happens, by `engine.command` and `secrets.store`.
 """
 
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 from enum import Enum, auto
 
-from holdfast.frozen import frozen
 from holdfast.inputs.problems import Problem
 from holdfast.service.admission.commands import Key, command_ids, scheduler_commands
 from holdfast.service.admission.guardrails import guardrail_problems
@@ -34,7 +34,7 @@ class Source(Enum):
     """A user of the API, for one of many services. Paths of secrets start with its folder."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Former:
     """The service that gets the definition.
 

@@ -8,9 +8,9 @@ import hashlib
 import re
 import shlex
 from collections.abc import Iterator
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.service.model import DrillSpec, ServiceSpec
 from holdfast.service.redact import looks_secret, without_logins
 
@@ -29,7 +29,7 @@ class Key(StrEnum):
     DRILL_UNDO = "drills.undo"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SchedulerCommand:
     """A command, after Mustache tags were filled in, and the key that it is written under."""
 

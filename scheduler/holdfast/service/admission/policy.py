@@ -1,12 +1,13 @@
 """What the operator who starts a scheduler allows definitions to do."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
+
 from holdfast.service.admission.commands import SchedulerCommand, digest, scheduler_commands
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import SitePolicy
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Policy:
     """Tasks run only as `task_users`, if there are any.
 

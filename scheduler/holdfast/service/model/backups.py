@@ -2,10 +2,8 @@
 
 import re
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
-
-from holdfast.frozen import frozen
 
 
 class SnapshotMode(StrEnum):
@@ -20,7 +18,7 @@ class SnapshotMode(StrEnum):
     STORAGE = "storage"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class BackupSpec:
     """What a task does that backs up its pod instance besides running its command.
 

@@ -1,9 +1,9 @@
 """An item of `uris` that is proven and cached."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DownloadSpec:
     """How the file of `uri`, one of the pod's `uris`, is fetched. No change restarts an instance.
 

@@ -3,9 +3,8 @@
 No launch has any of this, so a change restarts nothing.
 """
 
+from dataclasses import dataclass
 from enum import StrEnum
-
-from holdfast.frozen import frozen
 
 
 class Fault(StrEnum):
@@ -43,7 +42,7 @@ class Hits(StrEnum):
     NOTHING = "nothing"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillSpec:
     """A drill that hits `count` instances of `pod`, or what they run on.
 
@@ -68,7 +67,7 @@ class DrillSpec:
     hits: Hits = Hits.INSTANCE
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ProbeFile:
     """The `content` of the file at `path`, which a probe finds under its last name."""
 
@@ -76,7 +75,7 @@ class ProbeFile:
     content: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ProbeSpec:
     """Shell commands that run beside `task` of `pod`. One write may take `timeout` seconds."""
 
@@ -89,7 +88,7 @@ class ProbeSpec:
     files: tuple[ProbeFile, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillSchedule:
     """One of `drills` runs in turn, at most once in `every` seconds.
 
@@ -103,7 +102,7 @@ class DrillSchedule:
     drills: tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DrillsSpec:
     """`scenarios` are all drills of the service: the built-in ones that are not skipped, then its
     own. The instances in `only_copy` may be hit although nobody else has their data. Without

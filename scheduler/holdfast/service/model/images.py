@@ -1,9 +1,9 @@
 """The digest that the image of a pod was resolved to."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ImagePin:
     """What the scheduler found when it accepted an `image`. svc.yml has no key for it.
 

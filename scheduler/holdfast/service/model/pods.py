@@ -1,12 +1,11 @@
 """A pod, with its placement, hooks and container."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Final
 
-from holdfast.frozen import frozen, replace
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model.downloads import DownloadSpec
@@ -36,7 +35,7 @@ class Operator(StrEnum):
     SPREAD = "SPREAD"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Constraint:
     """One placement constraint. `field` is `hostname`, `@zone`, `@region` or an agent attribute.
 
@@ -58,7 +57,7 @@ class Constraint:
         return 1 if self.operator is Operator.UNIQUE else int(self.parameter)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class RLimitSpec:
     """A POSIX resource limit; None for both values means unlimited."""
 
@@ -67,7 +66,7 @@ class RLimitSpec:
     hard: int | None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class HookSpec:
     """A command that runs in a new pod instance, on its new volumes, before the tasks start.
 
@@ -79,7 +78,7 @@ class HookSpec:
     timeout: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class HooksSpec:
     """`create` runs in a new instance, `replace` in one that replaces a lost instance, and `move`
     in one that has come to another address with its data."""
@@ -93,7 +92,7 @@ class HooksSpec:
         return {"create": self.create, "replace": self.replace, "move": self.move}
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class NetworkSpec:
     """A CNI network that the pod joins. `host_ports[i]` of the agent leads to `container_ports[i]`.
 
@@ -120,7 +119,7 @@ class AccessMode(StrEnum):
     RO = "RO"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class HostVolumeSpec:
     """A path of the agent that tasks see. It is neither reserved nor kept for the pod."""
 
@@ -140,7 +139,7 @@ class CsiAccess(StrEnum):
     MULTI_NODE_MULTI_WRITER = "MULTI_NODE_MULTI_WRITER"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CsiSpec:
     """How a CSI plugin is asked to mount a volume."""
 
@@ -149,7 +148,7 @@ class CsiSpec:
     mount_flags: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ExternalVolumeSpec:
     """A volume of a Docker volume driver or a CSI plugin. It is kept if the agent is lost.
 
@@ -167,7 +166,7 @@ class ExternalVolumeSpec:
     csi: CsiSpec | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SeccompSpec:
     """The system calls that a container may make: all (`unconfined`), or those in a named
     profile.
@@ -180,7 +179,7 @@ class SeccompSpec:
 ANY_ROLE: Final = "*"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class AfterReplaceSpec:
     """After an instance is replaced, restart all other instances of type `restart`.
 

@@ -1,8 +1,8 @@
 """Volumes that a storage cluster keeps in several copies, so that any agent can attach them."""
 
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.service.model.resources import EncryptionSpec, GrowthRule
 
 
@@ -14,7 +14,7 @@ class NearReplica(StrEnum):
     NO = "no"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SnapshotRule:
     """Snapshots are taken on a `schedule` in the format of cron; the newest `keep` of them stay."""
 
@@ -22,7 +22,7 @@ class SnapshotRule:
     keep: int
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class CloneSpec:
     """The first volume of each instance is a copy of that of the same instance of `service`: as of
     its `snapshot`, or as it is then."""
@@ -31,7 +31,7 @@ class CloneSpec:
     snapshot: str = ""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReplicatedVolumeSpec:
     """A volume at `path` in the sandbox, in the operator's class `storage`. All tasks see it."""
 
@@ -48,7 +48,7 @@ class ReplicatedVolumeSpec:
         return f"{self.path} {self.size_mb} MB REPLICATED ({self.storage})"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class FailoverPolicy:
     """An instance whose agent is lost for `after` seconds starts on another one, with its data."""
 

@@ -1,14 +1,12 @@
 """Ports, volumes and the other resources that a task reserves."""
 
 from collections.abc import Mapping
-from dataclasses import Field, asdict, field, fields
+from dataclasses import Field, asdict, dataclass, field, fields
 from enum import StrEnum
 from typing import Any, Final, Literal
 
-from holdfast.frozen import frozen
 
-
-@frozen
+@dataclass(frozen=True, slots=True)
 class VipSpec:
     """A virtual address on DC/OS: `<prefix>.<service>.l4lb.thisdcos.directory:<port>`."""
 
@@ -16,7 +14,7 @@ class VipSpec:
     port: int
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PortRange:
     """The ports from `begin` to `end`, both included."""
 
@@ -24,7 +22,7 @@ class PortRange:
     end: int
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PortSpec:
     """A port of a task; 0 means any free port of the agent, within `ranges` if there are any.
 
@@ -49,7 +47,7 @@ class VolumeKind(StrEnum):
     PATH = "PATH"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class GrowthRule:
     """Lets a volume grow when it is nearly full.
 
@@ -64,7 +62,7 @@ class GrowthRule:
     approve: bool = False
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class EncryptionSpec:
     """Each volume gets a key that is derived from that `secret`, or else one of the scheduler."""
 
@@ -84,7 +82,7 @@ FOR_EXECUTOR: Final = {"for_executor": "yes"}
 """Marks a setting that a step of the executor acts on, as in `RESTARTS | FOR_EXECUTOR`."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class VolumeSpec:
     """A persistent volume, mounted at `path` in the sandbox.
 
@@ -118,7 +116,7 @@ class VolumeSpec:
 UNLIMITED: Final = "unlimited"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class LimitsSpec:
     """The most that a task may use beyond its reservation; None: no more than is reserved."""
 
@@ -129,7 +127,7 @@ class LimitsSpec:
 NO_LIMITS: Final = LimitsSpec()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ResourceSetSpec:
     """Resources that are reserved together and used by one task at a time.
 

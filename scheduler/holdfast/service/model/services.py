@@ -6,7 +6,6 @@ from enum import StrEnum
 from functools import cached_property
 from typing import NamedTuple
 
-from holdfast.frozen import frozen
 from holdfast.service.extra_model import ClientSpec, EndpointSpec, RuleSpec
 from holdfast.service.failure_model import USUAL_DISASTER, DisasterSpec
 from holdfast.service.model.backups import BackupSpec
@@ -36,7 +35,7 @@ class InstanceSteps(NamedTuple):
     steps: tuple[tuple[str, ...], ...]
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PhaseSpec:
     """A phase of a plan: instances of one pod type, in their order.
 
@@ -63,7 +62,7 @@ class PhaseSpec:
         return listed.get(index, listed.get(None, ()))
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PlanSpec:
     """A plan of svc.yml; `strategy` is the order of its phases.
 

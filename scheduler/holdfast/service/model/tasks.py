@@ -1,10 +1,9 @@
 """A task, with its checks and files."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.service.model.backups import BackupSpec
 from holdfast.service.model.resources import (
     NO_LIMITS,
@@ -24,7 +23,7 @@ class Goal(StrEnum):
     ONCE = "ONCE"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class HealthCheckSpec:
     """A command that must keep succeeding, or the task is killed (a Mesos health check)."""
 
@@ -36,7 +35,7 @@ class HealthCheckSpec:
     timeout: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ReadinessCheckSpec:
     """A command that must succeed once before a plan continues (a Mesos check)."""
 
@@ -46,7 +45,7 @@ class ReadinessCheckSpec:
     timeout: float
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ConfigSpec:
     """A config file in the sandbox: the text of its template, its path, and whether to fill in
     variables.
@@ -67,7 +66,7 @@ class Visibility(StrEnum):
     EXTERNAL = "EXTERNAL"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DiscoverySpec:
     """The name under which a task is discovered: `<prefix>-<index>`."""
 
@@ -82,7 +81,7 @@ class EncryptionType(StrEnum):
     KEYSTORE = "KEYSTORE"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TransportEncryptionSpec:
     """A key and certificate for the task, in files named after `name`."""
 
@@ -116,7 +115,7 @@ class KillSignal(StrEnum):
     SIGWINCH = "SIGWINCH"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SecretSpec:
     """A secret at path `secret` of the secret store, given to the tasks in a variable, a file, or
     both.
@@ -128,7 +127,7 @@ class SecretSpec:
     file: str | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class TaskSpec:
     """One task of a pod.
 

@@ -1,9 +1,9 @@
 """The triggers of a plan that starts by itself."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Triggers:
     """A plan starts at the times of its `schedule`, after a pod of `after_growth` got more
     instances, and after a task of `after_change` or one of its secrets changed.

@@ -1,8 +1,7 @@
 """The ids of the guardrails, and a breach of one."""
 
+from dataclasses import dataclass
 from enum import StrEnum
-
-from holdfast.frozen import frozen
 
 
 class Rule(StrEnum):
@@ -26,7 +25,7 @@ class Rule(StrEnum):
     URI_HOSTS = "uri-hosts"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Breach:
     """`message` says what is wrong and how to mend it. `path` leads to the key in svc.yml, and
     `pod` is the pod type; both can be empty.

@@ -3,9 +3,9 @@
 import hashlib
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
-from holdfast.frozen import frozen, replace
 from holdfast.service.image_name import parse_image
 from holdfast.service.model import PodSpec
 from holdfast.service.policy.checks import Check
@@ -14,7 +14,7 @@ DEFAULT_PLATFORM = "linux/amd64"
 _BY_DIGEST = re.compile(r"[^@]+@sha256:[0-9a-f]{64}")
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SigningKey:
     """A public key of cosign in DER, and its `name` in messages."""
 
@@ -26,7 +26,7 @@ class SigningKey:
         return f"sha256:{hashlib.sha256(self.der).hexdigest()}"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Scanner:
     """A shell command that accepts an image by exit code 0, within `timeout` seconds."""
 
@@ -39,7 +39,7 @@ class Scanner:
         return f"sha256:{hashlib.sha256(self.command.strip().encode()).hexdigest()}"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ImageRules:
     """The section `images`. With `pin`, images run by digest; `keys` and `scanner` imply that.
 

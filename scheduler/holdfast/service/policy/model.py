@@ -1,15 +1,14 @@
 """The operator's policy as plain data. Sizes are in MB, times in seconds."""
 
 from collections.abc import Mapping
-from dataclasses import field, fields
+from dataclasses import dataclass, field, fields
 from datetime import date
 
-from holdfast.frozen import frozen
 from holdfast.service.policy.images import ImageRules
 from holdfast.service.service_name import ANY_SERVICE
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class DataClass:
     """The rules for one class of data. None allows all, an empty tuple nothing; 0 is no rule.
 
@@ -31,7 +30,7 @@ class DataClass:
     services: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Limits:
     """The most that all instances of one service may reserve together; None is no limit."""
 
@@ -41,7 +40,7 @@ class Limits:
     disk_mb: int | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Hosts:
     """The hosts that images and `uris` may come from; None allows all."""
 
@@ -49,7 +48,7 @@ class Hosts:
     uris: tuple[str, ...] | None = None
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Waiver:
     """Excuses the findings of a rule of compliance, up to the end of the day `until` in UTC. It
     lifts no guardrail. Without a `pod` it is for all pod types."""
@@ -67,7 +66,7 @@ class Waiver:
         return self.rule == rule and self.is_for(service) and self.pod in ("", pod)
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class SitePolicy:
     """The whole file, and the `sha256` of its text. Names of services have no slash at either
     end. A scheduler that had a policy and can read none has one that is `lost`: it allows nothing

@@ -2,9 +2,9 @@
 
 import math
 import re
+from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.frozen import frozen
 from holdfast.inputs.document import Scalar, describe
 from holdfast.inputs.spelling import closest
 from holdfast.inputs.units import CPUS, MEGABYTES, MILLISECONDS, SECONDS, hint
@@ -52,7 +52,7 @@ class Hidden(str):
     __slots__ = ()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Setting:
     """A variable that svc.yml declares.
 

@@ -2,8 +2,8 @@
 
 import json
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
 
-from holdfast.frozen import frozen, replace
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
 from holdfast.service.redact import NOT_SHOWN, looks_secret, redacted, without_logins
 from holdfast.service.settings.model import Setting, Type
@@ -16,7 +16,7 @@ MOST_CHARACTERS = 40_000
 """Of all names and values. They must fit into one node of ZooKeeper, beside a definition."""
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class PresentSettings:
     """What a svc.yml declares, and the `values` of those of its variables that were set.
 

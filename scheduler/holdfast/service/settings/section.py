@@ -6,10 +6,9 @@ The rest of the file depends on it. So it is cut out and read before Mustache fi
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
-from holdfast.frozen import frozen, replace
 from holdfast.inputs.document import MapNode, parse
 from holdfast.inputs.limits import DEFINITION
 from holdfast.inputs.problems import Problem, Report, Stopped
@@ -41,7 +40,7 @@ _JSON = re.compile(r'\s*\{\s*"')
 _JSON_PART = re.compile(r'"(?:[^"\\]|\\.)*"?(?:\s*:)?|[][{},]')
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Stay:
     """Where a definition has the value of a setting, and its value in one that has none there."""
 
@@ -49,7 +48,7 @@ class Stay:
     former: str
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Declared:
     """The settings of a svc.yml by name, the line of each, and the problems of the key.
 

@@ -8,12 +8,12 @@ import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from itertools import pairwise
 from typing import Any
 
 import yaml
 
-from holdfast.frozen import replace
 from holdfast.inputs.limits import DEFINITION
 from holdfast.service.broken_lines import COMMAND
 from holdfast.service.template_lines import Rendered, render

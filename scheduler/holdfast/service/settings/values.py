@@ -1,9 +1,9 @@
 """Gives each setting its value or its default, and refuses wrong values by their names."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import NamedTuple
 
-from holdfast.frozen import frozen
 from holdfast.inputs.problems import Report
 from holdfast.service.patterns import PatternError, budget, matches
 from holdfast.service.settings.model import Setting, Type, as_number
@@ -21,7 +21,7 @@ class Value(NamedTuple):
     given: bool
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Values:
     """The values of all settings of a file, by name."""
 

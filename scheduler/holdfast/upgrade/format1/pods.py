@@ -1,6 +1,7 @@
 """Converts the records of pod instances and of their retired reservations."""
 
-from holdfast.frozen import frozen
+from dataclasses import dataclass
+
 from holdfast.upgrade.format1.definitions import config_uuid, goals, stand_in
 from holdfast.upgrade.format1.reading import Record
 
@@ -18,7 +19,7 @@ _NEVER_STARTED = "the launch never started"
 _RESTART_IF_RESTORED = "its instance was replaced, and is restored"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Context:
     """The converted `definitions` of a service by id, the id of its target, and of the framework.
 

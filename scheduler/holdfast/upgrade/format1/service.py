@@ -1,8 +1,8 @@
 """Converts the records of one service."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
-from holdfast.frozen import frozen
 from holdfast.upgrade.format1.definitions import (
     command_ids,
     config_uuid,
@@ -16,7 +16,7 @@ CONFIGS = "configs/"
 UNINSTALLING = "uninstalling"
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class ConvertedService:
     """The `records` of a service, by their path within it, and what the framework's records need.
 

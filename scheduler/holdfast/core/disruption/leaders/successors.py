@@ -1,6 +1,7 @@
 """Tells which instances can take the lead over, and why the others cannot."""
 
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
 from enum import Enum, auto
 
 from holdfast.core.disruption.disruption_budget import DownInstances
@@ -8,7 +9,6 @@ from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.role import Role
-from holdfast.frozen import frozen
 
 Doubtful = Callable[[float], tuple[Collection[str], Collection[str]]]
 """Returns the instances that are no longer ready, and those whose report is overdue."""
@@ -23,7 +23,7 @@ class Fitness(Enum):
     UNFIT = auto()
 
 
-@frozen
+@dataclass(frozen=True, slots=True)
 class Verdict:
     """`why` follows the name of the instance in a sentence. An `update` is all that is against
     it."""
