@@ -16,10 +16,10 @@ from holdfast.core.plans.explain import (
     Reasons,
     first_down,
 )
+from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.plan import Plan
 from holdfast.core.view import Link, Upkeep, View
 from holdfast.core.volumes.in_the_way import how_to_make_room
-from holdfast.core.work.last_copy import last_copies
 
 
 def make_view(parts: Parts, session: Session, now: float) -> View:

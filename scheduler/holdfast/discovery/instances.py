@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.addresses import place
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
-from holdfast.core.work.replicated import is_fenced
 from holdfast.discovery.leader_watch import Leaders, NotAsked, waits_for_permission
 from holdfast.netloc import netloc
 from holdfast.service.extra_model import EndpointSpec

@@ -13,10 +13,10 @@ from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import in_order, of_service
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.progress.replicated import fresh_pool, storages
 from holdfast.core.records.pods import Pod
 from holdfast.core.replicated.hanging import hangs_since
 from holdfast.core.view import View
-from holdfast.core.work.replicated import fresh_pool, storages
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 
 Alerts = Mapping[Subject, Sequence[Condition]]

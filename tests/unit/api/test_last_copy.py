@@ -8,6 +8,8 @@ from immutables import Map
 from holdfast.api.routes.move_bodies import move_body
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.core.instances.replace import BY_ORDER, from_backup
+from holdfast.core.progress.evacuations import emptying
+from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, SHARED, Cause, CauseCode
 from holdfast.core.records.half_restored import MARKED
 from holdfast.core.records.moves import Move, MovePhase
@@ -16,8 +18,6 @@ from holdfast.core.records.replicated import FOUND, Left, Replicas, ReplicatedVo
 from holdfast.core.view import Link, Upkeep
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.core.volumes.quarantined import Quarantined
-from holdfast.core.work.evacuations import emptying
-from holdfast.core.work.last_copy import command_to_free, last_copies
 from holdfast_cli import move_words
 from tests.unit.api.pictures import NOW, SERVICE, all_well, reservation
 

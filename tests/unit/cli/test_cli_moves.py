@@ -10,10 +10,10 @@ from fastapi.testclient import TestClient
 
 from holdfast.core import events as ev
 from holdfast.core.conditions.moves import _not_started, of_moves
+from holdfast.core.progress.moves import state_of
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.work.moves import state_of
 from holdfast.mesos.inventory import Inventory, Running
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room

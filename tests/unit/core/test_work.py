@@ -4,8 +4,8 @@ from holdfast.api.routes.work import work_in_progress
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.progress.item import size
 from holdfast.core.records.plan import Status
-from holdfast.core.work.item import size
 from holdfast_executor.contract.progress import Progress
 from tests.unit.core.backups.saved import restore_backup
 from tests.unit.core.backups.tasks import PLAN, VERIFY, deployed, service, started, succeed, task

@@ -11,11 +11,11 @@ from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.instances.data_loss import loss_of
 from holdfast.core.instances.replace import BY_ORDER, what_is_kept
 from holdfast.core.launch.backup import work_of
+from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.half_restored import RESTORE_LABEL, source_from_text
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Retired
 from holdfast.core.repository.work import Mode
-from holdfast.core.work.last_copy import last_copies
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs
 from holdfast_executor.contract.launch import TaskLaunch

@@ -20,8 +20,8 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.core.disruption.outage import Serving
+from holdfast.core.progress.evacuations import copies_on
 from holdfast.core.view import View
-from holdfast.core.work.evacuations import copies_on
 from holdfast.mesos.machines import AgentState, Machine
 
 router = new_router("maintenance")

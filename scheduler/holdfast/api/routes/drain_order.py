@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from holdfast.core.disruption.disruption_budget import BudgetExceeded, too_many, wanted
 from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.disruption.outage import Outage, Serving
+from holdfast.core.progress.evacuations import needs_of_moves
+from holdfast.core.progress.storage_hosts import copies_held, stopped_writes
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
-from holdfast.core.work.evacuations import needs_of_moves
-from holdfast.core.work.storage_hosts import copies_held, stopped_writes
 from holdfast.service.instance_names import type_of
 
 _KEEP_THE_DATA = (DisruptionAction.MAINTENANCE, DisruptionAction.RESTART)

@@ -21,9 +21,9 @@ from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.core import events as ev
 from holdfast.core.placement.owner import RESOURCE_ID
+from holdfast.core.progress.evacuations import emptying
+from holdfast.core.progress.storage_hosts import stopped_writes
 from holdfast.core.view import View
-from holdfast.core.work.evacuations import emptying
-from holdfast.core.work.storage_hosts import stopped_writes
 from holdfast.mesos.inventory import Inventory, NoInventory
 
 router = new_router("maintenance")

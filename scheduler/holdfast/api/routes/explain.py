@@ -43,9 +43,9 @@ from holdfast.core.conditions.codes import ERROR, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.conditions.move_advice import move_advice
 from holdfast.core.conditions.summary import conditions
+from holdfast.core.progress.replicated import replicated_of
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
 from holdfast.core.view import View
-from holdfast.core.work.replicated import replicated_of
 from holdfast.mesos.machines import AgentState
 
 router = new_router("pods")

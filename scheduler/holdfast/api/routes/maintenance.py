@@ -24,11 +24,11 @@ from holdfast.core.conditions.blocked_stops import waiting_for_maintenance
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.disruption.outage import Outage
+from holdfast.core.progress.evacuations import copies_on, emptying
+from holdfast.core.progress.last_copy import last_copies
+from holdfast.core.progress.replicated import is_replicated
+from holdfast.core.progress.storage_hosts import copies_held
 from holdfast.core.view import View
-from holdfast.core.work.evacuations import copies_on, emptying
-from holdfast.core.work.last_copy import last_copies
-from holdfast.core.work.replicated import is_replicated
-from holdfast.core.work.storage_hosts import copies_held
 from holdfast.service.instance_names import type_of
 
 router = new_router("maintenance")

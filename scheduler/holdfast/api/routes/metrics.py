@@ -32,13 +32,13 @@ from holdfast.core.drills.checker import figures
 from holdfast.core.instances.new_volumes import volumes_of
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.progress.moves import copied
 from holdfast.core.records.drills import Result
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
-from holdfast.core.work.moves import copied
 from holdfast.mesos.usage import MEGABYTE
 from holdfast_executor.contract.volume_use import VolumeUse
 

@@ -8,10 +8,8 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example
 from holdfast.api.routes.pod_bodies import PodState, pod_state, why_not_serving
 from holdfast.core.instances.homes import addresses, home_of
-from holdfast.core.records.moves import Move, MovePhase
-from holdfast.core.view import View
-from holdfast.core.work.last_copy import LastCopy, last_copies
-from holdfast.core.work.moves import (
+from holdfast.core.progress.last_copy import LastCopy, last_copies
+from holdfast.core.progress.moves import (
     copied,
     fails_on_target,
     is_queued,
@@ -20,6 +18,8 @@ from holdfast.core.work.moves import (
     state_of,
     title,
 )
+from holdfast.core.records.moves import Move, MovePhase
+from holdfast.core.view import View
 
 
 class MoveBody(TypedDict):

@@ -31,12 +31,12 @@ from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import events as ev
 from holdfast.core.offers.unexpected_resources import reservation_name
 from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_owner, roles
+from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import RECEIVER, SENDER, TRANSFER_PREFIX
 from holdfast.core.records.pods import Reservation
 from holdfast.core.view import View
-from holdfast.core.work.last_copy import last_copies
 from holdfast.mesos.inventory import Inventory, NoInventory, Running
 from holdfast.mesos.messages import Held
 from holdfast.service.instance_names import executor_id

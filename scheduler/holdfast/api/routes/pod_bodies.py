@@ -15,6 +15,8 @@ from holdfast.core.instances.homes import addresses, home_of
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.last_launch import shown_message, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.progress.moves import state_of, title
+from holdfast.core.progress.replicated import replicated_of
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Task
@@ -25,8 +27,6 @@ from holdfast.core.repository.caveats import caveats_in
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View
-from holdfast.core.work.moves import state_of, title
-from holdfast.core.work.replicated import replicated_of
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 

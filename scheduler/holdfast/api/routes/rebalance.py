@@ -17,8 +17,8 @@ from holdfast.api.server.bodies import bad_body, json_body, json_of
 from holdfast.core import events as ev
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.moves.rebalance import Proposal, propose
-from holdfast.core.work.moves import used_bytes
-from holdfast.core.work.replicated import is_replicated
+from holdfast.core.progress.moves import used_bytes
+from holdfast.core.progress.replicated import is_replicated
 from holdfast.mesos.machines import AgentState
 
 router = new_router("moves")

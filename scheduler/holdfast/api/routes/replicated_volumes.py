@@ -12,6 +12,7 @@ from holdfast.api.routes.volume_bodies import (
     encryption_body,
 )
 from holdfast.core.instances.encryption import state_of
+from holdfast.core.progress.replicated import claim_of, copied_from, growing_to, pending_change
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.contents import label_of
 from holdfast.core.records.half_restored import is_half_restored
@@ -23,7 +24,6 @@ from holdfast.core.replicated.foreign import later_than
 from holdfast.core.replicated.returning import staying
 from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
-from holdfast.core.work.replicated import claim_of, copied_from, growing_to, pending_change
 from holdfast.service.instance_names import type_and_index
 
 OF_ANOTHER = "it is from another installation with this name"

@@ -41,10 +41,10 @@ from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.summary import Verdict, of_service
 from holdfast.core.instances.new_volumes import volumes_of
 from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.pods import Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
-from holdfast.core.work.replicated import is_fenced
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import Leaders, Undecided
 from holdfast.service.instance_names import type_of

@@ -41,13 +41,13 @@ from holdfast.core import events as ev
 from holdfast.core.commands.restore import gives_up
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.contents import label_of
 from holdfast.core.records.encryption import encryption_in
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
-from holdfast.core.work.last_copy import last_copies
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index

@@ -8,8 +8,8 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, documented, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes.endpoints import OwnAnswer
+from holdfast.core.progress.summary import all_work
 from holdfast.core.view import View
-from holdfast.core.work.summary import all_work
 
 router = new_router("plans")
 

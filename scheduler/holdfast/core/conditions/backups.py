@@ -6,10 +6,10 @@ from holdfast.core.conditions.codes import INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.conditions.instances import is_stopped_for_running_backup
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.progress.transfers import transfers
 from holdfast.core.records.backups import Finding, FindingKind
 from holdfast.core.records.runs import ResultCode, Run
 from holdfast.core.view import View
-from holdfast.core.work.transfers import transfers
 from holdfast.service.model import backup_task, trial_plan
 
 UNCHECKED_SECONDS = 3600.0

@@ -9,10 +9,10 @@ from holdfast.core.conditions.condition import SERVICE, About, Condition, Subjec
 from holdfast.core.conditions.move_advice import move_in_place
 from holdfast.core.conditions.naming import some
 from holdfast.core.instances.encryption import missing_source, not_as_asked, to_unlock
+from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
-from holdfast.core.work.last_copy import command_to_free, last_copies
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 

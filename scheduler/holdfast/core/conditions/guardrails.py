@@ -15,13 +15,13 @@ from holdfast.core.conditions.naming import some
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.placement.guardrails import spreads
+from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.index import values_at
 from holdfast.core.records.pods import Reservation
 from holdfast.core.replicated.guardrails import of_pool
 from holdfast.core.view import View
 from holdfast.core.volumes.taken import taken_disk
-from holdfast.core.work.last_copy import command_to_free, last_copies
 from holdfast.service.admission.guardrails import of_records
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec

@@ -6,10 +6,10 @@ from collections.abc import Collection, Iterator
 from holdfast.core.conditions.codes import ERROR, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.progress.evacuations import emptying
+from holdfast.core.progress.moves import copied, retired_by, source_closed, title
 from holdfast.core.records.moves import DEFAULT_MAX_PAUSE, ENDED, Move, MovePhase
 from holdfast.core.view import View
-from holdfast.core.work.evacuations import emptying
-from holdfast.core.work.moves import copied, retired_by, source_closed, title
 
 BLOCKED_SECONDS = 600.0
 """A new machine, or the instance that moved before, may take so long."""

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import About, Condition
+from holdfast.core.progress.replicated import is_replicated, replicated_of
 from holdfast.core.view import View
-from holdfast.core.work.replicated import is_replicated, replicated_of
 from holdfast.service.instance_names import type_of
 
 _FAILS_OVER = (

@@ -7,10 +7,10 @@ from holdfast.core.conditions.codes import CRITICAL, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.conditions.encryption import plain_retired
 from holdfast.core.conditions.naming import some
+from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.pods import Pod
 from holdfast.core.replicated.encryption import in_use, missing_source, spec_of_key
 from holdfast.core.view import View
-from holdfast.core.work.last_copy import command_to_free, last_copies
 from holdfast.service.model import PodSpec
 
 

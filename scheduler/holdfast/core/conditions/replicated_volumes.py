@@ -9,6 +9,7 @@ from holdfast.core.conditions.condition import About, Condition, Subject, condit
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.progress import replicated as work
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
@@ -22,7 +23,6 @@ from holdfast.core.replicated.supply import way_back, why_missing
 from holdfast.core.storage.claim import RESTORES
 from holdfast.core.storage.faults import Fault
 from holdfast.core.view import View
-from holdfast.core.work import replicated as work
 from holdfast.service.model import NearReplica
 from holdfast.service.schedule import next_time
 

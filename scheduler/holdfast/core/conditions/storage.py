@@ -6,13 +6,13 @@ from dataclasses import replace
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, replicated_of, storages
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import StorageSeen, Trouble
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import PoolState, why_unfit
 from holdfast.core.view import View
-from holdfast.core.work.replicated import FRESH_SECONDS, fresh_pool, replicated_of, storages
 
 PASSING_SECONDS = 30.0
 """An election of monitors, or the start of an OSD, makes requests fail for a moment."""

@@ -27,11 +27,11 @@ from holdfast.core.evidence.volumes import (
 )
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of, unmeasured
+from holdfast.core.progress.replicated import replicated_of
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.hanging import hangs_since
 from holdfast.core.view import View
-from holdfast.core.work.replicated import replicated_of
 from holdfast.service.model import VolumeKind
 from holdfast_executor.contract import volume_use
 from holdfast_executor.contract.features import EVIDENCE, VOLUME_USE

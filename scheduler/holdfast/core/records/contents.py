@@ -1,4 +1,4 @@
-"""Tells from its record what a retired volume holds. `work/last_copy.py` builds on this."""
+"""Tells from its record what a retired volume holds. `progress/last_copy.py` builds on this."""
 
 from dataclasses import replace
 

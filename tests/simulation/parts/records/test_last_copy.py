@@ -3,8 +3,8 @@
 import pytest
 
 from holdfast.api.routes import evacuations as routes
+from holdfast.core.progress import evacuations, last_copy
 from holdfast.core.tasks import tracker
-from holdfast.core.work import evacuations, last_copy
 from holdfast.rebuild import older_copy
 from tests.sampling import sample
 from tests.simulation.parts.records.stories import story

@@ -2,8 +2,8 @@
 
 import pytest
 
+from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.tasks import tracker
-from holdfast.core.work.last_copy import last_copies
 from holdfast.rebuild import decisions
 from tests.sampling import sample
 from tests.simulation.lost_records import state

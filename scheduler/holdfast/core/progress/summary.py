@@ -1,10 +1,10 @@
 """Lists all long work of a service."""
 
+from holdfast.core.progress.item import WorkItem
+from holdfast.core.progress.moves import moves_under_way
+from holdfast.core.progress.plans import plans_under_way
+from holdfast.core.progress.transfers import transfers
 from holdfast.core.view import View
-from holdfast.core.work.item import WorkItem
-from holdfast.core.work.moves import moves_under_way
-from holdfast.core.work.plans import plans_under_way
-from holdfast.core.work.transfers import transfers
 
 
 def all_work(view: View) -> list[WorkItem]:

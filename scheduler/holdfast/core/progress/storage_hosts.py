@@ -3,10 +3,10 @@
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from holdfast.core.progress.replicated import fresh_pool, storages
 from holdfast.core.replicated.near_copy import host_of
 from holdfast.core.storage.state import HostCopy, PoolState
 from holdfast.core.view import View
-from holdfast.core.work.replicated import fresh_pool, storages
 
 
 @dataclass(frozen=True, slots=True)

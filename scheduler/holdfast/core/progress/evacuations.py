@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from holdfast.core.progress.last_copy import last_copies
+from holdfast.core.progress.replicated import is_replicated
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
 from holdfast.core.view import View
-from holdfast.core.work.last_copy import last_copies
-from holdfast.core.work.replicated import is_replicated
 from holdfast.service.instance_names import type_and_index
 
 

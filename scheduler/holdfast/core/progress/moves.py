@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from holdfast.core.instances.availability import is_recent
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.progress.item import Unit, WorkItem, size
+from holdfast.core.progress.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase
 from holdfast.core.records.pods import Retired
 from holdfast.core.view import STALLED_SECONDS as START_SECONDS
 from holdfast.core.view import View
-from holdfast.core.work.item import Unit, WorkItem, size
-from holdfast.core.work.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import transfer
 

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import RECOVERY
+from holdfast.core.progress.item import Unit, WorkItem, size
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.stages import Stage
 from holdfast.core.repository.work import Mode
 from holdfast.core.tasks.progress import Report
 from holdfast.core.view import View
-from holdfast.core.work.item import Unit, WorkItem, size
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 from holdfast_executor.contract.progress import Progress
 

@@ -6,11 +6,11 @@ from statistics import median
 
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
+from holdfast.core.progress.item import WorkItem
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.plan import AT_WORK, ONE_BY_ONE, Plan, Status, Step
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
-from holdfast.core.work.item import WorkItem
 
 OVERDUE = 3.0
 """A step that takes so many times as long as usual ends the estimate."""
