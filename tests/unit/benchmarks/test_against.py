@@ -76,10 +76,10 @@ def test_a_commit_runs_its_own_benchmark_unless_it_is_measured_from_outside(tmp_
 
     monkeypatch.setattr(deadline, "run", run)
     (tmp_path / "benchmarks").mkdir()
-    (tmp_path / "benchmarks/core.py").touch()
+    (tmp_path / "benchmarks/restart.py").touch()
     other = Checkout(tmp_path, Path("/other/python"))
-    assert measure("core", FULL, other) == printed.read(PRINTED), "a missed limit is no failure"
-    measure("logs", FULL, other)
+    assert measure("restart", FULL, other) == printed.read(PRINTED), "a missed limit is no failure"
+    measure("moves", FULL, other)
     assert started == [
         ("/other/python", tmp_path, "/other/python"),
         (sys.executable, PRESENT.source, "/other/python"),

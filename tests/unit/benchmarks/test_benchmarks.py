@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 
-from benchmarks import bare_executor, core, in_memory, workload
+from benchmarks import bare_executor, workload
 from benchmarks.backups import Bench, Failed
 from benchmarks.contestants import BlindDeployment, Deployment, Load, operations_of_one
 from benchmarks.cpu import Usage, usage
@@ -117,15 +117,6 @@ def test_own_cpu_is_told_apart() -> None:
     used = usage([]).since(before)
     assert used.ours > 0
     assert used.machine > 0
-
-
-@pytest.mark.slow
-def test_the_core_is_measured_on_what_it_really_does() -> None:
-    spec = workload.service(10)
-    ledger = in_memory.launched(spec)
-    assert len(ledger.pods) == 10
-    assert len({pod.tasks[0].id for pod in ledger.pods.values()}) == 10
-    assert core.restart(10).pods == 10, "the start that is measured reads the records"
 
 
 @pytest.mark.slow

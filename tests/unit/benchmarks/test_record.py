@@ -23,17 +23,17 @@ def put(root, name, machine, *rows):
 
 
 def test_a_partial_run_replaces_only_its_rows_and_each_names_its_machine(root):
-    put(root, "logs", "the old one", Row("kept", 1, headline=True))
-    put(root, "core", "the old one", Row("replaced", 2, headline=True))
+    put(root, "moves", "the old one", Row("kept", 1, headline=True))
+    put(root, "restart", "the old one", Row("replaced", 2, headline=True))
     steps = (Row("step", ms, "ms", headline=True, size=size) for size, ms in ((10, 1), (1000, 3)))
-    put(root, "core", "the new one", *steps, Row("detail", 1, "s", 2), Row("slow", 3, "s", 2))
+    put(root, "restart", "the new one", *steps, Row("detail", 1, "s", 2), Row("slow", 3, "s", 2))
     page = (root / record.PAGE).read_text()
     lines = [line.split("|")[1:-1] for line in page.splitlines() if line.startswith("|")]
     assert [[cell.strip() for cell in line] for line in lines[2:]] == [
-        ["**core**: sizes", "", "", "A"],
+        ["**restart**: sizes", "", "", "A"],
         ["step, at 10 / 1,000", "1.00 / 3.00 ms", "", "A"],
         ["slow", "3.00 s", "2 s: **missed**", "A"],
-        ["**logs**: sizes", "", "", "B"],
+        ["**moves**: sizes", "", "", "B"],
         ["kept", "1.00", "", "B"],
     ]
     assert "**A**: the new one" in page
@@ -50,7 +50,7 @@ def test_half_the_rate_is_plotted_like_twice_the_time(root):
         for name, unit, *both in values
         for size, value in zip((10, 100), both, strict=True)
     ]
-    put(root, "core", "machine", *rows)
+    put(root, "restart", "machine", *rows)
     lines = ElementTree.parse(root / record.PLOT).findall(".//{*}polyline")
     time, rate, flat = ([float(p.split(",")[1]) for p in e.get("points").split()] for e in lines)
     assert time == rate

@@ -1,8 +1,6 @@
 """What a core does and shows while it works through more instances than one step takes."""
 
-from benchmarks import situations
 from benchmarks.in_memory import MASTER, scheduler_of, stored
-from benchmarks.situations import NAME, POLICY, Definition, Stepper, status
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
@@ -10,6 +8,8 @@ from holdfast.core.pacing import SLICE
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState, TaskStatus
+from tests.unit.core import situations
+from tests.unit.core.situations import NAME, POLICY, Definition, Stepper, status
 
 PODS = 3 * SLICE
 

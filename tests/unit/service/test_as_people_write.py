@@ -5,9 +5,9 @@ import sys
 
 import pytest
 
-from benchmarks import validate
 from holdfast import ready_made
 from holdfast.service.load import ServiceError, load, read_file
+from holdfast_cli.definition import is_valid, problems_of
 from tests.sampling import sample
 from tests.unit.service.definitions import SERVICES, definition, model, only, pod_of, task_of
 
@@ -276,6 +276,26 @@ def test_a_template_keeps_its_text(content, text, warning, tmp_path):
     assert [warning in each.message for each in found] == [True] * bool(warning)
 
 
+def with_pod_types(number, folder):
+    """Write a service in which each pod type has all that could be compared with the others."""
+    parts = {
+        "pods": "pN: {count: 1, volume: {path: d, type: ROOT, size: 1}, disruption-check: {url:"
+        " 'http://$PEER_IP/'}, tasks: {s: {goal: RUNNING, cmd: a, ports: {wN: {port: 0,"
+        " advertise: true} }, discovery: {prefix: dN} } } }",
+        "plans:\n deploy:\n  phases": "hN: {pod: pN}",
+        "endpoints": "eN: {pod: pN, port: wN, role: {url: 'http://$POD_IP/$P0_0_IP'} }",
+        "clients": "cN: {pod: pN, cmd: a $@}",
+        "backups": "bN: {pod: pN, to: a, snapshot: stop}",
+        "validation": "- {path: pods.pN.count, at-least: 1}",
+    }
+    lines = ["name: data"]
+    for key, item in parts.items():
+        lines += [f"{key}:", *("   " + re.sub(r"N\b", str(n), item) for n in range(number))]
+    file = folder / f"{number}.yml"
+    file.write_text("\n".join(lines))
+    return file
+
+
 @pytest.mark.slow
 def test_ten_times_the_pod_types_run_ten_times_the_lines(tmp_path):
     def lines_run(pods):
@@ -286,12 +306,12 @@ def test_ten_times_the_pod_types_run_ten_times_the_lines(tmp_path):
             count += 1
             return trace if "holdfast/service/" in frame.f_code.co_filename else None
 
-        file, former = validate.with_pod_types(pods, tmp_path), sys.gettrace()
+        file, former = with_pod_types(pods, tmp_path), sys.gettrace()
         sys.settrace(
             lambda *given: trace(*given) if "holdfast" in given[0].f_code.co_filename else None
         )
         try:
-            validate.validate(file)
+            assert is_valid(problems_of(file, {}))
         finally:
             sys.settrace(former)
         return count

@@ -5,9 +5,9 @@ from itertools import combinations, product
 import pytest
 
 from benchmarks.in_memory import empty
-from benchmarks.situations import Definition
 from holdfast.core.disruption.disruption_budget import too_many
 from holdfast.core.disruption.doubts import Doubts
+from tests.unit.core.situations import Definition
 
 NAMES = ("node-0", "node-1", "node-2")
 SUBSETS = [frozenset(some) for size in range(4) for some in combinations(NAMES, size)]

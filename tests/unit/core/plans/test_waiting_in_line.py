@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from benchmarks import situations
 from benchmarks.in_memory import PODS_PER_AGENT
-from benchmarks.situations import CHECK, NAME, Definition, report_all, status
 from holdfast.core import events as ev
 from holdfast.core.pacing import SLICE
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.waiters import FEW, _may_be_better
 from holdfast.mesos.messages import TaskState
+from tests.unit.core import situations
+from tests.unit.core.situations import CHECK, NAME, Definition, report_all, status
 
 pytestmark = pytest.mark.slow
 

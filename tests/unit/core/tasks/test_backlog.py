@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from benchmarks import situations
 from benchmarks.in_memory import PODS_PER_AGENT
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
@@ -18,6 +17,7 @@ from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.state.memory import MemoryStore
+from tests.unit.core import situations
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, World
 from tests.unit.test_engine_orders import Link, Noting

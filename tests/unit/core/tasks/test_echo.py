@@ -2,7 +2,6 @@
 
 import pytest
 
-from benchmarks import situations
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
@@ -17,6 +16,7 @@ from holdfast.core.tasks.echo import (
     is_echo,
 )
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
+from tests.unit.core import situations
 from tests.unit.core.tasks.test_backlog import version
 from tests.unit.core.world import World
 

@@ -1,8 +1,7 @@
-"""The situations in which the benchmark `core` measures a step, for any number of pods."""
+"""Builds schedulers with any number of pods, in situations such as an update or a lost zone."""
 
 import dataclasses
 import itertools
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
@@ -95,18 +94,16 @@ class Definition:
 
 
 class Stepper:
-    """Steps a scheduler as the engine does. `longest` is the CPU time of its longest step."""
+    """Steps a scheduler as the engine does."""
 
     def __init__(self, scheduler: FrameworkScheduler) -> None:
-        self.scheduler, self.now, self.longest = scheduler, NOW, 0.0
+        self.scheduler, self.now = scheduler, NOW
 
     def step(self, events: Batch) -> list[ef.Effect]:
         """Make one step and one view."""
         self.now += STEP_SECONDS
-        started = time.process_time()
         effects = self.scheduler.step(events, self.now)
         self.scheduler.view(self.now)
-        self.longest = max(self.longest, time.process_time() - started)
         return effects
 
     def tell(self, events: Iterable[ev.Event]) -> list[ef.Effect]:
@@ -375,14 +372,6 @@ def idle(pods: int) -> Situation:
     return deployed(Definition(pods)), itertools.repeat([ev.Tick()])
 
 
-def hundred_statuses(pods: int) -> Situation:
-    stepper, batches = all_run(pods)
-    return stepper, (
-        [event for batch in itertools.islice(batches, 100) for event in batch]
-        for _ in itertools.count()
-    )
-
-
 def restarting(pods: int) -> Situation:
     stepper = deployed(Definition(pods, pod=f"max-unavailable: {pods}"))
     return stepper, ([ev.RestartPod(pod.name, service=NAME)] for pod in stepper.pods()[:50])
@@ -411,35 +400,10 @@ SITUATIONS: dict[str, Callable[[int], Situation]] = {
     "status, endpoint with a role": with_role,
     "status, update with a role": update_with_role,
     "report of an executor": reporting,
-    "100 statuses": hundred_statuses,
     "tick, idle": idle,
     "pod restart": restarting,
     "20 offers, idle": idle_offers,
 }
-
-
-def long_steps(pods: int) -> Iterator[tuple[str, float]]:
-    """Yield the CPU time of the longest step in each large piece of work."""
-    definition = Definition(pods, pod=f"max-unavailable: {pods}", task=CHECK, more=BACKUP)
-    stepper, anew = stored_service(definition), replace(definition, command="serve anew")
-    work: dict[str, Callable[[], object]] = {
-        "subscription": lambda: subscribe(stepper),
-        "reports of all": lambda: report_all(stepper, stepper.pods()),
-        "idle minute": lambda: stepper.wait(60),
-        "zone lost": lambda: lose_zone(stepper),
-        "zone back": lambda: stepper.tell(map(status, third(stepper))),
-        "command to start a backup": lambda: stepper.order(
-            ev.StartPlan("backup-all", service=NAME)
-        ),
-        "command to update": lambda: stepper.step([anew.order]),
-        "stop of all for the update": lambda: reconcile(stepper),
-        "all are killed": lambda: stepper.tell(status(p, TaskState.KILLED) for p in stepper.pods()),
-        "command to pause a plan": lambda: stepper.order(ev.InterruptPlan("deploy", service=NAME)),
-    }
-    for name, do in work.items():
-        stepper.longest = 0.0
-        do()
-        yield name, stepper.longest
 
 
 def no_services() -> Stepper:
@@ -450,21 +414,6 @@ def no_services() -> Stepper:
     )
     stepper.tell([ev.Subscribed("framework", MASTER)])
     return stepper
-
-
-def costs_of_services(services: int) -> Iterator[tuple[str, float]]:
-    """Yield CPU seconds in a framework with so many services."""
-    stepper, _ = many_services(services)
-    started = time.process_time()
-    stepper.wait(20)
-    yield "an idle second", (time.process_time() - started) / 20
-    order, stepper.longest = Definition(3, "last").order, 0.0
-    stepper.order(order)
-    yield "one more service", stepper.longest
-    stepper.longest = 0.0
-    stepper.tell([ev.Disconnected("lost"), ev.Subscribed("framework", MASTER)])
-    stepper.wait(5)
-    yield "longest step of a subscription", stepper.longest
 
 
 def many_services(services: int) -> Situation:

@@ -1,18 +1,18 @@
-"""A step makes as many calls with many pods as with few, in each situation of `core`."""
+"""A step makes as many calls with many pods as with few, in each situation."""
 
 import itertools
 from dataclasses import replace
 
 import pytest
 
-from benchmarks import situations
 from benchmarks.in_memory import MASTER
-from benchmarks.situations import NAME, SITUATIONS, Situation
 from holdfast.core import events as ev
 from holdfast.core.effects import Decline, Write
 from holdfast.core.pacing import SLICE
 from tests.sampling import sample
+from tests.unit.core import situations
 from tests.unit.core.offers.test_work import calls
+from tests.unit.core.situations import NAME, SITUATIONS, Situation
 
 FEW, MANY = 75, 300
 SURPLUS = 1.05
@@ -28,7 +28,7 @@ def calls_in(situation: Situation, batches: int = 4) -> int:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted(SITUATIONS.keys() - {"100 statuses"}))
+@pytest.mark.parametrize("name", sorted(SITUATIONS))
 def test_the_work_does_not_grow_with_the_pods(name: str) -> None:
     few, many = (calls_in(SITUATIONS[name](pods)) for pods in (FEW, MANY))
     assert many <= few * SURPLUS
@@ -97,7 +97,3 @@ def test_the_instances_that_fail_their_check_are_not_counted_for_each_of_them() 
         return calls(lambda: situations.update(stepper, definition)) / pods
 
     assert calls_for_each(MANY) <= calls_for_each(FEW) * SURPLUS
-
-
-def test_all_large_work_is_measured() -> None:
-    assert all(seconds > 0 for _, seconds in situations.long_steps(15))
