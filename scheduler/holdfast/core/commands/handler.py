@@ -53,7 +53,6 @@ from holdfast.core.volumes.limit import require_disk
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.core.volumes.shred import shred_volume
 from holdfast.core.volumes.shrink import shrink_volumes
-from holdfast.core.weakly import weakly
 from holdfast.service.instance_names import type_of
 
 ACTIONS = {
@@ -136,7 +135,7 @@ class CommandHandler:
         self._sweep = sweep
         self._growth = growth
         self._replicated = ReplicatedCommands(
-            ledger, unreachable, storage, new_id, weakly(self._pass_gate), weakly(self._has_left)
+            ledger, unreachable, storage, new_id, self._pass_gate, self._has_left
         )
         self._errors = errors
         self._news = NewsWait(gate.news)

@@ -29,7 +29,6 @@ from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.echo import NO_ECHO
 from holdfast.core.tasks.news import News
-from holdfast.core.weakly import weakly
 from holdfast.service.model import PodSpec
 
 
@@ -167,7 +166,7 @@ class Gate:
         self._unready = UnreadyInstances(ledger)
         self._doubts = Doubts(ledger, frozenset(), {})
         self._obstacles: dict[tuple[str, int], tuple[tuple[object, ...], str]] = {}
-        successors = Successors(ledger, self.down, weakly(self.doubtful))
+        successors = Successors(ledger, self.down, self.doubtful)
         self.leaders = LeaderRules(ledger, switchovers, successors)
         self.failing: dict[str, str] = {}
         """The instances that fail with what the update under way has changed, and how."""
