@@ -24,11 +24,11 @@ import click
 
 from benchmarks.ending import Failed
 from benchmarks.report import Report, Row
-from holdfast.backup.agent.restic_urls import SHARED
-from holdfast.backup.on_agent import FRAMEWORK, REPOSITORY
+from holdfast.agent.backup.main import FRAMEWORK, REPOSITORY
+from holdfast.agent.backup.restic_urls import SHARED
+from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.backup.program import program_text
-from holdfast.core.repository.manifest import SavedVolume
-from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import MEMORY_MB
 
 MEGABYTES = 1500

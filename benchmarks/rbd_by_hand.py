@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from benchmarks.rig import Failed
-from holdfast.storage.ceph import xfs
+from holdfast.agent.ceph import xfs
 from holdfast_playground import leftovers, processes, storage
 from holdfast_playground.ceph import NAME, Ceph
 from holdfast_playground.mesos_command import basic_environment

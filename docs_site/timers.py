@@ -32,7 +32,7 @@ TIMERS = {
     "core.replicated.near_copy:UNFIT_SECONDS": "An agent that failed to attach a volume is avoided",
     "core.evidence.history:KEPT_SECONDS": "History of volume usage that the scheduler keeps",
     "core.evidence.history:LEAST_TREND_SECONDS": "History needed to predict a full volume",
-    "core.repository.damage:EVERY": "Default period in which a whole backup repository is read",
+    "agent.backup.rules.damage:EVERY": "Default period in which a whole backup repository is read",
     "core.launch.secrets:VALIDITY_SECONDS": "Lifetime of a task's certificate",
 }
 """The timers that an operator can notice: each constant below `holdfast`, and what it limits."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from holdfast.storage.ceph import names
+from holdfast.agent.ceph import names
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused
 
 if TYPE_CHECKING:
@@ -88,11 +88,11 @@ def add(
 
     Without --conf it leads to the ready-made service `ceph` at --url.
     """
+    from holdfast.agent.ceph.files import KEY_CHANGED, keyring_with, only_key_of, user_for
     from holdfast.inputs.limits import SETTINGS
     from holdfast.inputs.problems import InputError
     from holdfast.inputs.text import read_text
     from holdfast.storage import adding
-    from holdfast.storage.ceph.files import KEY_CHANGED, keyring_with, only_key_of, user_for
     from holdfast.storage.classes import BadClasses
 
     if (keyring is None) == (secret is None):

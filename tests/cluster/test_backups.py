@@ -88,7 +88,7 @@ def programs(cluster: Cluster, backup: str) -> list[psutil.Process]:
         process
         for process in psutil.process_iter(["name", "cmdline"])
         if process.info["name"].startswith("python")
-        and "holdfast.backup.on_agent" in (words := " ".join(process.info["cmdline"] or ()))
+        and "holdfast.agent.backup.main" in (words := " ".join(process.info["cmdline"] or ()))
         and f'"name": "{backup}"' in words
         and Path(process.cwd()).is_relative_to(cluster.directory)
     ]

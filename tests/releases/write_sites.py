@@ -16,7 +16,7 @@ from holdfast.secrets.own import OwnAuthority
 from tests.collecting import files
 
 SOURCE = Path(holdfast.__file__).parent
-NOT_WRITERS = ("api/", "backup/agent/", "conda/", "pymesos/", "ready_made/", "state/", "upgrade/")
+NOT_WRITERS = ("agent/", "api/", "conda/", "pymesos/", "ready_made/", "state/", "upgrade/")
 """`state` stores what it is given, and `upgrade` describes formats that no longer change."""
 
 

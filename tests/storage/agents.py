@@ -8,10 +8,10 @@ import uuid
 from dataclasses import replace
 from pathlib import Path
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.attachment import Attachment
-from holdfast.core.storage.claim import KeyName, Owner, image_name
-from holdfast.core.storage.faults import error_in
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.attachment import Attachment
+from holdfast.agent.ceph.rules.claim import KeyName, Owner, image_name
+from holdfast.agent.ceph.rules.faults import error_in
 from holdfast.storage.classes import StorageClass
 from holdfast.storage.requests import carry_out
 from holdfast_playground import leftovers, processes, storage

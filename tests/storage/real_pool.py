@@ -4,8 +4,8 @@ import sys
 
 import rbd
 
-from holdfast.storage.ceph.connection import Connection
-from holdfast.storage.ceph.images import ManagedCephPool
+from holdfast.agent.ceph.connection import Connection
+from holdfast.agent.ceph.images import ManagedCephPool
 from tests.simulation.parts.replicated import pool_contract
 
 

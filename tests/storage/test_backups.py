@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from redis import Redis
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import StorageError
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import StorageError
 from holdfast_playground import leftovers
 from holdfast_playground.ceph import NAME, Ceph
 from holdfast_playground.cluster import running

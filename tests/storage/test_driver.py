@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import Fault, StorageError, error_in
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
 from holdfast.storage.program import PYTHON
 from holdfast_playground import processes
 from tests.cluster.running_service import wait_until
@@ -253,7 +253,7 @@ SLOW_HAND_OVER = """\
 import os, sys, time
 sys.path.insert(0, {driver!r})
 sys.argv[0] = {driver!r}
-from holdfast.storage.ceph import dvdcli, main
+from holdfast.agent.ceph import dvdcli, main
 dvdcli.MOUNT_SECONDS, lchown = 8.0, os.lchown
 os.lchown = lambda *arguments: (lchown(*arguments), {then})
 main.main()

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import KeyName
-from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import KeyName
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast_executor.contract.encryption import SUBFOLDER
 from holdfast_executor.volumes import fence_watch, fscrypt
 from tests.releases.table import BY_VERSION

@@ -44,7 +44,7 @@ class TestWithTheFence:
 
 def remove_fence(driver):
     sources = program.sources()
-    name, call = "holdfast/core/storage/attach.py", b"    fence(pool, image, staying)\n"
+    name, call = "holdfast/agent/ceph/rules/attach.py", b"    fence(pool, image, staying)\n"
     assert sources[name].count(call) == 1
     sources[name] = sources[name].replace(call, b"")
     driver.write_text(f"#!{program.PYTHON} -I\n")

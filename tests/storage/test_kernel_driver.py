@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
 from holdfast.storage import program
 from holdfast_executor.volumes import fscrypt
 from holdfast_playground import ceph as playground_ceph

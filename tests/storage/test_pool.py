@@ -12,8 +12,8 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.storage.program import PYTHON
 from holdfast_playground.ceph import GROUPS, NAME
 from tests.cluster.running_service import wait_until
@@ -201,9 +201,9 @@ def test_a_renamed_image_is_found_and_a_destroyed_one_is_not_in_the_trash(ceph):
 
 BLOCKED = """\
 import sys
-from holdfast.storage.ceph.connection import Connection
-from holdfast.storage.ceph.pool import CephPool
-from holdfast.storage.ceph.processes import wait
+from holdfast.agent.ceph.connection import Connection
+from holdfast.agent.ceph.pool import CephPool
+from holdfast.agent.ceph.processes import wait
 link = Connection(sys.argv[1], "holdfast", "holdfast", sys.argv[2])
 link.ask("osd blocklist", blocklistop="add", addr=link.cluster.get_addrs(), expire=60.0)
 wait(lambda: CephPool(link).read_claim("none")[0], 30)

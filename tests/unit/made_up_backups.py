@@ -2,10 +2,10 @@
 
 from datetime import UTC, datetime
 
+from holdfast.agent.backup.rules import contents
+from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.manifest import FILES, Manifest, SavedVolume
 from holdfast.core.records.catalog import Backup
-from holdfast.core.repository import contents
-from holdfast.core.repository.contents import Stored
-from holdfast.core.repository.manifest import FILES, Manifest, SavedVolume
 
 INSTALLATION = "framework-1"
 

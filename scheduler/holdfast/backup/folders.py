@@ -7,9 +7,9 @@ import stat
 from collections.abc import Callable
 from pathlib import Path
 
-from holdfast.backup.agent.restic_call import Owner
-from holdfast.backup.agent.restic_urls import SHARED, must_be_shared
-from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.agent.backup.restic_call import Owner
+from holdfast.agent.backup.restic_urls import SHARED, must_be_shared
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 
 ACL = "system.posix_acl_access"
 FSTAB = Path("/etc/fstab")

@@ -6,8 +6,8 @@ is ever removed. That of a framework with many services names these services.
 
 from collections.abc import Collection, Iterable, Sequence
 
-from holdfast.core.repository.contents import Snapshot
-from holdfast.core.repository.ports import Repository
+from holdfast.agent.backup.rules.contents import Snapshot
+from holdfast.agent.backup.rules.ports import Repository
 
 FOLDER, SERVICE = "folder=", "service="
 """The beginnings of the tags."""

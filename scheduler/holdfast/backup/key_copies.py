@@ -8,12 +8,12 @@ from threading import Event
 
 import orjson
 
-from holdfast.backup.agent.restic import Restic
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.backup.repositories import Repositories
 from holdfast.backup.restic import open_folder
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.contents import Stored
-from holdfast.core.repository.trouble import Failed
 from holdfast.secrets.key_mirror import KeyMirror, Seen, Wanted, merged
 from holdfast.secrets.sealing import STORED_KEY, StoredKey
 from holdfast.service.hosted import index_folder, keys_folder, records_folder

@@ -9,14 +9,14 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
+from holdfast.agent.backup.rules.contents import Partial, Snapshot, backups_in
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.backup import folders, index
 from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.restic import SECONDS, open_folder
 from holdfast.core.backups.faults import repository_fault
 from holdfast.core.backups.repositories import why_unread
 from holdfast.core.records.catalog import Found, Place, Unread, listing
-from holdfast.core.repository.contents import Partial, Snapshot, backups_in
-from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.service.hosted import backup_folder, backup_folders, index_folder
 from holdfast.service.instance_names import service_key, type_and_index
 from holdfast.service.model import ServiceSpec

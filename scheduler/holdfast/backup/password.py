@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+from holdfast.agent.backup.restic import Restic, json_in
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import FORMER_PASSWORD, PASSWORD, why_password_unused
 from holdfast.backup import folders, index
-from holdfast.backup.agent.restic import Restic, json_in
 from holdfast.backup.listing import Lister
 from holdfast.backup.restic import open_folder
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD, why_password_unused
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder, keys_folder, records_folder
 

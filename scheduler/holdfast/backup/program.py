@@ -16,7 +16,7 @@ from pathlib import Path
 import holdfast_executor.contract
 from holdfast import releases
 
-MAIN = "holdfast.backup.on_agent"
+MAIN = "holdfast.agent.backup.main"
 CONTRACT = (
     *("__init__", "credentials", "encryption", "escapes", "lazy_re", "light_typing"),
     *("masking", "replicated", "restore_mark", "task_state"),
@@ -45,8 +45,8 @@ run(sys.argv[1:])
 def sources() -> dict[str, str]:
     """Return the modules of the program by their names."""
     root, contract = Path(__file__).parent.parent, Path(holdfast_executor.contract.__file__).parent
-    files = {MAIN: root / "backup/on_agent.py"}
-    for package in ("backup.agent", "core.repository"):
+    files = {MAIN: root / "agent/backup/main.py"}
+    for package in ("agent.backup", "agent.backup.rules"):
         for file in sorted((root / package.replace(".", "/")).glob("*.py")):
             files[f"holdfast.{package}.{file.stem}"] = file
     for name in CONTRACT:
@@ -54,7 +54,7 @@ def sources() -> dict[str, str]:
     # Only the values: that module is written for a later Python than agents may have.
     known = "".join(f"{name} = {getattr(releases, name)!r}\n" for name in ("FORMAT", "FEATURES"))
     return {
-        **dict.fromkeys(("holdfast", "holdfast.backup", "holdfast.core", "holdfast_executor"), ""),
+        **dict.fromkeys(("holdfast", "holdfast.agent", "holdfast_executor"), ""),
         "holdfast.releases": known,
         **{name.removesuffix(".__init__"): _code_of(file) for name, file in files.items()},
     }

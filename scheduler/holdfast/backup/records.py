@@ -9,14 +9,14 @@ from typing import Any
 import orjson
 import structlog
 
-from holdfast.backup.agent.restic import Restic
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.rules import retention, upkeep
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.backup.repositories import Repositories
 from holdfast.backup.restic import open_folder
 from holdfast.core.backups.guardrails import forbidden_copy
 from holdfast.core.backups.repositories import why_unread
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
-from holdfast.core.repository import retention, upkeep
-from holdfast.core.repository.trouble import Failed
 from holdfast.secrets.sealing import KEYS, without_keys
 from holdfast.service.hosted import index_folder, records_folder
 from holdfast.service.policy.model import SitePolicy

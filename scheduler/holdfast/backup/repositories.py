@@ -9,9 +9,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from holdfast.backup.agent.restic_urls import URL
+from holdfast.agent.backup.restic_urls import URL
+from holdfast.agent.backup.rules.work import PASSWORD, why_password_unused
 from holdfast.backup.urls import plain_url, why_refused
-from holdfast.core.repository.work import PASSWORD, why_password_unused
 from holdfast.inputs.env_file import read_env_file
 from holdfast.inputs.keys import Keys
 from holdfast.inputs.problems import InputError, Problem, Report, Stopped

@@ -8,16 +8,16 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from holdfast.agent.backup.restic import Restic, json_in
+from holdfast.agent.backup.restic_runner import STALL_SECONDS, Options
+from holdfast.agent.backup.restic_urls import URL
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.contents import Partial
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import FORMER_PASSWORD, OTHER_PASSWORDS, PASSWORD
 from holdfast.backup import folders
-from holdfast.backup.agent.restic import Restic, json_in
-from holdfast.backup.agent.restic_runner import STALL_SECONDS, Options
-from holdfast.backup.agent.restic_urls import URL
 from holdfast.backup.repositories import Repositories
 from holdfast.core.records.catalog import Backup
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.contents import Partial
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD, OTHER_PASSWORDS, PASSWORD
 
 SECONDS = 18.0
 """The time in which a repository must answer. The command line waits 30 s."""

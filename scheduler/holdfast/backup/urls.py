@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from holdfast.backup.agent.restic_urls import path_of
+from holdfast.agent.backup.restic_urls import path_of
 
 STORAGES = ("s3", "azure", "gs", "b2", "swift", "sftp", "rest", "rclone")
 USE_FOLDER = "Give the absolute path of a folder that all machines share, such as /mnt/backups"

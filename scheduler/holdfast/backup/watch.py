@@ -8,17 +8,17 @@ from dataclasses import dataclass, field, replace
 
 import structlog
 
+from holdfast.agent.backup.restic_failures import failure
+from holdfast.agent.backup.restic_urls import SHARED
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import FORMER_PASSWORD
 from holdfast.backup import folders, index
-from holdfast.backup.agent.restic_failures import failure
-from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.listing import Lister, Reading, as_listing
 from holdfast.backup.restic import SECONDS, open_folder
 from holdfast.core.backups.existing import seen_in
 from holdfast.core.backups.repositories import gone, recorded, why_unread, with_vanished
 from holdfast.core.events import RepositoriesChecked
 from holdfast.core.records.catalog import Found, Unread
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder
 

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from holdfast.agent.ceph.rules.requests import Request
 from holdfast.core.errors import Outcome
-from holdfast.core.storage.requests import Request
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.extra_model import SwitchoverSpec
 from holdfast.service.model import Fault

@@ -6,6 +6,8 @@ from dataclasses import KW_ONLY, dataclass, field, fields
 from enum import StrEnum
 from typing import ClassVar
 
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import ImageState, StorageState
 from holdfast.core.effects import Call
 from holdfast.core.records.backups import BackupOf, Seen
 from holdfast.core.records.catalog import Found
@@ -15,8 +17,6 @@ from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.roles.election import Answer
 from holdfast.core.shortage import Shortage
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import ImageState, StorageState
 from holdfast.mesos.messages import (
     AgentFeatures,
     InverseOffer,

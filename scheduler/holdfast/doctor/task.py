@@ -12,12 +12,12 @@ from starlette.requests import Request
 from starlette.responses import FileResponse, Response
 from starlette.routing import Route
 
+from holdfast.agent.ceph.dvdcli import MARK
 from holdfast.daemon.executor_archive import executor_archive
 from holdfast.doctor import probe
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Json, Offer
 from holdfast.runtimes.folder import RuntimeFolder
-from holdfast.storage.ceph.dvdcli import MARK
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.downloads import ENV_CACHE_DIR
 from holdfast_executor.contract.launch import TaskLaunch

@@ -3,10 +3,10 @@
 import threading
 from collections.abc import Callable
 
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast.agent.ceph.rules.requests import Create, Inspect
 from holdfast.core.effects import AskStorage
 from holdfast.core.events import StorageAnswered
-from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.requests import Create, Inspect
 from holdfast.engine.background import Asker
 from holdfast.storage.catalog import Catalog, NotUsable
 from holdfast.storage.requests import LONG, carry_out

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from holdfast.agent.ceph.files import renewed, replace_file
+from holdfast.agent.ceph.former_settings import with_former_settings
 from holdfast.inputs.limits import SETTINGS
 from holdfast.inputs.text import read_text
-from holdfast.storage.ceph.files import renewed, replace_file
-from holdfast.storage.ceph.former_settings import with_former_settings
 from holdfast.storage.classes import ENGINE, BadClasses, StorageClass, read_classes
 
 CREDENTIAL = "holdfast_"

@@ -5,11 +5,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from holdfast.agent.ceph import names
 from holdfast.inputs.keys import Keys
 from holdfast.inputs.problems import Problem, Report, Stopped
 from holdfast.inputs.section import Entry, Section, open_section, open_settings
 from holdfast.service.service_name import permitted_services
-from holdfast.storage.ceph import names
 
 FILE = Keys(("storage",), synonyms={"classes": "storage", "storage-classes": "storage"})
 CLASS = Keys(

@@ -16,19 +16,19 @@ from holdfast_executor.archive import compiled
 PYTHON = "/usr/bin/python3"
 
 _TIMESTAMP = (1980, 1, 1, 0, 0, 0)
-_MAIN = "from holdfast.storage.ceph.main import main\nmain()\n"
+_MAIN = "from holdfast.agent.ceph.main import main\nmain()\n"
 
 
 def sources() -> dict[str, bytes]:
     """Return the files of the program by their paths in it."""
     root, contract = Path(__file__).parent.parent, Path(holdfast_executor.contract.__file__).parent
-    packages = ("holdfast/core", "holdfast/storage", "holdfast_executor")
+    packages = ("holdfast/agent", "holdfast_executor")
     found = {f"{name}/__init__.py": b"" for name in (*packages, "holdfast_executor/contract")}
     found["__main__.py"] = _MAIN.encode()
     found["holdfast/__init__.py"] = f"__version__ = {__version__!r}\n".encode()
     for name in ("replicated", "encryption", "archive_import", "lazy_re", "light_typing"):
         found[f"holdfast_executor/contract/{name}.py"] = (contract / f"{name}.py").read_bytes()
-    for folder in ("core/storage", "storage/ceph"):
+    for folder in ("agent/ceph/rules", "agent/ceph"):
         for file in (root / folder).glob("*.py"):
             found[f"holdfast/{folder}/{file.name}"] = file.read_bytes()
     return found

@@ -7,11 +7,11 @@ import threading
 import time
 from contextlib import suppress
 
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.state import ImageState, StorageState
+from holdfast.agent.ceph import wire
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast.agent.ceph.rules.state import ImageState, StorageState
 from holdfast.storage import program
-from holdfast.storage.ceph import wire
 from holdfast.storage.classes import StorageClass, why_unreadable
 
 INSPECTION_SECONDS = 60.0

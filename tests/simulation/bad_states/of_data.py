@@ -6,13 +6,13 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from holdfast.agent.backup.rules.stages import Stage
 from holdfast.backup.listing import Lister
 from holdfast.backup.repositories import Repositories, Repository
 from holdfast.backup.watch import RepositoryWatch
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.volumes import DESTROY_SECONDS
-from holdfast.core.repository.stages import Stage
 from holdfast_executor.contract import volume_use
 from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse

@@ -9,13 +9,13 @@ import pytest
 import requests
 from cryptography.hazmat.primitives import serialization
 
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.server.server import ApiServer
 from holdfast.backup.records import keep_copies
 from holdfast.core.conditions import summary
 from holdfast.core.conditions.certificates import DAY
 from holdfast.core.conditions.codes import Code
-from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.mesos.service_account import LoginFailed, ServiceAccount, parse_credential
 from holdfast.secrets import authority
 from holdfast.service.admission.commands import digest

@@ -4,11 +4,11 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 
+from holdfast.agent.ceph.rules.claim import image_name
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast.agent.ceph.rules.fence import change_claim
+from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.conditions.codes import Code
-from holdfast.core.storage.claim import image_name
-from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.fence import change_claim
-from holdfast.core.storage.state import ImageState
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.parts.replicated import others

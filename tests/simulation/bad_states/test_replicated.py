@@ -5,8 +5,8 @@ import json
 import pytest
 import requests
 
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.notify.message import Status
 from tests.simulation.bad_states.of_storage import begin, install, volume_of
 from tests.simulation.bad_states.stage import NAME

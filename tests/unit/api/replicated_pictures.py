@@ -4,15 +4,15 @@ from dataclasses import replace
 
 from immutables import Map
 
+from holdfast.agent.ceph.rules.claim import Claim, Owner
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import HostCopy, ImageState, PoolState, Snapshot
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.evidence.volumes import measured_after
 from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume, StorageSeen, Trouble
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.storage.claim import Claim, Owner
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import HostCopy, ImageState, PoolState, Snapshot
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ReplicatedVolumeSpec
 from holdfast_executor.contract.replicated import DRIVER, mount_name

@@ -10,10 +10,10 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from starlette.responses import Response
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.api.page import FOLDER
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.catalog import Unread
-from holdfast.core.repository.trouble import Trouble
 from holdfast.service.model import EndpointSpec
 from tests.chromium import Page, driving
 from tests.unit.api.many import ManySource

@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 from immutables import Map
 
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.records.replicated import Replicas, Trouble
 from holdfast.core.recovery.decision import Choice
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import ImageState
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import NO_LEADERS
 from holdfast.notify.alerts import by_subject, is_unknown

@@ -13,16 +13,16 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.backup import on_agent
-from holdfast.backup.agent.restic import Restic
-from holdfast.backup.agent.restic_runner import Options
-from holdfast.backup.agent.restic_urls import SHARED, URL
+from holdfast.agent.backup import main
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.restic_runner import Options
+from holdfast.agent.backup.restic_urls import SHARED, URL
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.backup.program import program_text
 from holdfast.core.launch.backup import unsure_in
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.manifest import SavedVolume
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Commands, Mode, Work
 from tests.restics import quick_init
 
 needs_restic = pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
@@ -70,8 +70,8 @@ class Archive:
             env={
                 **os.environ,
                 **self.variables,
-                on_agent.FRAMEWORK: self.framework,
-                on_agent.REPOSITORY: json.dumps({**told, "restic_sha256": digest}),
+                main.FRAMEWORK: self.framework,
+                main.REPOSITORY: json.dumps({**told, "restic_sha256": digest}),
             },
             cwd=self.sandbox,
             stdout=subprocess.PIPE,
@@ -91,7 +91,7 @@ class Archive:
         assert "Traceback" not in self.log
         self.trouble = Trouble(process.returncode) if process.returncode else None
         last = (self.log if self.trouble else self.told).splitlines()[-1]
-        assert len(last) <= on_agent.LONGEST_LINE
+        assert len(last) <= main.LONGEST_LINE
         return last if self.trouble else ""
 
     def restore(self, restore="cat >back", **fields):

@@ -5,11 +5,11 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
-from holdfast.backup.agent.restic_urls import SHARED
+from holdfast.agent.backup.restic_urls import SHARED
+from holdfast.agent.backup.rules import contents
 from holdfast.backup.repositories import read_repositories
 from holdfast.backup.restic import open_folder
 from holdfast.backup.store import BackupStore
-from holdfast.core.repository import contents
 from tests.restics import quick_init
 from tests.unit.api.pictures import well
 from tests.unit.made_up_backups import manifest_of

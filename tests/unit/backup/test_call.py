@@ -2,7 +2,7 @@
 
 import sys
 
-from holdfast.backup.agent.restic_call import ERROR_BYTES, Call, Limits
+from holdfast.agent.backup.restic_call import ERROR_BYTES, Call, Limits
 
 
 def errors_of(script):

@@ -19,8 +19,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from holdfast.backup.agent import clone, files
-from holdfast.core.repository.trouble import Failed
+from holdfast.agent.backup import clone, files
+from holdfast.agent.backup.rules.trouble import Failed
 from tests.unit.backup.archive import (
     Archive,
     attributes_in,
@@ -43,7 +43,7 @@ while True:
 
 PAUSE_AND_DIE = """
 import os, signal, sys
-from holdfast.backup.agent.clone import _guarded, _paused
+from holdfast.agent.backup.clone import _guarded, _paused
 with _guarded(sys.argv[1]) as guard, _paused(guard):
     open("paused", "w").close()
     os.kill(os.getpid(), signal.SIGKILL)

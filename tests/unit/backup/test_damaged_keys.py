@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from holdfast.backup.agent.restic import Restic
-from holdfast.backup.agent.restic_urls import URL
-from holdfast.core.repository.trouble import Trouble
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.restic_urls import URL
+from holdfast.agent.backup.rules.trouble import Trouble
 from tests.restics import quick_init, restic  # noqa: F401
 from tests.unit.backup.archive import FOLDER, PASSWORD, Archive, corrupt, needs_restic
 from tests.unit.backup.test_restic import failure_of, serving

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from holdfast.backup.agent import disk
+from holdfast.agent.backup import disk
 
 
 @pytest.mark.parametrize(("free", "is_full"), [(0, True), (4000, False), (-1, False)])

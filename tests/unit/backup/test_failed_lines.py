@@ -4,10 +4,10 @@ import subprocess
 
 import pytest
 
-from holdfast.backup.agent.commands import shell
-from holdfast.backup.agent.failed_lines import FailedLines
+from holdfast.agent.backup.commands import shell
+from holdfast.agent.backup.failed_lines import FailedLines
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.core.launch.backup import unsure_in
-from holdfast.core.repository.work import Commands, Mode, Work
 from tests.unit.backup.archive import Archive, needs_restic
 
 NO = "[ -f no ] && rm no"

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.backup.agent import files
-from holdfast.backup.agent.container import SANDBOX
-from holdfast.backup.agent.failed_lines import FailedLines
-from holdfast.backup.agent.output import Output
-from holdfast.backup.agent.target import Volumes
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Commands, Mode, Work
+from holdfast.agent.backup import files
+from holdfast.agent.backup.container import SANDBOX
+from holdfast.agent.backup.failed_lines import FailedLines
+from holdfast.agent.backup.output import Output
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
+from holdfast.agent.backup.target import Volumes
 from tests.unit.backup.archive import Archive, attributes_in, give_attributes, needs_restic
 
 

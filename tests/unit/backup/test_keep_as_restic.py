@@ -5,9 +5,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from holdfast.backup.agent.restic import json_in
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.retention import PERIODS, by_policy
+from holdfast.agent.backup.restic import json_in
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.retention import PERIODS, by_policy
 from tests.restics import restic, write_snapshot  # noqa: F401
 from tests.unit.backup.archive import Archive
 

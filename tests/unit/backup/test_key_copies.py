@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.backup.agent.restic import Restic
+from holdfast.agent.backup.restic import Restic
 from holdfast.backup.key_copies import KeyCopies
 from holdfast.backup.restic import open_folder
 from holdfast.secrets.key_mirror import Seen, merged

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast.backup.agent import lending
-from holdfast.backup.agent.restic_call import BLOCK, widen
+from holdfast.agent.backup import lending
+from holdfast.agent.backup.restic_call import BLOCK, widen
 
 pytestmark = pytest.mark.slow
 

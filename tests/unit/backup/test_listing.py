@@ -9,13 +9,13 @@ import time
 
 import pytest
 
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.restic_urls import SHARED
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.backup import folders, listing
-from holdfast.backup.agent.restic import Restic
-from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.repositories import BadRepositories
 from holdfast.backup.restic import Size
 from holdfast.core.records.backups import BackupRecord
-from holdfast.core.repository.trouble import Failed, Trouble
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.shelf import FIRST, Shelf, service
 from tests.unit.made_up_backups import manifest_of, snapshots_of

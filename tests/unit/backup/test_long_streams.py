@@ -5,8 +5,8 @@ import sys
 
 READER = """
 import os, random, re
-from holdfast.backup.agent.lending import read_block
-from holdfast.backup.agent.restic_call import BLOCK, widen
+from holdfast.agent.backup.lending import read_block
+from holdfast.agent.backup.restic_call import BLOCK, widen
 
 def heap_mb():
     return int(re.search(r"VmData:\\s*(\\d+)", open("/proc/self/status").read())[1]) >> 10

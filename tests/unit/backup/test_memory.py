@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.backup.agent import memory
-from holdfast.backup.agent.memory import MB
-from holdfast.core.repository.trouble import Trouble
+from holdfast.agent.backup import memory
+from holdfast.agent.backup.memory import MB
+from holdfast.agent.backup.rules.trouble import Trouble
 from tests.unit.backup.archive import Archive, needs_restic, needs_root, wait_until
 
 VERSIONS = {

@@ -1,6 +1,6 @@
 """What commands note is bounded."""
 
-from holdfast.backup.agent import notes
+from holdfast.agent.backup import notes
 
 
 def test_lines_of_another_form_and_those_that_do_not_fit_are_left_out():

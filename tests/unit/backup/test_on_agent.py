@@ -16,12 +16,12 @@ import time
 
 import pytest
 
-from holdfast.backup.agent import half_restored
+from holdfast.agent.backup import half_restored
+from holdfast.agent.backup.rules.caveats import Caveat
+from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.backup.program import program_text, sources
-from holdfast.core.repository.caveats import Caveat
-from holdfast.core.repository.manifest import SavedVolume
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast_executor.contract import ENV_LAUNCH, progress_file
 from holdfast_executor.contract.task_state import state_file
 from tests.restics import quick_init, restic  # noqa: F401

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from holdfast.backup.agent.restic_urls import URL
-from holdfast.core.repository import upkeep
+from holdfast.agent.backup.restic_urls import URL
+from holdfast.agent.backup.rules import upkeep
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.archive import Archive, needs_restic, wait_until
 from tests.unit.backup.test_restic import rclone, rclone_serving  # noqa: F401

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.backup.agent.permissions import denial
-from holdfast.backup.agent.restic import Restic
-from holdfast.backup.agent.restic_call import Owner
-from holdfast.backup.agent.restic_runner import Options
+from holdfast.agent.backup.permissions import denial
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.restic_call import Owner
+from holdfast.agent.backup.restic_runner import Options
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.backup.password import Change, State
 from holdfast.backup.restic import open_folder
-from holdfast.core.repository.trouble import Failed, Trouble
 from tests.unit.backup.archive import needs_restic, needs_root
 from tests.unit.backup.shelf import FIRST, Shelf, service
 

@@ -8,13 +8,13 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.restic_call import Call
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.backup import password
-from holdfast.backup.agent.restic import Restic
-from holdfast.backup.agent.restic_call import Call
 from holdfast.backup.password import Change, State
 from holdfast.backup.records import LATEST, RecordsArchive
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.repository.trouble import Failed
 from holdfast.mesos.messages import TaskState
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.archive import PASSWORD, Archive

@@ -2,10 +2,10 @@
 
 import pytest
 
-from holdfast.core.repository import caveats
-from holdfast.core.repository.caveats import Caveat
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
+from holdfast.agent.backup.rules import caveats
+from holdfast.agent.backup.rules.caveats import Caveat
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from tests.unit.backup.archive import Archive, needs_restic
 
 pytestmark = [needs_restic, pytest.mark.slow]

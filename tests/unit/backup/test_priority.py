@@ -2,7 +2,7 @@
 
 import os
 
-from holdfast.backup.agent.restic_runner import Options, Runner
+from holdfast.agent.backup.restic_runner import Options, Runner
 
 
 def test_calls_give_way_only_while_a_backup_waits_for_its_data(tmp_path):

@@ -7,12 +7,12 @@ from threading import Event
 
 import pytest
 
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.backup import records
-from holdfast.backup.agent.restic import Restic
 from holdfast.backup.folders import mark
 from holdfast.backup.records import LATEST, NoCopy, RecordsArchive, keep_copies
 from holdfast.backup.repositories import BadRepositories, read_repositories
-from holdfast.core.repository.trouble import Failed
 from holdfast.service.hosted import records_folder
 from holdfast.state.store import Record, StoreUnavailable
 from tests.restics import quick_init, write_snapshot

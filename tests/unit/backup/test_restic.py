@@ -13,16 +13,16 @@ from datetime import datetime, timedelta, timezone
 import psutil
 import pytest
 
-from holdfast.backup.agent import restic as port
-from holdfast.backup.agent.restic import json_in
-from holdfast.backup.agent.restic_call import Ended
-from holdfast.backup.agent.restic_failures import ADVICE, is_missing
-from holdfast.backup.agent.restic_locks import is_left_behind
-from holdfast.backup.agent.restic_runner import Options
-from holdfast.backup.agent.restic_urls import SHARED, URL, urls_of
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import Mode
+from holdfast.agent.backup import restic as port
+from holdfast.agent.backup.restic import json_in
+from holdfast.agent.backup.restic_call import Ended
+from holdfast.agent.backup.restic_failures import ADVICE, is_missing
+from holdfast.agent.backup.restic_locks import is_left_behind
+from holdfast.agent.backup.restic_runner import Options
+from holdfast.agent.backup.restic_urls import SHARED, URL, urls_of
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import Mode
 from tests.restics import installed, restic  # noqa: F401
 from tests.unit.backup.archive import (
     FOLDER,

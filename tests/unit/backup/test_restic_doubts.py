@@ -11,13 +11,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from holdfast.backup.agent import commands, restic_locks
-from holdfast.backup.agent.restic import Restic
-from holdfast.backup.agent.restic_locks import is_left_behind
-from holdfast.backup.agent.restic_runner import Options
-from holdfast.backup.agent.restic_urls import URL
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.trouble import Trouble
+from holdfast.agent.backup import commands, restic_locks
+from holdfast.agent.backup.restic import Restic
+from holdfast.agent.backup.restic_locks import is_left_behind
+from holdfast.agent.backup.restic_runner import Options
+from holdfast.agent.backup.restic_urls import URL
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.trouble import Trouble
 from tests.restics import current, restic  # noqa: F401
 from tests.unit.backup.archive import FOLDER, Archive, corrupt, needs_restic, wait_until
 from tests.unit.backup.shelf import Shelf

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast_executor.contract.encryption import ENV_SCRATCH, SCRATCH, SUBFOLDER, disk_path
 from holdfast_executor.volumes import fscrypt, subfolders
 from tests.loop_disks import mounted, needs_loop_disks, opened

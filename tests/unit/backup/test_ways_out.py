@@ -7,10 +7,10 @@ from contextlib import suppress
 
 import pytest
 
+from holdfast.agent.backup import restic_locks
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.backup import restic as scheduler_side
-from holdfast.backup.agent import restic_locks
 from holdfast.core.records.backups import BackupRecord, Seen
-from holdfast.core.repository.trouble import Failed, Trouble
 from tests.cluster.running_service import wait_until
 from tests.restics import restic  # noqa: F401
 from tests.unit.backup.archive import needs_restic, needs_root

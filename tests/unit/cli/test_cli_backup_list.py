@@ -5,12 +5,12 @@ from concurrent.futures import Future
 
 import pytest
 
+from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.backup import restic
 from holdfast.backup.password import Change, Progress, State
 from holdfast.core import events as ev
 from holdfast.core.records.catalog import Found, Unread
-from holdfast.core.repository.contents import NEEDS_MANIFEST
-from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast_cli import backup_password
 from holdfast_cli.errors import NotFound
 from tests.cluster.running_service import wait_until

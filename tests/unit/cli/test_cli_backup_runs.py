@@ -5,10 +5,10 @@ import json
 
 import pytest
 
+from holdfast.agent.backup.rules.backing_up import made_line
+from holdfast.agent.backup.rules.caveats import Caveat, Noticed
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
-from holdfast.core.repository.backing_up import made_line
-from holdfast.core.repository.caveats import Caveat, Noticed
-from holdfast.core.repository.trouble import Trouble
 from holdfast_cli import watch
 from holdfast_executor.contract.progress import Progress
 from tests.unit.api.serving import client_of

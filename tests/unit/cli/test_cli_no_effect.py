@@ -9,12 +9,12 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.api.app import create_app
 from holdfast.api.context import Context
 from holdfast.core.framework.config import framework_of
 from holdfast.core.records.catalog import Found, Unread
 from holdfast.core.records.plan import Status
-from holdfast.core.repository.trouble import Trouble
 from holdfast.engine.event_log import EventLog
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room

@@ -2,8 +2,8 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
-from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import PLAN, deployed, fail, service, started, succeed

@@ -8,13 +8,13 @@ import requests
 from click.testing import CliRunner
 from fastapi import FastAPI
 
+from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.api.answers import as_json
 from holdfast.core import events as ev
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.pods import Retired
 from holdfast.core.records.uninstall import Forgotten, Uninstalling
 from holdfast.core.recovery.decision import Choice
-from holdfast.core.storage.state import ImageState
 from holdfast.service.model import Constraint, Operator
 from holdfast_cli.errors import Trouble
 from holdfast_cli.main import main

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
-from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState
 from holdfast_cli import many, restore, status, watch, watched
 from holdfast_cli.connection import Reply

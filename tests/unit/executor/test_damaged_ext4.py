@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from holdfast.storage.ceph import ext4
+from holdfast.agent.ceph import ext4
 from holdfast_executor.volumes.fence_watch import _error_and_size
 from tests.loop_disks import needs_loop_disks
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from holdfast.backup.agent import half_restored
+from holdfast.agent.backup import half_restored
 from holdfast.mesos.status_signs import Sign, signs_of
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES, FILE

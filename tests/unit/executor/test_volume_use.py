@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.backup.agent import clone
+from holdfast.agent.backup import clone
 from holdfast_executor.contract.report import decode
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 

@@ -5,6 +5,9 @@ from dataclasses import replace
 import pytest
 from immutables import Map
 
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import Mode
+from holdfast.agent.ceph.rules.state import PoolState
 from holdfast.core.backups.choice import first_sources, maker_of
 from holdfast.core.backups.guardrails import forbidden_copy, require_class
 from holdfast.core.errors import CannotRestore
@@ -12,9 +15,6 @@ from holdfast.core.framework.guardrails import not_admitted
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.replicated import Replicas, StorageSeen
 from holdfast.core.replicated.guardrails import of_pool
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import Mode
-from holdfast.core.storage.state import PoolState
 from holdfast.service.admission.policy import Policy
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import NO_POLICY

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.repository.backing_up import made_line
+from holdfast.agent.backup.rules.backing_up import made_line
 from holdfast.core.tasks.cause import kind_of
 from holdfast.mesos.parse import parse_task_status
 from holdfast.mesos.status_signs import NO_SIGNS, Sign

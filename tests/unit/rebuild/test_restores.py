@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.api.routes.health import health
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.core import events as ev
@@ -15,7 +16,6 @@ from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.half_restored import RESTORE_LABEL, source_from_text
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Retired
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs
 from holdfast_executor.contract.launch import TaskLaunch

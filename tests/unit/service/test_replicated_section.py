@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from holdfast.core.storage.claim import image_name
+from holdfast.agent.ceph.rules.claim import image_name
 from holdfast.service.advice import advice
 from holdfast.service.changes import executor_changed, pod_changed, refusals
 from holdfast.service.differences import differences

@@ -8,12 +8,12 @@ from argparse import Namespace
 
 import pytest
 
-from holdfast.core.storage.faults import StorageError
-from holdfast.storage.ceph import check, ext4, install, kernel_client
-from holdfast.storage.ceph.agent_process import ISOLATORS, agent_findings
-from holdfast.storage.ceph.dvdcli import MARK
-from holdfast.storage.ceph.files import keyring_with
-from holdfast.storage.ceph.findings import FAILED, OK, WARNING
+from holdfast.agent.ceph import check, ext4, install, kernel_client
+from holdfast.agent.ceph.agent_process import ISOLATORS, agent_findings
+from holdfast.agent.ceph.dvdcli import MARK
+from holdfast.agent.ceph.files import keyring_with
+from holdfast.agent.ceph.findings import FAILED, OK, WARNING
+from holdfast.agent.ceph.rules.faults import StorageError
 from tests.unit.storage.test_classes import KEY
 
 

@@ -5,10 +5,10 @@ import base64
 import pytest
 from click.testing import CliRunner
 
+from holdfast.agent.ceph.files import keys_in
 from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
 from holdfast.storage.catalog import Catalog, NotUsable
-from holdfast.storage.ceph.files import keys_in
 from holdfast.storage.classes import BadClasses, StorageClass, read_classes
 from holdfast_cli.main import main
 

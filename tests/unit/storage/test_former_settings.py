@@ -1,6 +1,6 @@
 """A new ceph.conf takes no setting away that an operator has added."""
 
-from holdfast.storage.ceph.former_settings import with_former_settings
+from holdfast.agent.ceph.former_settings import with_former_settings
 
 FORMER = """\
 [global]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.storage.ceph.groups import object_hash, one_in_each_group
+from holdfast.agent.ceph.groups import object_hash, one_in_each_group
 
 OF_CEPH = {
     "foo": 0x7FC1F406,

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.ceph.rules import manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import StorageError
+from holdfast.agent.ceph.rules.fence import change_claim
+from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS
 from holdfast.core.events import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated.changes import brought_up_to_date
-from holdfast.core.storage import manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import StorageError
-from holdfast.core.storage.fence import change_claim
-from holdfast.core.storage.state import MOST_SNAPSHOTS
 from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.replicated.test_instances import Stored, read
 from tests.unit.core.replicated.with_storage import REPLICATED

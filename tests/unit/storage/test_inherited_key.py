@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.storage import manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import Claim, KeyName, Owner, decode
-from holdfast.core.storage.faults import StorageError
-from holdfast.core.storage.fence import change_claim
-from holdfast.storage.ceph import wire
+from holdfast.agent.ceph import wire
+from holdfast.agent.ceph.rules import manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import Claim, KeyName, Owner, decode
+from holdfast.agent.ceph.rules.faults import StorageError
+from holdfast.agent.ceph.rules.fence import change_claim
 from tests.simulation.clock import Clock
 from tests.simulation.parts.replicated.storage import Cluster, Pool, Watch
 

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.storage.ceph import host, kernel_client, xfs
-from holdfast.storage.ceph.files import keyring_with, only_key_of
-from holdfast.storage.ceph.pool_state import flaws_of
-from holdfast.storage.ceph.processes import find, run
-from holdfast.storage.ceph.settings import conf_text
+from holdfast.agent.ceph import host, kernel_client, xfs
+from holdfast.agent.ceph.files import keyring_with, only_key_of
+from holdfast.agent.ceph.pool_state import flaws_of
+from holdfast.agent.ceph.processes import find, run
+from holdfast.agent.ceph.settings import conf_text
 from tests.unit.storage.test_program import WANTED
 
 

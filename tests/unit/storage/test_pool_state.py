@@ -2,8 +2,8 @@
 
 import pytest
 
-from holdfast.storage.ceph import topology
-from holdfast.storage.ceph.pool_state import pool_state
+from holdfast.agent.ceph import topology
+from holdfast.agent.ceph.pool_state import pool_state
 
 POOL = {"pool": 1, "pool_name": "p", "pg_num": 1, "size": 3, "min_size": 2, "type": 1, "tiers": []}
 POOL |= {"crush_rule": 0, "flags_names": "", "quota_max_bytes": 0, "quota_max_objects": 0}

@@ -12,17 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.effects import AskStorage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.attachment import Attachment
-from holdfast.core.storage.claim import Claim, Owner
-from holdfast.core.storage.faults import Fault, StorageError, error_in
-from holdfast.core.storage.state import ImageState, PoolState, Snapshot, StorageState
-from holdfast.core.tasks.cause import LONGEST
-from holdfast.engine import storage_asker
-from holdfast.storage import program
-from holdfast.storage.catalog import Catalog
-from holdfast.storage.ceph import (
+from holdfast.agent.ceph import (
     dvdcli,
     kernel_client,
     mounts,
@@ -31,10 +21,20 @@ from holdfast.storage.ceph import (
     replay_keeper,
     wire,
 )
-from holdfast.storage.ceph.host import Folder
-from holdfast.storage.ceph.limited import within
-from holdfast.storage.ceph.processes import last_words
-from holdfast.storage.ceph.user_client import UserClient
+from holdfast.agent.ceph.host import Folder
+from holdfast.agent.ceph.limited import within
+from holdfast.agent.ceph.processes import last_words
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.attachment import Attachment
+from holdfast.agent.ceph.rules.claim import Claim, Owner
+from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
+from holdfast.agent.ceph.rules.state import ImageState, PoolState, Snapshot, StorageState
+from holdfast.agent.ceph.user_client import UserClient
+from holdfast.core.effects import AskStorage
+from holdfast.core.tasks.cause import LONGEST
+from holdfast.engine import storage_asker
+from holdfast.storage import program
+from holdfast.storage.catalog import Catalog
 
 OWNER = Owner("db", "framework", "db-0", "data")
 WANTED = Attachment(

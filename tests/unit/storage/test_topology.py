@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.storage.ceph.topology import failure_domain, places
+from holdfast.agent.ceph.topology import failure_domain, places
 
 TYPES = [{"name": n, "type_id": i} for i, n in enumerate(("osd", "host", "rack", "datacenter"))]
 

@@ -7,6 +7,7 @@ from fastapi import HTTPException, Query, Response
 from starlette.concurrency import run_in_threadpool
 from typing_extensions import TypedDict
 
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.context import Answer, Context, Current, Unanswered
 from holdfast.api.server.parameters import in_path
@@ -15,7 +16,6 @@ from holdfast.core.backups.changed_secrets import changed_since
 from holdfast.core.backups.deletion import not_listed
 from holdfast.core.backups.repositories import emptied, gone, recorded, why_unread, with_vanished
 from holdfast.core.records.catalog import Backup, Found
-from holdfast.core.repository.trouble import Failed
 from holdfast.service.model import ServiceSpec
 
 router = new_router("backups")

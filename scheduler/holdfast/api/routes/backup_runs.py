@@ -5,6 +5,7 @@ from typing import Annotated
 from fastapi import HTTPException, Response
 from typing_extensions import TypedDict
 
+from holdfast.agent.backup.rules.caveats import caveats_in
 from holdfast.api.answers import Example, as_json, documented, look_up, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import in_path
@@ -16,7 +17,6 @@ from holdfast.core.plans.backup_runs import (
     result_words,
 )
 from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
-from holdfast.core.repository.caveats import caveats_in
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import View
 from holdfast.service.model import backup_task

@@ -6,6 +6,7 @@ from typing import Annotated, Any, NotRequired
 
 from typing_extensions import TypedDict
 
+from holdfast.agent.backup.rules.caveats import caveats_in
 from holdfast.api.answers import Example, need
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.commands.pause import shown
@@ -23,7 +24,6 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import any_plan_tasks, serves
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
-from holdfast.core.repository.caveats import caveats_in
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View

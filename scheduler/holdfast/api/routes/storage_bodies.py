@@ -5,13 +5,13 @@ from typing import Annotated
 
 from typing_extensions import TypedDict
 
+from holdfast.agent.ceph.rules.state import PoolState, why_unfit
 from holdfast.api.answers import Example
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.progress import replicated as work
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.near_copy import nearness_in_words
-from holdfast.core.storage.state import PoolState, why_unfit
 from holdfast.core.view import View
 
 

@@ -3,6 +3,7 @@ and those of what svc.yml no longer has."""
 
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.backups.tries import cancel
@@ -12,7 +13,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import InstanceResults, Result, ResultCode, Run, RunLog
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import RunId
-from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import TRIAL, trial_plan

@@ -21,6 +21,8 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import NamedTuple
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
@@ -29,8 +31,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import Turn, check_run, is_check
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.service.model import backup_task
 

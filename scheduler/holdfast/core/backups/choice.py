@@ -8,16 +8,16 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from holdfast.agent.backup.rules.manifest import FILES
+from holdfast.agent.backup.rules.method import restore_command
+from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.work import LATEST
 from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.guardrails import last_class, require_class
 from holdfast.core.backups.same_run import backups_of_run, began, installation_of, saved_count
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.pods import BackupSource
-from holdfast.core.repository.manifest import FILES
-from holdfast.core.repository.method import restore_command
-from holdfast.core.repository.trouble import Failed
-from holdfast.core.repository.work import LATEST
 from holdfast.service.backup_section import UNPACK, writable_mounts
 from holdfast.service.instance_names import service_key, type_of
 from holdfast.service.model import (

@@ -6,11 +6,11 @@ An operator may delete a backup, and a storage may lose one. Then the newest tha
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.records.backups import BackupOf, BackupRecord, Seen
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import AllResults
-from holdfast.core.repository.trouble import Trouble
 from holdfast.service.model import ServiceSpec
 
 

@@ -1,7 +1,7 @@
 """The times of runs: deadlines, when a turn passes, and when a failure is tried again."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.records.runs import InstanceResults, Run
-from holdfast.core.repository.trouble import Trouble
 from holdfast.service.model import BackupSpec
 from holdfast.service.schedule import next_time
 

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import FORMER_PASSWORD
 from holdfast.core.effects import Log
 from holdfast.core.errors import Conflict
 from holdfast.core.events import ChangePassword, RepositoriesChecked
@@ -10,8 +12,6 @@ from holdfast.core.evidence.volumes import DISK_USED
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
 from holdfast.core.records.catalog import Found, Place, Unread
 from holdfast.core.records.runs import AllResults
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
 

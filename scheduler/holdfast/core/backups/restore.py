@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.guardrails import forbidden_restore
 from holdfast.core.instances import new_volumes
 from holdfast.core.instances.homes import home_of
@@ -17,7 +18,6 @@ from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor
 from holdfast.core.records.step_status import planned_tasks
-from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import backup_task

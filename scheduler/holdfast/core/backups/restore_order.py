@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.backups.checks import BackupChecks, Verdict
 from holdfast.core.backups.choice import Choice, ended_at, in_place
 from holdfast.core.backups.deletion import being_deleted, not_listed
@@ -22,8 +24,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Reservation, surplus
 from holdfast.core.records.restores import WaitingRestore
 from holdfast.core.records.turns import mode_of
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec, VolumeKind, backup_task
 

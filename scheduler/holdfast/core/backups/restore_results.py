@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Iterator
 
+from holdfast.agent.backup.rules.caveats import Caveat
 from holdfast.core.effects import Log
 from holdfast.core.plans.backup_runs import warning_words
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Task
 from holdfast.core.records.restores import RestoreResult
-from holdfast.core.repository.caveats import Caveat
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.mesos.messages import TaskState
 

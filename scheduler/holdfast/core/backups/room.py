@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from itertools import count
 
+from holdfast.agent.backup.rules.manifest import FILES
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.errors import CannotRestore
 from holdfast.core.instances.homes import former_data, home_of
@@ -17,7 +18,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Reservation
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.replicated.supply import why_no_new_volume
-from holdfast.core.repository.manifest import FILES
 from holdfast.mesos.room import Room
 from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind

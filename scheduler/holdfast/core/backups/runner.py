@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups import limits, tries
 from holdfast.core.backups.checks import BackupChecks
 from holdfast.core.backups.run_book import RunBook
@@ -12,7 +13,6 @@ from holdfast.core.pacing import SLICE, take
 from holdfast.core.plans.derive import step_name
 from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
 from holdfast.core.records.turns import RunId
-from holdfast.core.repository.trouble import Trouble
 from holdfast.service.instance_names import type_of
 
 LOOK_SECONDS = 10.0

@@ -1,8 +1,8 @@
 """Finds the members whose own data may be damaged, so that the others back up first."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.records.runs import InstanceResults, Result, ResultCode
-from holdfast.core.repository.trouble import Trouble
 from holdfast.service.model import trial_plan
 
 

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups import limits
 from holdfast.core.backups.checks import BackupChecks, Verdict
 from holdfast.core.backups.run_book import RunBook
@@ -14,7 +15,6 @@ from holdfast.core.records.pods import Task
 from holdfast.core.records.runs import Result, ResultCode, Run
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import RunId, Turn
-from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import after_not_run, backup_end, owing_after
 from holdfast.core.tasks.status import lacks_words
 from holdfast.mesos.messages import TaskState

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.give_up import can_give_up, give_up_command
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.homes import former_data, former_replicated
@@ -10,7 +11,6 @@ from holdfast.core.records.groups import why_too_few
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.replicated.supply import why_missing
-from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState

@@ -4,6 +4,8 @@ import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.claim import RESTORES
+from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
 from holdfast.core.conditions.evidence_age import running_since
@@ -20,8 +22,6 @@ from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
 from holdfast.core.replicated.supply import way_back, why_missing
-from holdfast.core.storage.claim import RESTORES
-from holdfast.core.storage.faults import Fault
 from holdfast.core.view import View
 from holdfast.service.model import NearReplica
 from holdfast.service.schedule import next_time

@@ -3,6 +3,8 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import PoolState, why_unfit
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
@@ -10,8 +12,6 @@ from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, replica
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import StorageSeen, Trouble
 from holdfast.core.replicated.hanging import is_full
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import PoolState, why_unfit
 from holdfast.core.view import View
 
 PASSING_SECONDS = 30.0

@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Mapping
 from typing import Protocol
 
+from holdfast.agent.ceph.rules.state import FILES_PER_MB
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.storage.state import FILES_PER_MB
 from holdfast.service.model import ServiceSpec, VolumeKind
 
 

@@ -6,11 +6,11 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.policy import FEATURE
 from holdfast.core.records.turns import RunId, mode_of
-from holdfast.core.repository.manifest import SavedVolume
-from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import UNPACK
 from holdfast.service.hosted import backup_folder
 from holdfast.service.lost_failures import unsure_steps

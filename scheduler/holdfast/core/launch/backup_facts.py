@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 
+from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.causes import CauseCode, has_code
@@ -11,7 +12,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.runs import InstanceResults, whole_runs
 from holdfast.core.records.turns import Turn
-from holdfast.core.repository.manifest import SavedVolume
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast.service.backup_section import is_encrypted, writable_mounts

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.instances.encryption import as_launched, keys_to_make
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
@@ -20,7 +21,6 @@ from holdfast.core.records.step_status import RESTART
 from holdfast.core.records.turns import mode_of
 from holdfast.core.records.writers import unfenced_volumes
 from holdfast.core.replicated.attachments import mounts_for
-from holdfast.core.repository.work import Mode
 from holdfast.core.shortage import Signer
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations

@@ -5,6 +5,7 @@ import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
 from holdfast.core.launch.complete import encoded
@@ -26,7 +27,6 @@ from holdfast.core.records.pin_label import PIN_LABEL, pin_label
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.core.records.replicated import NO_REPLICAS, REPLICATED_LABEL, Replicas
 from holdfast.core.records.turns import mode_of
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
 from holdfast.service.model import (

@@ -8,6 +8,7 @@ import math
 from collections.abc import Callable
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.state import FILES_PER_MB, OVERHEAD, OVERHEAD_MB
 from holdfast.core.errors import Conflict
 from holdfast.core.instances import new_volumes
 from holdfast.core.moves.target import SPARE, target_spec
@@ -27,7 +28,6 @@ from holdfast.core.replicated.supply import (
     why_no_new_volume,
     why_unusable,
 )
-from holdfast.core.storage.state import FILES_PER_MB, OVERHEAD, OVERHEAD_MB
 from holdfast.service.model import PodSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of, with_local_volumes
 

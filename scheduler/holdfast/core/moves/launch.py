@@ -7,6 +7,7 @@ that it borrows from the agent's free resources, without a reservation.
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
+from holdfast.agent.ceph.rules.claim import RECEIVES
 from holdfast.core.launch.containers import MESOS
 from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
 from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
@@ -28,7 +29,6 @@ from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.attachments import mounts_of
-from holdfast.core.storage.claim import RECEIVES
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.instance_names import executor_id, task_id

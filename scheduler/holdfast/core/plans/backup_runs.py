@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from holdfast.agent.backup.rules.caveats import Caveat, caveats_in
 from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import AllResults, Result, ResultCode, Run, RunLog
 from holdfast.core.records.turns import RunId
-from holdfast.core.repository.caveats import Caveat, caveats_in
 
 _FOLLOWED = (ResultCode.BUSY, ResultCode.SUPERSEDED)
 """An instance with these results gets its turn in the next run."""

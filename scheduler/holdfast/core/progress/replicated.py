@@ -1,14 +1,14 @@
 """Tells what a snapshot of the core knows of replicated volumes, and what is under way for them."""
 
+from holdfast.agent.ceph.rules.claim import Claim
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB, PoolState
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated.changes import STEADY_SECONDS, spec_of
 from holdfast.core.replicated.failover import launch_error
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB, PoolState
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of

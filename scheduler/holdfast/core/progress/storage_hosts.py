@@ -3,9 +3,9 @@
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from holdfast.agent.ceph.rules.state import HostCopy, PoolState
 from holdfast.core.progress.replicated import fresh_pool, storages
 from holdfast.core.replicated.near_copy import host_of
-from holdfast.core.storage.state import HostCopy, PoolState
 from holdfast.core.view import View
 
 

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.stages import Stage
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.progress.item import Unit, WorkItem, size
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.turns import mode_of
-from holdfast.core.repository.stages import Stage
-from holdfast.core.repository.work import Mode
 from holdfast.core.tasks.progress import Report
 from holdfast.core.view import View
 from holdfast.service.model import BackupSpec, backup_task, trial_plan

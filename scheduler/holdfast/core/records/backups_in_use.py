@@ -7,12 +7,12 @@ All backups of the section stay: a restore that fails is repeated with another o
 
 from collections.abc import Iterator, Mapping
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import AFTER_REBUILD, awaits_operator
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.turns import mode_of
-from holdfast.core.repository.work import Mode
 from holdfast.service.instance_names import service_key, type_of
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 

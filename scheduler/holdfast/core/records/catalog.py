@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from holdfast.core.repository import retention
-from holdfast.core.repository.contents import Snapshot, Stored, backups_in
-from holdfast.core.repository.manifest import Manifest
-from holdfast.core.repository.trouble import Trouble
+from holdfast.agent.backup.rules import retention
+from holdfast.agent.backup.rules.contents import Snapshot, Stored, backups_in
+from holdfast.agent.backup.rules.manifest import Manifest
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.service.instance_names import type_and_index, type_of
 
 NAMED = 10

@@ -9,8 +9,8 @@ import re
 from collections.abc import Sequence
 from datetime import datetime
 
+from holdfast.agent.backup.rules.work import LATEST
 from holdfast.core.records.pods import BackupSource, Pod
-from holdfast.core.repository.work import LATEST
 from holdfast.mesos.parse import labels_of
 from holdfast.service.model import backup_task
 

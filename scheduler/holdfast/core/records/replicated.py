@@ -6,6 +6,9 @@ from typing import Annotated, Any
 
 from immutables import Map
 
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.requests import Source
+from holdfast.agent.ceph.rules.state import ImageState, PoolState
 from holdfast.codec import OMIT_NONE, Codec
 from holdfast.core.records import encryption
 from holdfast.core.records.causes import Cause, CauseCode
@@ -13,9 +16,6 @@ from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.groups import Group, group_of
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Pod
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.requests import Source
-from holdfast.core.storage.state import ImageState, PoolState
 from holdfast.releases import REQUIRES
 from holdfast.service.instance_names import type_of
 

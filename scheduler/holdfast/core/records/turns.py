@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.pods import BackupSource, Pod, Task
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 

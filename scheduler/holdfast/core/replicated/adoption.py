@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.claim import Claim
+from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.records.causes import KEPT_TARGET, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -9,8 +11,6 @@ from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.replicated import FOUND, Left, ReplicatedVolume
 from holdfast.core.replicated.encryption import in_claim, with_inherited_key
 from holdfast.core.replicated.lost_restores import is_rebuilt
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.state import ImageState
 from holdfast.service.instance_names import type_and_index
 
 NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")

@@ -4,6 +4,8 @@ from collections.abc import Container, Iterable
 from dataclasses import replace
 from typing import Any
 
+from holdfast.agent.ceph.rules.attachment import Attachment
+from holdfast.agent.ceph.rules.claim import RESTORES, image_name
 from holdfast.core.placement.difference import Placement
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
@@ -11,8 +13,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Reservation
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.near_copy import host_of, zone_of
-from holdfast.core.storage.attachment import Attachment
-from holdfast.core.storage.claim import RESTORES, image_name
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 from holdfast_executor.contract.encryption import disk_path

@@ -4,6 +4,9 @@ from collections.abc import Container, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import Owner
+from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS, ImageState
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import ReplicatedVolume
@@ -19,9 +22,6 @@ from holdfast.core.replicated.copies import (
 from holdfast.core.replicated.encryption import key_name, keys_for_clone
 from holdfast.core.replicated.hanging import is_stuck
 from holdfast.core.replicated.supply import OLDER, wanted_size
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import Owner
-from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ReplicatedVolumeSpec, ServiceSpec

@@ -7,13 +7,13 @@ A clone gets a copy of its original's key under its own id, so either can be des
 from collections.abc import Iterable
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.claim import Claim, KeyName
+from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.effects import DropKey, KeepKey
 from holdfast.core.records.encryption import Encryption, Keys
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
-from holdfast.core.storage.claim import Claim, KeyName
-from holdfast.core.storage.requests import Source
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import EncryptionSpec, PodSpec, ReplicatedVolumeSpec
 from holdfast_executor.contract.replicated import mount_points, replicated_ids

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
 from holdfast.core.instances.replace import has_served, origin_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
@@ -10,7 +11,6 @@ from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired, Task
 from holdfast.core.replicated.near_copy import pass_over
-from holdfast.core.storage.faults import Fault, StorageError, error_in
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import task_id
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT

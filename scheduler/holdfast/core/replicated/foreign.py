@@ -1,8 +1,8 @@
 """Tells which volume of another installation has the latest data of an instance."""
 
+from holdfast.agent.ceph.rules.claim import Claim
+from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.records.replicated import Replicas
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.state import ImageState
 
 
 def latest_first(known: Replicas, name: str, path: str) -> list[str]:

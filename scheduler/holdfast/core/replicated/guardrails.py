@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator, Mapping
 
+from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.placement.guardrails import no_new_volumes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
-from holdfast.core.storage.requests import Source
 from holdfast.service.model import PodSpec
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.guardrails import Guardrails, classes_of

@@ -1,10 +1,10 @@
 """Tells whether writes to replicated volumes hang. A task that waits for one cannot be stopped."""
 
+from holdfast.agent.ceph.rules.state import PoolState
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Replicas
-from holdfast.core.storage.state import PoolState
 from holdfast_executor.contract.replicated import mounted_epochs
 
 STUCK_SECONDS = 120.0

@@ -3,10 +3,10 @@
 from enum import IntEnum
 from typing import Protocol
 
+from holdfast.agent.ceph.rules.state import HostCopy, PoolState
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import Replicas
-from holdfast.core.storage.state import HostCopy, PoolState
 from holdfast.service.model import NearReplica, PodSpec
 
 RULE = "storage"

@@ -5,6 +5,10 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.claim import Claim
+from holdfast.agent.ceph.rules.manage import FOR_CLONE, too_many_snapshots
+from holdfast.agent.ceph.rules.requests import Source
+from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS, ImageState
 from holdfast.core.errors import Conflict, Invalid, NotFound
 from holdfast.core.instances.replace import (
     CREATE,
@@ -35,10 +39,6 @@ from holdfast.core.replicated.supply import (
     volume_at,
     why_missing,
 )
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.manage import FOR_CLONE, too_many_snapshots
-from holdfast.core.storage.requests import Source
-from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 

@@ -6,6 +6,9 @@ from dataclasses import dataclass, replace
 
 from immutables import Map
 
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import ImageState, PoolState, StorageState, why_unfit
 from holdfast.core.effects import AskStorage
 from holdfast.core.events import StorageAnswered
 from holdfast.core.outbox import Outbox
@@ -22,9 +25,6 @@ from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.lost_restores import hold_back
 from holdfast.core.replicated.search import Search, classes_of
 from holdfast.core.replicated.supply import supply, why_missing
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import ImageState, PoolState, StorageState, why_unfit
 from holdfast.service.model import PodSpec
 
 INSPECT_SECONDS = 20.0

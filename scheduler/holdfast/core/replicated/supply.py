@@ -3,6 +3,9 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.claim import FORGOTTEN
+from holdfast.agent.ceph.rules.requests import Source
+from holdfast.agent.ceph.rules.state import why_unfit
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.records.causes import Cause, CauseCode
@@ -21,9 +24,6 @@ from holdfast.core.replicated.lost_restores import (
     was_being_filled,
     why_undecided,
 )
-from holdfast.core.storage.claim import FORGOTTEN
-from holdfast.core.storage.requests import Source
-from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")

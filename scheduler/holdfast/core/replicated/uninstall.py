@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Phase, Status, Step
 from holdfast.core.records.replicated import ReplicatedVolume, Trouble
 from holdfast.core.records.uninstall import Forgotten, Left
-from holdfast.core.storage.faults import Fault
 from holdfast.service.model import Strategy
 
 PHASE = "destroy-replicated-volumes"

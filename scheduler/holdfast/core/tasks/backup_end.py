@@ -4,13 +4,13 @@ import json
 import re
 from typing import NamedTuple
 
+from holdfast.agent.backup.rules import caveats
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
 from holdfast.core.records.turns import mode_of
-from holdfast.core.repository import caveats
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.core.tasks.status import FROM_EXECUTOR
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec

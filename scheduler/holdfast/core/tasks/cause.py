@@ -4,12 +4,12 @@ kinds."""
 import re
 from dataclasses import dataclass, replace
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.ceph.rules.faults import Fault, error_in
 from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.causes import Cause, CauseCode, reported
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.storage.faults import Fault, error_in
 from holdfast.core.tasks.missing import not_started, with_remedy
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.mesos.messages import TaskState, TaskStatus

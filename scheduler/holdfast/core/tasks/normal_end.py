@@ -1,9 +1,9 @@
 """Tells the ends of tasks that Mesos reports like failures, and that are none."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Task
 from holdfast.core.records.turns import is_check
-from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import exit_code_in
 

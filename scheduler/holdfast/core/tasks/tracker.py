@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import partial
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
 from holdfast.core.events import FetchErrorRead
 from holdfast.core.instances.after_replace import owe_restarts
@@ -22,7 +23,6 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.unrecorded import NOWHERE, runs
 from holdfast.core.records.writers import seen_running
-from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.cause import ended_unnoticed, fetch_failed
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.kills import PendingKills, TaskKiller

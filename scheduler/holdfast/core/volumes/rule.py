@@ -4,13 +4,13 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from math import ceil
 
+from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.grow import have_grown
 from holdfast.core.volumes.proposed import ProposedGrowth

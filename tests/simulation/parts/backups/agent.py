@@ -3,8 +3,8 @@
 import signal
 from typing import Any
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.launch.backup import work_of
-from holdfast.core.repository.trouble import Trouble
 from holdfast_executor.process import describe_exit
 from tests.simulation.agent import Agent
 from tests.simulation.machine import Executor, Task

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.backups.repositories import gone, recorded, with_vanished
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.repository.work import Mode
 from holdfast.service.model import ServiceSpec
 from tests.simulation.broken_guarantees import NEWS_SECONDS, Broken, Machines
 from tests.simulation.condition_judge import ConditionJudge

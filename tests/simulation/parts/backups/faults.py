@@ -4,8 +4,8 @@ import random
 from collections.abc import Callable
 from functools import partial
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
-from holdfast.core.repository.work import Mode
 from tests.simulation.faults import Fault
 from tests.simulation.machine_faults import MACHINES
 from tests.simulation.parts.backups.data import Content

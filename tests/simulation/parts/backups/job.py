@@ -6,10 +6,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import Enum
 
-from holdfast.core.repository import steps
-from holdfast.core.repository.caveats import Noticed
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import Work
+from holdfast.agent.backup.rules import steps
+from holdfast.agent.backup.rules.caveats import Noticed
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import Work
 from holdfast.service.backup_section import UNPACK
 from tests.simulation.clock import START
 from tests.simulation.parts.backups.data import DUMP, END, TAR, Content, Data, packed

@@ -5,13 +5,13 @@ from concurrent.futures import Future
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from holdfast.agent.backup.rules import upkeep
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.core import events as ev
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
 from holdfast.core.records.catalog import Backup, Found, Place, Unread, listing
-from holdfast.core.repository import upkeep
-from holdfast.core.repository.trouble import Failed
 from holdfast.mesos.parse import parse_offer
 from holdfast.mesos.room import Room
 from tests.simulation import resources

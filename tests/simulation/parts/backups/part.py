@@ -3,10 +3,10 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.records.encode import retired_from_json
 from holdfast.core.records.pods import Pod
-from holdfast.core.repository.work import Mode
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Writes
 from tests.simulation.faults import host_of

@@ -13,9 +13,9 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Protocol
 
-from holdfast.backup.agent.restic_runner import STALL_SECONDS
-from holdfast.core.repository.contents import Snapshot
-from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.agent.backup.restic_runner import STALL_SECONDS
+from holdfast.agent.backup.rules.contents import Snapshot
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from tests.simulation.clock import Clock
 
 PASSWORD = "right"

@@ -17,9 +17,9 @@ of its task has reached the agent in time.
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.repository.contents import Stored, backups_in
-from holdfast.core.repository.manifest import FILE
-from holdfast.core.repository.work import Mode
+from holdfast.agent.backup.rules.contents import Stored, backups_in
+from holdfast.agent.backup.rules.manifest import FILE
+from holdfast.agent.backup.rules.work import Mode
 from tests.simulation.parts.backups.data import packed
 from tests.simulation.parts.backups.job import Job
 from tests.simulation.parts.backups.repository import Caller, Folder, Saved, Storage, Watch

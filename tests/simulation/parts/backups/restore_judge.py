@@ -9,11 +9,11 @@ ones, unless an operator restarts its step.
 
 from collections.abc import Callable, Mapping
 
+from holdfast.agent.backup.rules import caveats
+from holdfast.agent.backup.rules.restoring import TRAILER
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.half_restored import MARKED
 from holdfast.core.records.pods import Pod
-from holdfast.core.repository import caveats
-from holdfast.core.repository.restoring import TRAILER
-from holdfast.core.repository.work import Mode
 from tests.simulation.parts.backups.data import Content
 from tests.simulation.parts.backups.job import Job
 from tests.simulation.parts.backups.repository_judge import Made

@@ -6,8 +6,8 @@ schedule starts no run after `plan stop`, and does not try again what has killed
 
 from collections.abc import Callable, Mapping
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records import runs
-from holdfast.core.repository.work import Mode
 from holdfast.state.store import Writes
 from tests.simulation.parts.backups.job import Job
 from tests.simulation.parts.backups.repository_judge import Made

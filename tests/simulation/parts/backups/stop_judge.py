@@ -10,9 +10,9 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod
-from holdfast.core.repository.work import Mode
 from tests.simulation.parts.backups.agent import SERVER
 from tests.simulation.parts.backups.job import Job
 from tests.simulation.parts.backups.services import TIMEOUT

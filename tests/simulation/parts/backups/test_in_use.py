@@ -1,8 +1,8 @@
 """SPARED: the only backup is restored while the next one is being made."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import core
 from holdfast.core.backups import deletion, restore_order
-from holdfast.core.repository.trouble import Trouble
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups import operator
 from tests.simulation.parts.backups.agent import BackupAgent

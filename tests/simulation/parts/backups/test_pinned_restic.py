@@ -4,10 +4,10 @@ import random
 
 import pytest
 
-from holdfast.backup.agent import restic as real
-from holdfast.backup.agent.restic_urls import SHARED
-from holdfast.core.repository.contents import seconds
-from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.agent.backup import restic as real
+from holdfast.agent.backup.restic_urls import SHARED
+from holdfast.agent.backup.rules.contents import seconds
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from tests.restics import quick_init, restic  # noqa: F401 (a fixture)
 from tests.simulation.clock import START, Clock
 from tests.simulation.parts.backups import repository as simulated

@@ -6,15 +6,15 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules import backing_up, damage, method, restoring, retention, upkeep
+from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.core.backups import choice, limits, run_orders, tries
 from holdfast.core.backups.checks import Answer, BackupChecks, Verdict
 from holdfast.core.backups.restore_order import RestoreOrders
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.launch import backup_facts
 from holdfast.core.plans import actions
-from holdfast.core.repository import backing_up, damage, method, restoring, retention, upkeep
-from holdfast.core.repository.contents import Stored
-from holdfast.core.repository.trouble import Failed
 from tests.simulation.parts.backups.stories import (
     ALONE,
     COPIES,

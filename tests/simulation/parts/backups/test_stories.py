@@ -4,9 +4,9 @@ import re
 
 import pytest
 
+from holdfast.agent.backup.rules import damage
 from holdfast.core.backups import runner
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.repository import damage
 from tests.simulation.faults import Fault
 from tests.simulation.parts.backups.faults import DEPLOYED
 from tests.simulation.parts.backups.services import BACK_UP

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import Any
 
+from holdfast.agent.ceph.rules.claim import Claim
 from holdfast.core.records.moves import TRANSFER_PREFIX
-from holdfast.core.storage.claim import Claim
 from holdfast_executor.contract.replicated import replicated_ids
 from tests.simulation.agent import Agent
 from tests.simulation.machine import Executor

@@ -4,11 +4,11 @@ It goes by where machines really are, and by what the operator has written. What
 when a rule becomes stricter may stay and restart there.
 """
 
+from holdfast.agent.backup.rules.work import Mode
+from holdfast.agent.ceph.rules import requests as ask
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.records.moves import move_from_json
-from holdfast.core.repository.work import Mode
-from holdfast.core.storage import requests as ask
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.parts.guardrails.policies import CLASS
 from tests.simulation.parts.replicated.services import ORIGIN

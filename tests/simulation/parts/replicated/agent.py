@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from holdfast.core.storage import attach as steps
-from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.agent.ceph.rules import attach as steps
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast_executor.contract.replicated import FENCED, replicated_ids
 from holdfast_executor.contract.report import Report
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse

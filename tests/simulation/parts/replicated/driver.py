@@ -1,13 +1,13 @@
-"""The driver on a simulated agent. It runs the real steps of `holdfast.core.storage.attach`."""
+"""The driver on a simulated agent. It runs the real steps of `holdfast.agent.ceph.rules.attach`."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from holdfast.core.storage import attach as steps
-from holdfast.core.storage.attachment import Attachment, attachment_of
-from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.agent.ceph.rules import attach as steps
+from holdfast.agent.ceph.rules.attachment import Attachment, attachment_of
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast_executor.contract.replicated import replicated_mounts
 from tests.simulation.machine import Executor
 from tests.simulation.parts.replicated.storage import Client, Pool, Write

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
+from holdfast.agent.ceph.rules.claim import image_name
+from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.core import events as ev
-from holdfast.core.storage.claim import image_name
-from holdfast.core.storage.fence import change_claim
 from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.faults import OF_HOSTS as OF_ANY_HOST

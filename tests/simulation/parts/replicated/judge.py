@@ -4,11 +4,11 @@ import itertools
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from holdfast.agent.ceph.rules.claim import Claim
+from holdfast.agent.ceph.rules.fence import LEAST_BLOCK_SECONDS
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import REPLICATED, VOLUME, ReplicatedVolume
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes

@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from holdfast.agent.ceph.rules import manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import RESTORES, decode, image_name
+from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.core import events as ev
-from holdfast.core.storage import manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import RESTORES, decode, image_name
-from holdfast.core.storage.fence import change_claim
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild

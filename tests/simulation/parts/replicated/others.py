@@ -2,11 +2,11 @@
 
 from dataclasses import replace
 
-from holdfast.core.storage import manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import Owner, image_name
-from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.fence import change_claim, fence
+from holdfast.agent.ceph.rules import manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import Owner, image_name
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast.agent.ceph.rules.fence import change_claim, fence
 from tests.simulation.parts.replicated.storage import Cluster, Content, Image, Pool
 from tests.simulation.world import NEIGHBOUR
 

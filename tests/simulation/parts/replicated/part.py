@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from holdfast.agent.ceph.rules.claim import Claim, decode, image_name
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.recovery.proposal import FAIL_OVER
-from holdfast.core.storage.claim import Claim, decode, image_name
 from holdfast.state.store import Writes
 from holdfast_executor.contract.replicated import replicated_ids
 from tests.simulation.agent import PING_TIMEOUT

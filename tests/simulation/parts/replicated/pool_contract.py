@@ -10,13 +10,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
-from holdfast.core.storage import identity, manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import Claim, Owner, image_name
-from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.fence import change_claim, fence
-from holdfast.core.storage.ports import ManagedPool
-from holdfast.core.storage.state import ImageState, why_unfit
+from holdfast.agent.ceph.rules import identity, manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import Claim, Owner, image_name
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast.agent.ceph.rules.fence import change_claim, fence
+from holdfast.agent.ceph.rules.ports import ManagedPool
+from holdfast.agent.ceph.rules.state import ImageState, why_unfit
 
 SIZE_MB = 16
 

@@ -1,14 +1,14 @@
-"""A scheduler whose requests run the real steps of `holdfast.core.storage.manage`."""
+"""A scheduler whose requests run the real steps of `holdfast.agent.ceph.rules.manage`."""
 
 from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from holdfast.agent.ceph.rules import manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.storage import manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import Fault, StorageError
 from tests.simulation.parts.replicated.services import OTHER, STORAGE
 from tests.simulation.parts.replicated.storage import Cluster, Pool
 from tests.simulation.process import Process

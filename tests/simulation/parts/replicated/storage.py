@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 
-from holdfast.core.storage import claim as claims
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.identity import is_another, why_displaced
-from holdfast.core.storage.state import HostCopy, ImageState, PoolState, Snapshot
+from holdfast.agent.ceph.rules import claim as claims
+from holdfast.agent.ceph.rules.claim import Claim
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast.agent.ceph.rules.identity import is_another, why_displaced
+from holdfast.agent.ceph.rules.state import HostCopy, ImageState, PoolState, Snapshot
 from tests.simulation.clock import START, Clock
 
 COPIES = {"host-1": "zone-1", "host-2": "zone-2", "store": "zone-far"}

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast.agent.ceph.rules import attach, fence
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery import decision, policy
 from holdfast.core.replicated import (
@@ -17,7 +18,6 @@ from holdfast.core.replicated import (
     supply,
     uninstall,
 )
-from holdfast.core.storage import attach, fence
 from holdfast.core.tasks import cause
 from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.replicated.storage import Pool

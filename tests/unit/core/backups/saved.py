@@ -1,9 +1,9 @@
 """Listings of made-up backups, and the command that restores one of them."""
 
+from holdfast.agent.backup.rules.contents import Stored
+from holdfast.agent.backup.rules.manifest import COMMAND, Manifest, SavedVolume
 from holdfast.core import events as ev
 from holdfast.core.records.catalog import Backup, Found
-from holdfast.core.repository.contents import Stored
-from holdfast.core.repository.manifest import COMMAND, Manifest, SavedVolume
 from holdfast.mesos.room import Room
 from holdfast.service.instance_names import type_and_index
 from tests.unit.core.made_up_offers import offer

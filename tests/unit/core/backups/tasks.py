@@ -1,8 +1,8 @@
 """A service with backups, whose tasks end with the messages that an executor sends."""
 
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.plan import Status
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from holdfast.notify.alerts import Level
 from tests.unit.core.world import World

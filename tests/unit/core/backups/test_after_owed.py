@@ -2,9 +2,9 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core.conditions.instances import of_instances
-from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
 from tests.unit.core.backups.tasks import PLAN, deployed, notes, result, service, started, task

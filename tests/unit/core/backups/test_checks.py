@@ -2,12 +2,12 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.backups.checks import LIMIT_SECONDS, VALID_SECONDS, Verdict
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.pods import BackupSource
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import end_with
 from tests.unit.core.world import CRASHES, World

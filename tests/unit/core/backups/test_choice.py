@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
+from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.choice import first_sources, in_place
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Found, Unread
 from holdfast.core.records.half_restored import source_from_text, source_to_text
 from holdfast.core.records.pods import BackupSource
-from holdfast.core.repository.contents import NEEDS_MANIFEST
-from holdfast.core.repository.manifest import FILES, SavedVolume
-from holdfast.core.repository.trouble import Trouble
 from tests.unit.core.backups.saved import INSTALLATION, listed, run_of, saved
 from tests.unit.service.definitions import model
 

@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.backup.listing import RECENT_SECONDS
 from holdfast.backup.restic import REMOVE_SECONDS
 from holdfast.core import events as ev
@@ -12,8 +14,6 @@ from holdfast.core.backups.repositories import emptied, gone, with_vanished
 from holdfast.core.records.catalog import Found, Place, Unread
 from holdfast.core.records.journal import Entry
 from holdfast.core.records.pods import BackupSource, Predecessor
-from holdfast.core.repository.contents import NEEDS_MANIFEST
-from holdfast.core.repository.trouble import Trouble
 from tests.unit.core.backups import tasks
 from tests.unit.core.backups.saved import listed, restore_backup, saved
 from tests.unit.core.world import RUNS, World

@@ -2,13 +2,13 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core.backups.existing import seen_in
 from holdfast.core.backups.faults import last_made
 from holdfast.core.launch.backup_facts import backup_facts
 from holdfast.core.records.backups import BackupRecord, backup_from_json, backup_to_json
 from holdfast.core.records.catalog import Backup, Unread
-from holdfast.core.repository.trouble import Trouble
 from tests.unit.core.backups.saved import listed, saved
 from tests.unit.core.backups.tasks import DAY, PLAN, deployed, service, started, succeed
 

@@ -2,13 +2,13 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.backups.restore_order import REPEAT_SECONDS
 from holdfast.core.errors import Outcome
 from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.runs import ResultCode
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.service.hosted import Hosted
 from tests.unit.core.backups.saved import listed, restore_backup, run_of, saved
 from tests.unit.core.backups.tasks import (

@@ -1,9 +1,9 @@
 """A reconciliation may tell of the end of a task before its agent does."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core.backups.tries import WORDS_SECONDS
 from holdfast.core.records.runs import ResultCode
-from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
 from tests.unit.core.backups.tasks import PLAN, deployed, result, service, started, task

@@ -4,6 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.backups.choice import first_sources
 from holdfast.core.backups.way_back import failing_restore
@@ -11,9 +14,6 @@ from holdfast.core.errors import CannotRestore
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.runs import ResultCode
-from holdfast.core.repository.manifest import FILES, SavedVolume
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from holdfast.service.backup_fit import MB
 from holdfast_executor.contract.restore_mark import ENV_RESTORES

@@ -5,6 +5,9 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.backups.restore_order import _more_room
 from holdfast.core.backups.way_back import failing_restore
@@ -12,9 +15,6 @@ from holdfast.core.errors import Outcome
 from holdfast.core.launch.backup import work_of
 from holdfast.core.offers.homes import WAIT_SECONDS
 from holdfast.core.records.plan import Status
-from holdfast.core.repository.manifest import FILES, SavedVolume
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.core.view import STALLED_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room

@@ -2,10 +2,10 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
-from holdfast.core.repository.trouble import Failed
-from holdfast.core.repository.work import Mode
 from tests.unit.core.backups.saved import listed, restore_backup, saved
 from tests.unit.core.backups.tasks import PLAN, end_with, notes, succeed
 from tests.unit.core.backups.test_restore_order import (

@@ -2,13 +2,13 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.api.routes.health import health
 from holdfast.core import events as ev
 from holdfast.core.plans.backup_runs import result_since
 from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import HISTORY, ResultCode
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import (
     DAY,

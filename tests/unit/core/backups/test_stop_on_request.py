@@ -2,12 +2,12 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import ResultCode
-from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import (
     PLAN,

@@ -2,11 +2,11 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import ResultCode
-from holdfast.core.repository.trouble import Trouble
-from holdfast.core.repository.work import Mode
 from tests.unit.core.backups.tasks import (
     DAY,
     PLAN,

@@ -1,8 +1,8 @@
 """`backup now` keeps its effect if the schedule starts a run before an instance got its turn."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core.records.runs import ResultCode
-from holdfast.core.repository.trouble import Trouble
 from tests.unit.core.backups.tasks import PLAN, deployed, fail, result, service, started
 
 

@@ -2,12 +2,12 @@
 
 import pytest
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.suspects import suspects
 from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import HISTORY
-from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import (
     PLAN,

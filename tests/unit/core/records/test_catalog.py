@@ -1,7 +1,7 @@
 """The listing of backups."""
 
+from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.records.catalog import Found, Place, Unread, listing
-from holdfast.core.repository.trouble import Trouble
 from tests.unit.made_up_backups import backup_of, manifest_of, snapshots_of
 
 

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.ceph.rules.state import Snapshot
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.events import StatusReceived, Verb, VolumesMeasured
 from holdfast.core.last_launch import task_info
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Status
-from holdfast.core.storage.state import Snapshot
 from holdfast.core.updates.existing import existing
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_of

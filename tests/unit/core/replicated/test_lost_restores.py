@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.ceph.rules.claim import decode, image_name
 from holdfast.core.events import Verb
 from holdfast.core.instances.availability import is_down
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated import runner, supply
-from holdfast.core.storage.claim import decode, image_name
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.replicated import replicated_mounts
 from tests.unit.core.backups.saved import restore_backup, saved

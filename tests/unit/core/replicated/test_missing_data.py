@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.ceph.rules.claim import image_name
+from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.events import Verb
-from holdfast.core.storage.claim import image_name
-from holdfast.core.storage.faults import Fault
 from holdfast.service.model import GrowthRule
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.replicated import with_storage

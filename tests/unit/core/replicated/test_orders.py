@@ -5,6 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.claim import FORGOTTEN, image_name
+from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.api.routes.storage_bodies import nearest_copy
 from holdfast.core import events as ev
@@ -13,10 +17,6 @@ from holdfast.core.conditions.summary import conditions
 from holdfast.core.events import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated.runner import INSPECT_SECONDS
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import FORGOTTEN, image_name
-from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.fence import change_claim
 from holdfast.service.model import CloneSpec
 from tests.simulation.parts.replicated import others
 from tests.simulation.parts.replicated.storage import Pool, Trouble

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 from immutables import Map
 
+from holdfast.agent.ceph.rules.state import HostCopy
 from holdfast.core.records.replicated import Replicas, StorageSeen
-from holdfast.core.storage.state import HostCopy
 from holdfast.service.model import NearReplica, ReplicatedVolumeSpec
 from tests.unit.api.replicated_pictures import POOL
 from tests.unit.core.moves.test_rebalance import UNIQUE, agents, moves, placed

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from holdfast.agent.ceph.rules.attachment import Attachment, attachment_of
+from holdfast.agent.ceph.rules.claim import decode
 from holdfast.core.events import Verb
 from holdfast.core.records.replicated import REPLICATED, VOLUME, volume_to_json
-from holdfast.core.storage.attachment import Attachment, attachment_of
-from holdfast.core.storage.claim import decode
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.replicated import mounted_epochs
 from tests import releases

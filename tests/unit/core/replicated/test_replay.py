@@ -2,9 +2,9 @@
 
 import pytest
 
+from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.core.events import StatusReceived, Verb
 from holdfast.core.records.plan import Status
-from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.replicated.test_instances import Stored, read
 

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.agent.ceph.rules import attach, manage
+from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules.attachment import Attachment
+from holdfast.agent.ceph.rules.claim import decode, image_name
+from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.replicated.search import classes_of
 from holdfast.core.settings import USUAL
-from holdfast.core.storage import attach, manage
-from holdfast.core.storage import requests as ask
-from holdfast.core.storage.attachment import Attachment
-from holdfast.core.storage.claim import decode, image_name
-from holdfast.core.storage.faults import Fault
 from tests.simulation.parts.replicated.storage import Pool
 from tests.unit.core.backups.test_replicated import svc_yml, volume
 from tests.unit.core.replicated import test_lost_restores, with_storage

@@ -4,10 +4,10 @@ import hashlib
 from contextlib import contextmanager
 from datetime import UTC, datetime
 
-from holdfast.core.repository import steps, upkeep
-from holdfast.core.repository.manifest import SavedVolume
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import Commands, Mode, Work
+from holdfast.agent.backup.rules import steps, upkeep
+from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import Commands, Mode, Work
 
 FOLDER = "shop/db-0/nightly"
 DAY = 24 * 3600

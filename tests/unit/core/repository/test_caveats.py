@@ -5,11 +5,11 @@ import json
 
 import pytest
 
+from holdfast.agent.backup.rules import caveats, manifest
+from holdfast.agent.backup.rules.caveats import Caveat, Noticed
+from holdfast.agent.backup.rules.trouble import Failed
+from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.records.catalog import Place, listing
-from holdfast.core.repository import caveats, manifest
-from holdfast.core.repository.caveats import Caveat, Noticed
-from holdfast.core.repository.trouble import Failed
-from holdfast.core.repository.work import Mode
 from tests.unit.core.repository.fakes import DAY, Instance
 
 KEEP = {"last": 1}

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast.core.repository import contents, manifest
-from holdfast.core.repository.retention import PERIODS, by_policy, to_remove
+from holdfast.agent.backup.rules import contents, manifest
+from holdfast.agent.backup.rules.retention import PERIODS, by_policy, to_remove
 from tests.unit.made_up_backups import INSTALLATION, backup_of, manifest_of, snapshots_of
 
 KEEPS = st.dictionaries(st.sampled_from(["last", *PERIODS]), st.integers(1, 4), min_size=1)

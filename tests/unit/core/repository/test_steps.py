@@ -7,10 +7,10 @@ from contextlib import nullcontext
 
 import pytest
 
-from holdfast.core.repository import contents, damage, upkeep
-from holdfast.core.repository.manifest import SavedVolume
-from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import Mode
+from holdfast.agent.backup.rules import contents, damage, upkeep
+from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast.agent.backup.rules.work import Mode
 from tests.sampling import sample
 from tests.unit.core.repository.fakes import DAY, Instance
 

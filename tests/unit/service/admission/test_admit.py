@@ -187,7 +187,7 @@ def calls():
     for file in SOURCE.rglob("*.py"):
         name, text = str(file.relative_to(SOURCE)), file.read_text()
         if any(each in text for each in functions) and not name.startswith(
-            ("backup/agent/", "backup/on_agent.py", "storage/ceph/", "ready_made/")
+            ("agent/", "ready_made/")
         ):
             nodes = ast.walk(ast.parse(text))
             yield from ((name, node) for node in nodes if isinstance(node, ast.Call))

@@ -1,0 +1,117 @@
+"""Writes and removes the mark of a volume whose restore has begun and not come to its end.
+
+Part of the program on agents: Python 3.8 and the standard library are all it has.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import re
+from typing import Any, Sequence
+
+from holdfast.agent.backup.commands import remove
+from holdfast.agent.backup.container import done, libc
+from holdfast.agent.backup.rules.trouble import Failed
+from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
+
+RESTORED = "user.holdfast.restored"
+"""The attribute that names the backup once all of it is there, on disks that have attributes."""
+
+HAD_FILES = "had_files"
+"""The key that says that the volume was not empty when the restore began."""
+
+
+def mark_of(volume: str) -> dict[str, Any] | None:
+    """Return what the mark says; None without one."""
+    text = read_mark(volume)
+    if text is None:
+        return None
+    try:
+        return dict(json.loads(text or "{}"))
+    except (ValueError, TypeError):  # in doubt no file is removed
+        return {HAD_FILES: True}
+
+
+def begin(volumes: Sequence[str], backup: str = "") -> None:
+    """Mark the volumes with the `backup`, which is JSON, and empty those that the last try has
+    filled. Nobody else's files are touched: the volume was empty when that began."""
+    named = json.loads(backup or "{}")
+    for volume in volumes:
+        left, mark = files_on(volume), mark_of(volume)
+        had_files = bool(left) and (mark is None or bool(mark.get(HAD_FILES)))
+        if left and not had_files:  # it has a mark, and a full disk may take no other
+            _must_have_no_mount(volume)
+            for name in left:
+                remove(os.path.join(volume, name))
+        _write(volume, json.dumps({**named, HAD_FILES: had_files}).encode())
+
+
+def _must_have_no_mount(volume: str) -> None:
+    """Raise Failed if the last try has left one, whose files are somebody else's."""
+    top = os.path.join(os.fsencode(os.path.realpath(volume)), b"")
+    with open("/proc/self/mountinfo", "rb") as mounts:
+        for line in mounts:
+            place = re.sub(rb"\\([0-7]{3})", lambda m: bytes([int(m[1], 8)]), line.split(b" ")[4])
+            if place.startswith(top):
+                inside = os.path.join(volume, os.fsdecode(place[len(top) :]))
+                raise Failed(
+                    f"{inside} is still mounted, so the volume is not emptied for another try. Let"
+                    " `restore` mount it outside the volumes, and type `holdfast pod restart`"
+                )
+
+
+def is_restored(volumes: Sequence[str], backup: str) -> bool:
+    """Return whether that restore has been completed here. Older records do not know it, and a
+    server may have written since."""
+    if not (volumes and backup) or any(read_mark(volume) is not None for volume in volumes):
+        return False
+    try:
+        return all(os.getxattr(volume, RESTORED) == backup.encode() for volume in volumes)
+    except OSError as error:
+        if error.errno not in (errno.ENODATA, errno.ENOTSUP):
+            raise
+        return False
+
+
+def complete(volumes: Sequence[str], backup: str = "") -> None:
+    """Remove the marks, once the disks have all files of all volumes."""
+    for volume in volumes:
+        _sync(volume, all_files=True)
+        try:
+            os.setxattr(volume, RESTORED, backup.encode())
+        except OSError as error:  # a file in its place would stay among the data
+            if error.errno not in (errno.ENOTSUP, errno.EPERM, errno.ENOSPC):
+                raise
+    for volume in volumes:
+        remove(os.path.join(volume, FILE))
+        if mark_of(volume) is not None:
+            os.removexattr(volume, ATTRIBUTE)
+        _sync(volume)
+
+
+def _write(volume: str, mark: bytes) -> None:
+    try:
+        os.setxattr(volume, ATTRIBUTE, mark)
+    except OSError as error:
+        if error.errno not in (errno.ENOTSUP, errno.EPERM):
+            raise
+        # Over the former mark, so that the volume is never without one.
+        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
+        with open(os.open(os.path.join(volume, FILE), flags, 0o644), "wb") as file:
+            file.write(mark)
+            file.flush()
+            os.fsync(file.fileno())
+    _sync(volume)
+
+
+def _sync(volume: str, all_files: bool = False) -> None:
+    opened = os.open(volume, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        if all_files:
+            done(libc.syncfs(opened), f"writing {volume} to its disk")
+        else:
+            os.fsync(opened)
+    finally:
+        os.close(opened)
