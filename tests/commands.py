@@ -1,13 +1,13 @@
 """Commands by their verb, and replies by the HTTP status that an operator sees."""
 
 from holdfast.api.context import STATUS
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.effects import Reply
 
 COMMAND_TYPES = {
     kind.verb: kind
-    for kind in vars(ev).values()
-    if isinstance(kind, type) and issubclass(kind, ev.Command) and hasattr(kind, "verb")
+    for kind in vars(od).values()
+    if isinstance(kind, type) and issubclass(kind, od.Command) and hasattr(kind, "verb")
 }
 
 

@@ -6,8 +6,8 @@ retired volume can be given back until it is destroyed.
 
 from collections.abc import Callable
 
-from holdfast.core.events import Verb
 from holdfast.core.instances.data_loss import PATIENCE_SECONDS
+from holdfast.core.orders import Verb
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod, Retired

@@ -2,6 +2,7 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
 
@@ -24,7 +25,7 @@ class NewsJudge:
                     self._subscribed = None
                 case ev.StatusReceived(status):
                     self._unheard.discard(status.task_id)
-                case ev.RestartPod() | ev.ReplacePod() | ev.PausePod() if (
+                case od.RestartPod() | od.ReplacePod() | od.PausePod() if (
                     ledger.pods and not event.force
                 ):
                     self._guarded.add(event.id)

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.recovery.proposal import REPLACE_POD, proposal
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -16,18 +16,18 @@ from tests.unit.core.backups.saved import listed, saved
 
 
 def pod_restart(world: World, pick: int) -> None:
-    _order(world, ev.Verb.POD_RESTART, pick)
+    _order(world, od.Verb.POD_RESTART, pick)
 
 
 def pod_replace(world: World, pick: int) -> None:
-    _order(world, ev.Verb.POD_REPLACE, pick)
+    _order(world, od.Verb.POD_REPLACE, pick)
 
 
-def _order(world: World, verb: ev.Verb, pick: int) -> None:
+def _order(world: World, verb: od.Verb, pick: int) -> None:
     """Every other one is meant whatever it costs."""
     pod = chosen(world.pod_names(), pick)
     if pod is not None:
-        named = verb is ev.Verb.POD_REPLACE and pick // 64 % 2 == 0
+        named = verb is od.Verb.POD_REPLACE and pick // 64 % 2 == 0
         world.order(verb, pod, **({"empty": (pod,)} if named else {}))
 
 
@@ -39,7 +39,7 @@ def recover(world: World, pick: int) -> None:
     empty = (pod,) if pod is not None and pick % 3 == 0 else ()
     if actions:
         seen = tuple(action.name for action in actions)
-        world.order(ev.Verb.RECOVER, "all", seen=seen, empty=empty)
+        world.order(od.Verb.RECOVER, "all", seen=seen, empty=empty)
 
 
 def restore(world: World, pick: int) -> None:
@@ -48,7 +48,7 @@ def restore(world: World, pick: int) -> None:
     volumes = [v.id for left in view.retired.values() for v in left.reservation.volumes]
     volume = chosen(sorted(volumes), pick)
     if volume is not None:
-        world.order(ev.Verb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
+        world.order(od.Verb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
 
 
 def restore_backup(world: World, pick: int) -> None:
@@ -61,13 +61,13 @@ def restore_backup(world: World, pick: int) -> None:
     said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
     run = [saved(f"{pick:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
     together = pod.type if pod.min_serving_copies is not None else ""
-    world.order(ev.Verb.POD_RESTORE, run[0].id, found=listed(*run), force=True, all=together)
+    world.order(od.Verb.POD_RESTORE, run[0].id, found=listed(*run), force=True, all=together)
 
 
 def insist(world: World, pick: int) -> None:
     """An order that is to be carried out whatever else is down."""
     pod = chosen(world.pod_names(), pick // 2)
-    verb = ev.Verb.POD_REPLACE if pick % 2 else ev.Verb.POD_RESTART
+    verb = od.Verb.POD_REPLACE if pick % 2 else od.Verb.POD_RESTART
     if pod is not None:
         world.order(verb, pod, force=True)
 
@@ -75,10 +75,10 @@ def insist(world: World, pick: int) -> None:
 def host_closed(world: World, pick: int) -> None:
     """The operator services a machine with the means of the service itself."""
     host = world.agents[pick % len(world.agents)].hostname
-    world.order(ev.Verb.MAINTENANCE_START, host)
+    world.order(od.Verb.MAINTENANCE_START, host)
 
     def end() -> None:
-        world.order(ev.Verb.MAINTENANCE_END, host)
+        world.order(od.Verb.MAINTENANCE_END, host)
 
     world.clock.after(seconds_of(pick, 5.0, 300.0), end)
 
@@ -108,7 +108,7 @@ def resize(world: World, pick: int) -> None:
         use = {each.id: VolumeUse(used, 9000.0, 5000.0) for _, each in held}
         world.use(use)
         world.judge.shrinks |= {each.id for other, each in held if other.type == pod.type}
-    verb = ev.Verb.VOLUMES_GROW if more > 0 else ev.Verb.VOLUMES_SHRINK
+    verb = od.Verb.VOLUMES_GROW if more > 0 else od.Verb.VOLUMES_SHRINK
     size = max(1, int(volume.size_mb) + more)
     name = pod.type if pick % 3 == 0 else pod.name
     world.order(verb, name, size=size, path=volume.path)
@@ -157,18 +157,18 @@ def destroy(world: World, pick: int) -> None:
     if volume is not None:
         # Of what is foreign the owner is named now and then: else it must be refused.
         named = volume in world.judge.foreign and pick % 3 == 0
-        world.order(ev.Verb.VOLUMES_DESTROY, volume, owner=NEIGHBOUR if named else None)
+        world.order(od.Verb.VOLUMES_DESTROY, volume, owner=NEIGHBOUR if named else None)
 
 
 def pod_pause(world: World, pick: int) -> None:
-    _pause(world, ev.Verb.POD_PAUSE, pick)
+    _pause(world, od.Verb.POD_PAUSE, pick)
 
 
 def pod_resume(world: World, pick: int) -> None:
-    _pause(world, ev.Verb.POD_RESUME, pick)
+    _pause(world, od.Verb.POD_RESUME, pick)
 
 
-def _pause(world: World, verb: ev.Verb, pick: int) -> None:
+def _pause(world: World, verb: od.Verb, pick: int) -> None:
     """A whole pod instance, or one task of it."""
     pod = chosen(world.pod_names(), pick)
     if pod is None:
@@ -201,27 +201,27 @@ def plan_start(world: World, pick: int) -> None:
 def plan_stop(world: World, pick: int) -> None:
     own = chosen(sorted(world.own_plans()), pick)
     if own is not None:
-        world.order(ev.Verb.PLAN_STOP, own)
+        world.order(od.Verb.PLAN_STOP, own)
 
 
 def plan_interrupt(world: World, pick: int) -> None:
-    _plan_order(world, ev.Verb.PLAN_INTERRUPT, pick, steps=False)
+    _plan_order(world, od.Verb.PLAN_INTERRUPT, pick, steps=False)
 
 
 def plan_continue(world: World, pick: int) -> None:
     """The plan goes on, or a phase of it; a canary, if there is one, is let go."""
-    _plan_order(world, ev.Verb.PLAN_CONTINUE, pick, steps=False)
+    _plan_order(world, od.Verb.PLAN_CONTINUE, pick, steps=False)
 
 
 def plan_restart(world: World, pick: int) -> None:
-    _plan_order(world, ev.Verb.PLAN_RESTART, pick)
+    _plan_order(world, od.Verb.PLAN_RESTART, pick)
 
 
 def plan_force_complete(world: World, pick: int) -> None:
-    _plan_order(world, ev.Verb.PLAN_FORCE_COMPLETE, pick)
+    _plan_order(world, od.Verb.PLAN_FORCE_COMPLETE, pick)
 
 
-def _plan_order(world: World, verb: ev.Verb, pick: int, steps: bool = True) -> None:
+def _plan_order(world: World, verb: od.Verb, pick: int, steps: bool = True) -> None:
     """About a whole plan, a phase or a step."""
     plan = chosen(world.newest.view.plans, pick)
     phase = chosen(plan.phases, pick // 5) if plan is not None and pick % 3 else None

@@ -4,7 +4,7 @@ from collections.abc import Container, Iterator, Mapping
 from concurrent.futures import Future
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.plans.derive import BUILT_IN, RECOVERY
 from holdfast.core.records.overrides import PlanOverrides
@@ -22,10 +22,10 @@ class Promises:
     def __init__(self, triggered: Container[str] = ()) -> None:
         """The `triggered` plans start and end by themselves; triggers/judge.py has their rules."""
         self._triggered = triggered
-        self._open: list[tuple[ev.Command, Future[ef.Reply]]] = []
+        self._open: list[tuple[od.Command, Future[ef.Reply]]] = []
         self._interrupted: dict[str, bool | None] = {}
 
-    def given(self, command: ev.Command, answer: "Future[ef.Reply]") -> None:
+    def given(self, command: od.Command, answer: "Future[ef.Reply]") -> None:
         self._open.append((command, answer))
 
     def unanswered(self) -> list[str]:
@@ -44,24 +44,24 @@ class Promises:
             if interrupted is not None and (known is None or known.interrupted != interrupted):
                 yield f"{plan} was interrupted: {interrupted}, and that is forgotten"
 
-    def _keep(self, command: ev.Command, outcome: Outcome | None) -> None:
+    def _keep(self, command: od.Command, outcome: Outcome | None) -> None:
         if command.target in self._triggered:
             return
-        if command.verb is ev.Verb.RECOVER:
+        if command.verb is od.Verb.RECOVER:
             self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
-        if command.verb is ev.Verb.BACKUP_VERIFY:  # it starts its plan
+        if command.verb is od.Verb.BACKUP_VERIFY:  # it starts its plan
             self._interrupted[trial_plan(command.backup)] = None
         effect = {
-            ev.Verb.PLAN_START: False,
-            ev.Verb.PLAN_STOP: True,
-            ev.Verb.PLAN_INTERRUPT: True,
-            ev.Verb.PLAN_CONTINUE: False,
-            ev.Verb.PLAN_RESTART: False,
+            od.Verb.PLAN_START: False,
+            od.Verb.PLAN_STOP: True,
+            od.Verb.PLAN_INTERRUPT: True,
+            od.Verb.PLAN_CONTINUE: False,
+            od.Verb.PLAN_RESTART: False,
         }.get(command.verb)
         if effect is None or (command.phase is not None and outcome is not None):
             # A restarted phase may go on, too. The only phase of a backup stands for its plan.
             of_backup = effect is not None and has_runs(command.target)
-            if command.verb is ev.Verb.PLAN_RESTART or of_backup:
+            if command.verb is od.Verb.PLAN_RESTART or of_backup:
                 self._interrupted[command.target] = None
         elif outcome is None:  # nobody knows whether it was stored
             self._interrupted[command.target] = None

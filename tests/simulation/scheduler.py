@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.task_info import LaunchSettings
@@ -496,7 +497,7 @@ class Scheduler:
         self._inbox.append(event)
         self._cycle_soon(0.001, 0.05)
 
-    def order(self, command: ev.Order) -> "Future[ef.Reply]":
+    def order(self, command: od.Order) -> "Future[ef.Reply]":
         """An operator's command; it is answered once what came of it is stored."""
         answer: Future[ef.Reply] = Future()
         self.engine._answers[command.id] = answer

@@ -3,6 +3,7 @@
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.tasks import tracker
 from holdfast.core.tasks.news import News
@@ -57,7 +58,7 @@ class Impatient(BusyScheduler):
             self.has_ordered = True
             self.faults.calls += [("late", 0.1)] * 5
             self.order(
-                ev.RestartPod(min(self.ledger.pods), force=True, service=self.view.service.name)
+                od.RestartPod(min(self.ledger.pods), force=True, service=self.view.service.name)
             )
 
 

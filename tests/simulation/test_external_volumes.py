@@ -6,8 +6,8 @@ import pytest
 
 from holdfast.api.routes.health import health
 from holdfast.api.routes.pod_bodies import explained, loss_body
-from holdfast.core.events import Verb
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.orders import Verb
 from holdfast.core.records import writers
 from holdfast.core.recovery.proposal import proposal
 from holdfast.core.updates.existing import existing

@@ -8,7 +8,7 @@ import pytest
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from tests.simulation import services
 from tests.simulation.agent import Agent
 from tests.simulation.test_external_volumes import BARE, DB, PLAIN, WITH_DATA, Storage, service

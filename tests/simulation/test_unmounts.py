@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.api.routes.pod_bodies import explained
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records import encode
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.simulation.test_external_volumes import (

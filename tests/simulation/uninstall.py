@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.core.uninstall import UNRESERVE
 from tests.simulation import resources
@@ -73,7 +73,7 @@ def forget_the_lost(world: "World") -> None:
         if left.reservation.agent_id not in here
     }
     for host in sorted(hosts):
-        world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy", f"{UNRESERVE}{host}")
+        world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", f"{UNRESERVE}{host}")
 
 
 def _left(world: "World") -> Iterator[str]:

@@ -12,6 +12,7 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
 from holdfast.core.plans.derive import DECOMMISSION, custom_specs
@@ -361,11 +362,11 @@ class World:
 
     def start_plan(self, name: str) -> None:
         """The judge of plans tells one run from the next by a parameter."""
-        self.order(ev.Verb.PLAN_START, name, parameters={"RUN": self.next_run()})
+        self.order(od.Verb.PLAN_START, name, parameters={"RUN": self.next_run()})
 
     def order(
         self,
-        verb: ev.Verb,
+        verb: od.Verb,
         target: str,
         phase: str | None = None,
         step: str | None = None,
@@ -381,44 +382,44 @@ class World:
         command = command_for(verb, target, *parts, id=id_, service=self.spec.name, **fields)
         config = self.newest.ledger.target_id
         pod, together = target, ""
-        if verb is ev.Verb.VOLUMES_RESTORE:
+        if verb is od.Verb.VOLUMES_RESTORE:
             pod, together = self._owner(target, command.force)
         self.judge.losses.ordered(verb, pod, fields.get("empty", ()))
         self.judge.writers.ordered((*fields.get("stopped", ()), *fields.get("empty", ())))
         match verb:
-            case ev.Verb.POD_PAUSE:
+            case od.Verb.POD_PAUSE:
                 self.judge.plans.to_pause.add(pod)
-            case ev.Verb.POD_REPLACE | ev.Verb.POD_RESTART | ev.Verb.VOLUMES_RESTORE:
-                if verb is not ev.Verb.POD_RESTART:
+            case od.Verb.POD_REPLACE | od.Verb.POD_RESTART | od.Verb.VOLUMES_RESTORE:
+                if verb is not od.Verb.POD_RESTART:
                     self.judge.replaced[pod] = self.clock.now
                     self.judge.recovery.ordered.add(pod)
                 if command.force:
                     self.judge.plans.overruled.add(pod)
                 self._get_other_data(together)
-            case ev.Verb.POD_RESTORE:
+            case od.Verb.POD_RESTORE:
                 self._get_other_data(command.all, command.instance)
-            case ev.Verb.RECOVER:  # it is about what has failed, and asks nobody
+            case od.Verb.RECOVER:  # it is about what has failed, and asks nobody
                 self.judge.plans.overruled.update(_replaced_by(command.seen))
                 self.judge.recovery.ordered.update(_replaced_by(command.seen))
-            case ev.Verb.VOLUMES_DESTROY:
+            case od.Verb.VOLUMES_DESTROY:
                 self.judge.ordered.add(target)
                 self._destructions[target] += 1
                 if command.owner == NEIGHBOUR:
                     self.judge.owner_named.add(target)
-            case ev.Verb.PLAN_FORCE_COMPLETE if target == "deploy":
+            case od.Verb.PLAN_FORCE_COMPLETE if target == "deploy":
                 self.judge.plans.forced.add(config)
-            case ev.Verb.PLAN_RESTART if target == "deploy":
+            case od.Verb.PLAN_RESTART if target == "deploy":
                 self.judge.replacements.begun_anew = True
                 for each in self.newest.view.plans[0].steps():
                     if each.name == step:
                         self.judge.one_offs.named(each.pod, each.tasks)
-            case ev.Verb.PLAN_CONTINUE if target == "deploy" and phase is not None:
+            case od.Verb.PLAN_CONTINUE if target == "deploy" and phase is not None:
                 released = self.judge.plans.released
                 released[config, phase] = released.get((config, phase), 0) + 1
         answer = self.newest.order(command)
-        if verb is ev.Verb.VOLUMES_RESTORE:
+        if verb is od.Verb.VOLUMES_RESTORE:
             answer.add_done_callback(lambda told: self._given_back(pod, target, told))
-        elif verb is ev.Verb.VOLUMES_DESTROY:
+        elif verb is od.Verb.VOLUMES_DESTROY:
             answer.add_done_callback(lambda told: self._withdraw_if_refused(target, told.result()))
         self._promises.given(command, answer)
         for part in self.parts:
@@ -478,7 +479,7 @@ class World:
         self._ordered[config_id(spec)] = self.judge._configs[config_id(spec)] = spec
         self.log(f"operator: update start, version {self._updates}")
         hosted = Hosted(spec.name, "", {}, {})
-        return self.newest.order(ev.DefineService(f"update-{self._updates}", hosted, spec))
+        return self.newest.order(od.DefineService(f"update-{self._updates}", hosted, spec))
 
     def define(self, spec: ServiceSpec) -> None:
         """The operator orders that definition, by a command if a scheduler runs."""
@@ -520,7 +521,7 @@ class World:
             self.uninstalled_at = self.clock.now
         self.judge.uninstalling = self.uninstalling = True
         if by_order:
-            self.order(ev.Verb.UNINSTALL, self.spec.name)
+            self.order(od.Verb.UNINSTALL, self.spec.name)
         else:
             self.log("operator: SDK_UNINSTALL from now on")
             self.newest.die()
@@ -647,7 +648,7 @@ class World:
         if left is None or not self.gives_back:
             return
         volume = left.reservation.volumes[0].id
-        answer = self.order(ev.Verb.VOLUMES_RESTORE, volume, force=True)
+        answer = self.order(od.Verb.VOLUMES_RESTORE, volume, force=True)
         assert answer is not None
         self.clock.run_until(self.clock.now + 30.0, done=answer.done)
         told = answer.result() if answer.done() else None
@@ -711,23 +712,23 @@ class World:
             self.update_to(self.target, leads=False)  # it was changed before the refused one came
         self._go_back()  # from an order that was given before all faults ended, and taken up after
         for pod in view.paused:
-            self.order(ev.Verb.POD_RESUME, pod)
+            self.order(od.Verb.POD_RESUME, pod)
         for host in view.upkeep.cordons:
-            self.order(ev.Verb.MAINTENANCE_END, host)
+            self.order(od.Verb.MAINTENANCE_END, host)
         self._let_volumes_be()
         for plan in view.plans:
             own = plan.name in self.own_plans()
             if plan.interrupted and own:
                 continue
             if plan.interrupted:
-                self.order(ev.Verb.PLAN_CONTINUE, plan.name)
+                self.order(od.Verb.PLAN_CONTINUE, plan.name)
             for phase in plan.phases:
                 if phase.interrupted or any(step.held for step in phase.steps):
-                    self.order(ev.Verb.PLAN_CONTINUE, plan.name, phase.name)
+                    self.order(od.Verb.PLAN_CONTINUE, plan.name, phase.name)
             orders = view.orders.get(plan.name)
             if orders is not None and not own and orders.about == view.target_id:
                 for forced, step in sorted(orders.forced):
-                    self.order(ev.Verb.PLAN_RESTART, plan.name, forced, step)
+                    self.order(od.Verb.PLAN_RESTART, plan.name, forced, step)
         self._let_moves_end()
         for part in self.parts:
             part.let_go()
@@ -737,11 +738,11 @@ class World:
         view = self.newest.view
         for name, move in view.moves.items():
             if move.phase is MovePhase.FAILED:
-                self.order(ev.Verb.POD_MOVE_CANCEL, name)
+                self.order(od.Verb.POD_MOVE_CANCEL, name)
         moving = {move.source_host for move in view.moves.values() if move.phase in BEFORE_SWITCH}
         for host in view.evacuations:
             if host not in moving or self.clock.now > self.healed_at + EMPTYING_SECONDS:
-                self.order(ev.Verb.MAINTENANCE_END, host)
+                self.order(od.Verb.MAINTENANCE_END, host)
 
     def use(self, volumes: Mapping[str, VolumeUse]) -> None:
         """The volumes are so full from now on, and the scheduler hears it at once."""
@@ -761,7 +762,7 @@ class World:
                 held = held_by(ledger, name, wanted.path).get(name)
                 size = held.size_mb if held else wanted.size_mb
                 if ledger.ordered_size(name, wanted.path) > size:
-                    self.order(ev.Verb.VOLUMES_GROW, name, size=int(size), path=wanted.path)
+                    self.order(od.Verb.VOLUMES_GROW, name, size=int(size), path=wanted.path)
 
     def _replace_the_lost(self) -> None:
         """The operator gives up the pod instances whose data is on a machine that is lost or wiped.
@@ -782,7 +783,7 @@ class World:
             if held.agent_id in self.master.gone:
                 self._skip_last_steps(name)
             elif not pod.replicated and not self._is_there(held):
-                self.order(ev.Verb.POD_REPLACE, name, empty=(name,))
+                self.order(od.Verb.POD_REPLACE, name, empty=(name,))
         for part in self.parts:
             part.give_up_the_lost()
 
@@ -793,7 +794,7 @@ class World:
         for name in dict.fromkeys((*self.pod_names(), *self.newest.view.pods)):
             writers = unreachable_writers(self.newest.view, name)
             if writers and all(there.isdisjoint(writer.tasks) for writer in writers):
-                self.order(ev.Verb.POD_RESTART, name, stopped=(name,), force=True)
+                self.order(od.Verb.POD_RESTART, name, stopped=(name,), force=True)
 
     def _skip_last_steps(self, name: str) -> None:
         """What an instance that leaves should do before, and cannot any more."""
@@ -801,7 +802,7 @@ class World:
             for step in plan.steps() if plan.name == DECOMMISSION else ():
                 if step.pod == name and step.tasks and step.status is not Status.COMPLETE:
                     self.judge.replacements.skips(name)
-                    self.order(ev.Verb.PLAN_FORCE_COMPLETE, plan.name, name, step.name)
+                    self.order(od.Verb.PLAN_FORCE_COMPLETE, plan.name, name, step.name)
 
     def _is_there(self, held: Reservation) -> bool:
         """Whether some machine has it, under whatever name."""

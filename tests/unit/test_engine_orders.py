@@ -9,6 +9,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.view import FrameworkView
 from holdfast.engine.loop import Engine
@@ -29,12 +30,12 @@ class Slow:
         return math.inf
 
     def __init__(self) -> None:
-        self._waiting: list[ev.Command] = []
+        self._waiting: list[od.Command] = []
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         taken = list(events)
         asked = self._waiting if any(isinstance(e, ev.DisruptionAnswered) for e in taken) else []
-        self._waiting = [e for e in taken if isinstance(e, ev.Command)]
+        self._waiting = [e for e in taken if isinstance(e, od.Command)]
         return [
             effect
             for command in asked
@@ -66,7 +67,7 @@ def engine(store: MemoryStore) -> Engine:
 
 def test_an_order_is_answered_when_its_core_has_an_answer() -> None:
     running = engine(MemoryStore())
-    answer = running.command(ev.RestartPod("a-0"))
+    answer = running.command(od.RestartPod("a-0"))
     running.cycle(running._batch() or [])
     assert not answer.done()
     running.cycle([ev.DisruptionAnswered("q", "a", True)])
@@ -75,7 +76,7 @@ def test_an_order_is_answered_when_its_core_has_an_answer() -> None:
 
 def test_an_order_that_waits_was_not_carried_out_when_the_engine_stops() -> None:
     running = engine(MemoryStore())
-    answer = running.command(ev.RestartPod("a-0"))
+    answer = running.command(od.RestartPod("a-0"))
     running.cycle(running._batch() or [])
     running.stop()
     running.run()
@@ -85,7 +86,7 @@ def test_an_order_that_waits_was_not_carried_out_when_the_engine_stops() -> None
 
 def test_nobody_says_so_when_it_may_have_been_stored() -> None:
     running = engine(FailingStore())
-    answer = running.command(ev.RestartPod("a-0"))
+    answer = running.command(od.RestartPod("a-0"))
     running.cycle(running._batch() or [])
     running.post(ev.DisruptionAnswered("q", "a", True))
     with pytest.raises(Fenced):

@@ -12,8 +12,8 @@ from holdfast.api.routes.pod_bodies import failures_body, instance_body, instanc
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.backup.records import records_of_copy
 from holdfast.core import effects as ef
-from holdfast.core.events import Verb
 from holdfast.core.launch.secrets import AUTHORITY_PATH
+from holdfast.core.orders import Verb
 from holdfast.core.records.causes import CauseCode
 from holdfast.secrets.own import OwnAuthority
 from holdfast.state.format import OldestReader, check_features

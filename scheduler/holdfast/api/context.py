@@ -21,9 +21,10 @@ from holdfast.backup.store import BackupStore
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
-from holdfast.core.events import Command, Event, Order
+from holdfast.core.events import Event
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.orders import Command, Order
 from holdfast.core.records.catalog import Found
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS, Leaders

@@ -9,6 +9,7 @@ from dataclasses import replace
 from itertools import chain
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.disruption.first_look import DownOnRecord
 from holdfast.core.effects import (
@@ -59,7 +60,7 @@ class Core:
         self._parts = Parts(ledger, settings, new_id, errors, conduct, echo or Echo())
         self._session = Session()
         self.drills = self._parts.drills
-        self._deferred: list[ev.Command] = []
+        self._deferred: list[od.Command] = []
         """The commands to be tried again: somebody is asked first."""
         self._update_fails = False
         self._matching_work = 0
@@ -180,7 +181,7 @@ class Core:
         commands, self._deferred = self._deferred, []
         return [*self._parts.offers.take_all(), *commands]
 
-    def refuse_deferred(self, why: Callable[[ev.Command], str | None]) -> None:
+    def refuse_deferred(self, why: Callable[[od.Command], str | None]) -> None:
         """Refuse each waiting command against which there is a reason by now."""
         for command in tuple(self._deferred):
             if (text := why(command)) is not None:
@@ -221,7 +222,7 @@ class Core:
         taken, self._deferred = [*self._deferred, *events], []
         parts.coordinator.queue.begin_step(sum(map(_work_of, taken)))
         for event in taken:
-            if not isinstance(event, ev.Command):
+            if not isinstance(event, od.Command):
                 self._take(event, now)
         parts.news.events_taken(now)
         if not parts.uninstall.begun:
@@ -229,7 +230,7 @@ class Core:
             parts.backup_checks.step(now)
             parts.triggers.observe(now)
         for event in taken:
-            if isinstance(event, ev.Command):
+            if isinstance(event, od.Command):
                 self._take(event, now)
         parts.tasks.step(now)
         parts.unreachable.look(parts.offers.values(), now)
@@ -286,10 +287,10 @@ class Core:
                 self._call_failed(event, now)
             case ev.AgentInspected():
                 parts.inspections.answered(event, now)
-            case ev.Command() if self._behind:
+            case od.Command() if self._behind:
                 self._deferred.append(event)
                 self.unfinished = True
-            case ev.Command():
+            case od.Command():
                 answer = parts.commands.carry_out(event, now)
                 parts.out.send(*answer)
                 if not answer:
@@ -330,7 +331,7 @@ class Core:
                 parts.readiness.was_behind(since, until)
             case ev.Tick():
                 pass
-            case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
+            case od.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
                 raise AssertionError("a core decides for one definition, not for the framework")
 
     def _policy_read(self, policy: PolicyInForce, now: float) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.effects import Effect, Log, Reconcile
 from holdfast.core.errors import Conflict, Invalid
 from holdfast.core.placement.evaluate import missing_parts
@@ -285,7 +285,7 @@ class Uninstall:
             if volume.id in self._ledger.intents:
                 self._ledger.drop_intent(volume.id)
 
-    def force(self, command: ev.PlanCommand, now: float) -> str:
+    def force(self, command: od.PlanCommand, now: float) -> str:
         """Force-complete the phase of a host: what it has is forgotten. Raises CommandRefused."""
         phase = command.phase or ""
         if (command.target, phase, command.step) == (DEPLOY, replicated.PHASE, None):

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Sequence
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast_executor.contract.report import Report
 
 MOST_FROM_MASTER = 48
@@ -39,7 +40,7 @@ class Inbox:
         """Add an event without waiting."""
         with self._lock:
             self._events.append(event)
-            self._has_order = self._has_order or isinstance(event, ev.Order)
+            self._has_order = self._has_order or isinstance(event, od.Order)
             self._arrived.notify()
 
     def from_master(self, event: ev.Event) -> None:

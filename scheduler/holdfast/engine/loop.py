@@ -18,6 +18,7 @@ import structlog
 from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.overlap import MOST_LAGGING, may_pass
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
@@ -206,11 +207,11 @@ class Engine:
         """The same for an executor's report, which begins no step by itself."""
         self._inbox.reported(report)
 
-    def command(self, command: ev.Command) -> "Future[ef.Reply]":
+    def command(self, command: od.Command) -> "Future[ef.Reply]":
         """Queue an operator's command. The future gets its answer after its records are stored."""
         return self.order(lambda id_: replace(command, id=id_))
 
-    def order(self, make: Callable[[str], ev.Order]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], od.Order]) -> "Future[ef.Reply]":
         """Queue the command that `make` builds from an id. The future gets its answer after its
         records are stored.
         """
@@ -320,7 +321,7 @@ class Engine:
         failed = self._sender.take_failed()
         taken[:0] = failed
         self._sender.told(taken)
-        self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
+        self._stepping = {event.id for event in taken if isinstance(event, od.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
         self._unshown_since = self._unshown_since or self._now

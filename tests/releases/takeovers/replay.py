@@ -7,6 +7,7 @@ from collections import defaultdict, deque
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.load import read_record
@@ -77,7 +78,8 @@ class Replay:
         text = json.dumps(events)
         for theirs, own in self._own_ids.items():
             text = text.replace(theirs, own)
-        heard = [_value(each, getattr(ev, each["type"])) for each in json.loads(text)]
+        kinds = vars(ev) | vars(od)
+        heard = [_value(each, kinds[each["type"]]) for each in json.loads(text)]
         effects = self.core.step(heard, now)
         self.effects += effects
         for what, own in new_ids(effects):

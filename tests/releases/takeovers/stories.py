@@ -83,9 +83,7 @@ def defined(more, at_60_seconds=lambda world: None):
 
 
 def pause(world):
-    from holdfast.core.events import Verb
-
-    world.order(Verb.POD_PAUSE, "db-0")
+    world.order("pod pause", "db-0")
 
 
 def cut_off(world):

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Phase, Plan, Status
 from holdfast.core.records.pods import Pod
 from holdfast.daemon.settings import Settings
@@ -149,7 +149,7 @@ class Cluster:
 
     def order(
         self,
-        verb: ev.Verb,
+        verb: od.Verb,
         target: str,
         phase: str | None = None,
         step: str | None = None,

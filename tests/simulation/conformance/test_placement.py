@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.conformance.cluster import Cluster
@@ -32,7 +32,7 @@ def most(numbers: Mapping[str, int]) -> int:
 def test_placement_hostname_unique_also_after_replace() -> None:
     cluster = placed('[["hostname", "UNIQUE"]]', 5)
     assert len(set(cluster.hosts("hello"))) == 5
-    cluster.order(ev.Verb.POD_REPLACE, "hello-0")
+    cluster.order(od.Verb.POD_REPLACE, "hello-0")
     cluster.run(5.0)
     cluster.until(lambda: len(cluster.hosts("hello")) == 5 and "hello-0-server" in cluster.tasks())
     assert len(set(cluster.hosts("hello"))) == 5
@@ -107,7 +107,7 @@ def test_placement_updated_placement_moves_nothing_that_runs(
     cluster.run(60.0)
     assert cluster.ids() == tasks
     assert cluster.hosts("hello") == hosts
-    cluster.order(ev.Verb.POD_REPLACE, "hello-1")
+    cluster.order(od.Verb.POD_REPLACE, "hello-1")
     cluster.until(
         lambda: cluster.ids().get("hello-1-server", "") not in ("", tasks["hello-1-server"])
     )
@@ -150,7 +150,7 @@ def test_multiple_ports() -> None:
     assert 1001 <= int(found[1]) <= 1003
     assert int(found[2]) >= 1004
     before = cluster.ids()
-    cluster.order(ev.Verb.POD_RESTART, "hello-0")
+    cluster.order(od.Verb.POD_RESTART, "hello-0")
     cluster.until(lambda: len(cluster.ids()) == 1 and cluster.ids() != before)
     assert ports() == found
     cluster.end()

@@ -1,6 +1,6 @@
 """Plans: how services are deployed and updated, and what operators start themselves."""
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from tests.simulation.conformance.cluster import Cluster
 
@@ -12,31 +12,31 @@ def test_canary_strategy() -> None:
     assert cluster.status("deploy") is Status.WAITING
     assert not cluster.tasks()
     # The plan as a whole is not what is held back.
-    cluster.order(ev.Verb.PLAN_CONTINUE, "deploy")
+    cluster.order(od.Verb.PLAN_CONTINUE, "deploy")
     cluster.run(60.0)
     assert not cluster.tasks()
-    cluster.order(ev.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
+    cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
     cluster.until(lambda: sorted(cluster.tasks()) == ["hello-0-server"])
     cluster.run(60.0)
     assert sorted(cluster.tasks()) == ["hello-0-server"]
-    cluster.order(ev.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
+    cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
     cluster.until(lambda: cluster.phase("deploy", "hello-deploy").status is Status.COMPLETE)
     assert len(cluster.tasks()) == 3
     for _ in range(2):
-        cluster.order(ev.Verb.PLAN_CONTINUE, "deploy", "world-deploy")
+        cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "world-deploy")
     cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
     before = cluster.ids()
     cluster.update(HELLO_COUNT="3", WORLD_COUNT="3", HELLO_CPUS="0.4")
     cluster.run(60.0)
     assert cluster.ids() == before
     for phase in 2 * ("hello-deploy", "world-deploy"):
-        cluster.order(ev.Verb.PLAN_CONTINUE, "deploy", phase)
+        cluster.order(od.Verb.PLAN_CONTINUE, "deploy", phase)
     cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
     assert not set(cluster.ids().values()) & set(before.values())
     cluster.update(HELLO_COUNT="4", WORLD_COUNT="3", HELLO_CPUS="0.4")
     cluster.run(60.0)
     assert "hello-3-server" not in cluster.tasks()
-    cluster.order(ev.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
+    cluster.order(od.Verb.PLAN_CONTINUE, "deploy", "hello-deploy")
     cluster.until(lambda: "hello-3-server" in cluster.tasks())
     cluster.end()
 
@@ -100,7 +100,7 @@ def test_parallel_plans() -> None:
     assert not any("extra" in name for name in cluster.launched())
     plans = [f"manual-{letter}" for letter in "abc"]
     for plan in plans:
-        cluster.world.order(ev.Verb.PLAN_START, plan)
+        cluster.world.order(od.Verb.PLAN_START, plan)
     cluster.until(lambda: sum("extra" in name for name in cluster.tasks()) == 3, 30.0)
     cluster.until(lambda: all(cluster.status(plan) is Status.COMPLETE for plan in plans))
     for pod in ("custom-a-0", "custom-b-0", "custom-c-0"):
@@ -116,7 +116,7 @@ def test_sidecar() -> None:
     servers = {name: id_ for name, id_ in cluster.ids().items() if name.endswith("-server")}
     for word in ("one", "two"):
         cluster.order(
-            ev.Verb.PLAN_START, "sidecar-parameterized", parameters={"PLAN_PARAMETER": word}
+            od.Verb.PLAN_START, "sidecar-parameterized", parameters={"PLAN_PARAMETER": word}
         )
         cluster.until(lambda: cluster.status("sidecar-parameterized") is Status.COMPLETE)
         agents = {
@@ -128,15 +128,15 @@ def test_sidecar() -> None:
         ]
         assert {task.environment["PLAN_PARAMETER"] for task in last} == {word}
     # One that fails is tried again by its plan alone: recovery does not take it up.
-    cluster.order(ev.Verb.PLAN_START, "sidecar-toxic")
+    cluster.order(od.Verb.PLAN_START, "sidecar-toxic")
     cluster.until(lambda: cluster.launched().count("hello-0-toxic") >= 2)
     assert not cluster.plan("recovery").phases
     assert cluster.status("deploy") is Status.COMPLETE
-    cluster.order(ev.Verb.PLAN_STOP, "sidecar-toxic")
+    cluster.order(od.Verb.PLAN_STOP, "sidecar-toxic")
     assert {n: i for n, i in cluster.ids().items() if n.endswith("-server")} == servers
     cluster.update(SLEEP_DURATION="2000")
     cluster.until(lambda: cluster.status("deploy") is Status.COMPLETE)
-    cluster.order(ev.Verb.PLAN_START, "sidecar")
+    cluster.order(od.Verb.PLAN_START, "sidecar")
     cluster.until(lambda: cluster.status("sidecar") is Status.COMPLETE)
     cluster.end()
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Volume
 from tests.simulation.conformance.cluster import Cluster
@@ -36,7 +36,7 @@ def test_backoff() -> None:
     )
     step = cluster.plan("deploy").phases[0].steps[0]
     cluster.order(
-        ev.Verb.PLAN_FORCE_COMPLETE, "deploy", cluster.plan("deploy").phases[0].name, step.name
+        od.Verb.PLAN_FORCE_COMPLETE, "deploy", cluster.plan("deploy").phases[0].name, step.name
     )
     assert cluster.plan("deploy").phases[0].steps[0].status is Status.COMPLETE
     launches = cluster.launched().count("hello-0-server")
@@ -82,7 +82,7 @@ def test_executor_volumes() -> None:
     assert other is not None
     assert [volume.path for volume in held.volumes] == ["shared"]
     assert [volume.path for volume in other.volumes] == ["first", "second"]
-    cluster.order(ev.Verb.PLAN_START, "sidecar")
+    cluster.order(od.Verb.PLAN_START, "sidecar")
     cluster.until(lambda: cluster.status("sidecar") is Status.COMPLETE)
     assert cluster.launched().count("hello-0-sidecar") == 1
     assert cluster.pod("hello-0").reservation == replace(held, used=True)
@@ -110,7 +110,7 @@ def test_external_volumes(after: str) -> None:
     agent.remove()
     cluster.run(300.0)
     assert "hello-1-server" not in cluster.tasks()
-    cluster.order(ev.Verb.POD_REPLACE, "hello-1", stopped=("hello-1",))
+    cluster.order(od.Verb.POD_REPLACE, "hello-1", stopped=("hello-1",))
     cluster.until(lambda: "hello-1-server" in cluster.tasks())
     assert cluster.hosts("hello")[1] != host
     assert names() == [named]
@@ -123,7 +123,7 @@ RECOVERING = 120.0
 def test_zzzrecovery_pod_restart() -> None:
     cluster = Cluster("svc").deployed()
     before, hosts = cluster.ids(), cluster.hosts("hello")
-    cluster.order(ev.Verb.POD_RESTART, "hello-0")
+    cluster.order(od.Verb.POD_RESTART, "hello-0")
     cluster.until(
         lambda: cluster.ids().get("hello-0-server", "") not in ("", before["hello-0-server"])
     )
@@ -136,7 +136,7 @@ def test_zzzrecovery_pod_replace() -> None:
     cluster = Cluster("svc").deployed()
     before = cluster.ids()
     volumes = {volume.id for volume in _reserved(cluster, "world-0")}
-    cluster.order(ev.Verb.POD_REPLACE, "world-0")
+    cluster.order(od.Verb.POD_REPLACE, "world-0")
     cluster.until(
         lambda: cluster.ids().get("world-0-server", "") not in ("", before["world-0-server"])
     )
@@ -230,7 +230,7 @@ def test_zzzrecovery_shut_down_host() -> None:
     agent.remove()
     cluster.run(400.0)
     assert "world-1-server" not in cluster.tasks()
-    cluster.order(ev.Verb.POD_REPLACE, "world-1")
+    cluster.order(od.Verb.POD_REPLACE, "world-1")
     cluster.until(lambda: "world-1-server" in cluster.tasks())
     assert cluster.hosts("world")[1] != agent.hostname
     cluster.end()

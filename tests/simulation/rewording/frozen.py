@@ -5,6 +5,7 @@ from dataclasses import asdict
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.load import stored_target
@@ -63,7 +64,7 @@ def _steps(capture, scheduler):
         yield from [(ev.Tick(), HOUR / 10)] * 10
         for left in view.retired.values():
             for volume in left.reservation.volumes:
-                restore = ev.RestoreVolume(volume.id, id=volume.id, service=service)
+                restore = od.RestoreVolume(volume.id, id=volume.id, service=service)
                 yield restore, 1.0
     yield from [(ev.Tick(), 10.0)] * 3
 

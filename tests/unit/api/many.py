@@ -4,7 +4,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
 from holdfast.engine.event_log import EventLog
@@ -32,17 +32,17 @@ class ManySource:
         )
         self.events = self._one.events
         self.offers_timer = self._one.offers_timer
-        self.given: list[ev.Order] = []
+        self.given: list[od.Order] = []
 
     def events_of(self, service: str) -> EventLog:
         assert service == SERVICE.name
         return self.events
 
-    def command(self, command: ev.Command) -> "Future[ef.Reply]":
+    def command(self, command: od.Command) -> "Future[ef.Reply]":
         assert command.service == SERVICE.name
         return self._one.command(command)
 
-    def order(self, make: Callable[[str], ev.Order]) -> "Future[ef.Reply]":
+    def order(self, make: Callable[[str], od.Order]) -> "Future[ef.Reply]":
         self.given.append(make("id"))
         future: Future[ef.Reply] = Future()
         future.set_result(reply_with(200, {"message": "added"}))

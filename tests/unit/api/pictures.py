@@ -6,11 +6,11 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
-from holdfast.core.events import DefineService, Order, Verb
+from holdfast.core import orders as od
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.launch.executor_release import release_labels
+from holdfast.core.orders import DefineService, Order, Verb
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.overrides import PlanOverrides
@@ -248,19 +248,19 @@ def ordered_destroyed(view: View, volume_id: str) -> View:
     return replace(view, intents={volume_id: DestroyIntent(volume_id, NOW - 10)})
 
 
-class _Update(ev.Command):
+class _Update(od.Command):
     """Stands for a `DefineService`."""
 
     verb = Verb.UPDATE_START
 
 
-Reply = Callable[[ev.Command], "Future[ef.Reply]"]
+Reply = Callable[[od.Command], "Future[ef.Reply]"]
 
 
 def answered(status: int, **body: str) -> Reply:
     """Replies at once with that status and body."""
 
-    def reply(given: ev.Command) -> "Future[ef.Reply]":
+    def reply(given: od.Command) -> "Future[ef.Reply]":
         future: Future[ef.Reply] = Future()
         words = " ".join(given.subject())
         future.set_result(reply_with(status, {"message": words, **body}))
@@ -282,7 +282,7 @@ class Source:
     def __init__(self, view: View | None = None, reply: Reply | None = None) -> None:
         self.view = view or well()
         self.reply = reply or answered(200)
-        self.commands: list[ev.Command] = []
+        self.commands: list[od.Command] = []
         self.defined: list[DefineService] = []
         self.futures: list[Future[ef.Reply]] = []
         self.offers_timer = Timer()
@@ -299,7 +299,7 @@ class Source:
         self.futures.append(future)
         return future
 
-    def command(self, given: ev.Command) -> "Future[ef.Reply]":
+    def command(self, given: od.Command) -> "Future[ef.Reply]":
         self.commands.append(replace(given, by="", service=""))
         self.by.append(given.by)
         future = self.reply(given)

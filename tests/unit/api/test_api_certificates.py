@@ -2,7 +2,7 @@
 
 from fastapi.testclient import TestClient
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from tests.unit.api.pictures import NOW, Source, answered, with_certificates
 from tests.unit.api.serving import client_of
 
@@ -30,8 +30,8 @@ def test_the_order_is_handed_on() -> None:
     assert client(source).post("/v1/certificates/rotate").status_code == 200
     assert client(source).post("/v1/certificates/rotate?force=true").status_code == 200
     assert source.commands == [
-        ev.RotateCertificates("own"),
-        ev.RotateCertificates("own", force=True),
+        od.RotateCertificates("own"),
+        od.RotateCertificates("own", force=True),
     ]
     assert client(source).post("/v1/certificates/rotate?force=perhaps").status_code == 400
     refused = Source(reply=answered(409))

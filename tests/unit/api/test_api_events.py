@@ -12,7 +12,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.answers import MessageBody
 from holdfast.api.routes.events import STREAMS, DecisionBody, EventsBody
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.engine.event_log import KEPT, EventLog, Kind
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import CallOutcome, CallResult
@@ -120,7 +120,7 @@ def test_the_engine_tells_of_commands_once_they_are_stored_and_of_those_before()
         )
 
     first = engine()
-    future = first.command(ev.RefreshState("records", by="ann", service=SERVICE.name))
+    future = first.command(od.RefreshState("records", by="ann", service=SERVICE.name))
     batch = first._batch()
     assert batch is not None
     first.cycle(batch)

@@ -7,7 +7,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.api.routes.health import health
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.causes import reported
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Phase, Plan, Status, Step
@@ -145,7 +145,7 @@ def test_the_order_names_what_was_seen() -> None:
     )
     assert answer.status_code == 200
     (given,) = source.commands
-    assert given == ev.Recover("all", ("plan continue recovery", "pod replace etcd-0"))
+    assert given == od.Recover("all", ("plan continue recovery", "pod replace etcd-0"))
 
 
 def test_data_that_may_be_the_only_copy_is_named() -> None:
@@ -155,9 +155,9 @@ def test_data_that_may_be_the_only_copy_is_named() -> None:
     assert client(source).post("/v1/pod/etcd-0/replace?empty=etcd-0").status_code == 200
     assert client(source).post("/v1/pod/etcd-0/replace").status_code == 200
     assert source.commands == [
-        ev.Recover("all", ("pod replace etcd-0",), empty=("etcd-0", "etcd-1")),
-        ev.ReplacePod("etcd-0", empty=("etcd-0",)),
-        ev.ReplacePod("etcd-0"),
+        od.Recover("all", ("pod replace etcd-0",), empty=("etcd-0", "etcd-1")),
+        od.ReplacePod("etcd-0", empty=("etcd-0",)),
+        od.ReplacePod("etcd-0"),
     ]
 
 
@@ -184,8 +184,8 @@ def test_a_retired_volume_is_ordered_back() -> None:
     assert api.post("/v1/volumes/volume-old/restore?force=yes").status_code == 400
     assert api.post("/v1/volumes/volume-new/restore").status_code == 404
     assert source.commands == [
-        ev.RestoreVolume("volume-old"),
-        ev.RestoreVolume("volume-old", force=True),
+        od.RestoreVolume("volume-old"),
+        od.RestoreVolume("volume-old", force=True),
     ]
 
 
@@ -200,7 +200,7 @@ def test_a_size_that_is_none_changes_nothing(query: str) -> None:
 def test_a_size_can_have_a_unit() -> None:
     source = Source()
     client(source).post("/v1/volumes/etcd-0/grow?size=2GB")
-    assert source.commands == [ev.GrowVolume("etcd-0", 2048, "")]
+    assert source.commands == [od.GrowVolume("etcd-0", 2048, "")]
 
 
 def test_a_volume_that_may_grow_waits_for_an_operator() -> None:

@@ -9,7 +9,7 @@ import pytest
 from fastapi.testclient import TestClient
 from hypothesis import HealthCheck, settings
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
 from tests.collecting import some
@@ -53,7 +53,7 @@ def each_code_in_turn():
     of_plans, of_others = cycle((200, 208, 400, 404, 409)), cycle((200, 404, 409))
 
     def reply(given):
-        more = {"drill": "5b1f0c6e8a9d"} if isinstance(given, ev.RunDrill) else {}
+        more = {"drill": "5b1f0c6e8a9d"} if isinstance(given, od.RunDrill) else {}
         codes = of_plans if given.verb.startswith("plan ") else of_others
         return answered(next(codes), **more)(given)
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.maintenance import Answered, Cordon, Window
 from holdfast.core.view import Upkeep, View
 from tests.unit.api.pictures import NOW, Source, drained, well

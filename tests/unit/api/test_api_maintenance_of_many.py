@@ -7,9 +7,9 @@ from dataclasses import replace
 from fastapi.testclient import TestClient
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.orders import Verb
 from holdfast.core.records.maintenance import Answered, Cordon, Window
 from holdfast.core.view import Upkeep, View
 from tests.commands import reply_with
@@ -31,7 +31,7 @@ def client(
     """And the orders that were given."""
     given: list[Given] = []
 
-    def order(command: ev.Command) -> "Future[ef.Reply]":
+    def order(command: od.Command) -> "Future[ef.Reply]":
         verb, host, name = command.verb, command.target, command.service
         given.append((verb, host, name))
         future: Future[ef.Reply] = Future()

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.encryption import Keys, KeyState
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.inventory import Inventory, NoInventory, parse_state

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from tests.commands import command_for
@@ -45,7 +45,7 @@ def test_an_operator_may_insist_on_a_pause() -> None:
     answer = client(source).post("/v1/pod/etcd-0/pause?force=true", content='["member"]')
     assert answer.status_code == 200
     assert answer.json()["tasks"] == ["etcd-0-member"]
-    assert source.commands == [ev.PausePod("etcd-0", ("member",), force=True)]
+    assert source.commands == [od.PausePod("etcd-0", ("member",), force=True)]
     assert client(source).post("/v1/pod/etcd-0/pause?force=yes").status_code == 400
     assert len(source.commands) == 1
 

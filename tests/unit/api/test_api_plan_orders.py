@@ -9,8 +9,8 @@ from fastapi.testclient import TestClient
 from holdfast.api.answers import MessageBody
 from holdfast.api.dcos.plans import PlanBody
 from holdfast.api.routes.plans import PARAMETERS_BYTES
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from tests.commands import command_for
 from tests.unit.api.pictures import Source, answered, backup, canary, step, well
@@ -180,7 +180,7 @@ def test_parameters_reach_the_engine_as_texts(
     headers = {"content-type": "application/x-www-form-urlencoded"}
     response = client.post("/v1/plans/backup/start", content=body, headers=headers)
     assert response.status_code == 200
-    assert source.commands == [ev.StartPlan("backup", parameters=parameters)]
+    assert source.commands == [od.StartPlan("backup", parameters=parameters)]
 
 
 @pytest.mark.parametrize(

@@ -22,9 +22,9 @@ from holdfast.api.routes.pods import CommandBody
 from holdfast.api.routes.volume_bodies import VolumeBody
 from holdfast.api.routes.volumes import QuarantinedBody
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
 from holdfast.core.instances.replace import BY_ORDER, RESTARTED
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, Predecessor, Retired
 from holdfast.core.view import View
@@ -412,7 +412,7 @@ def test_destroying_a_volume_is_an_order_to_the_engine(client: TestClient, sourc
     response = client.delete("/v1/volumes/volume-old")
     assert response.status_code == 200
     assert response.json() == {"message": "volumes destroy volume-old"}
-    assert source.commands == [ev.DestroyVolume("volume-old")]
+    assert source.commands == [od.DestroyVolume("volume-old")]
 
 
 @pytest.mark.parametrize("name", ["volume-olt", "r/cpus@agent-9", "r%2Fcpus%40agent-9"])
@@ -672,7 +672,7 @@ def test_every_error_is_json_with_a_message(
 
 
 def test_a_fault_of_our_own_is_json_with_a_message_too(client: TestClient, source: Source) -> None:
-    def broken(given: ev.Command) -> "Future[ef.Reply]":
+    def broken(given: od.Command) -> "Future[ef.Reply]":
         raise RuntimeError("the queue is gone")
 
     source.reply = broken

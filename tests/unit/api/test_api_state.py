@@ -11,7 +11,7 @@ from holdfast.api.answers import MessageBody
 from holdfast.api.dcos.codahale import MetricsBody
 from holdfast.api.dcos.debugging import DebugOffersBody, DebugPlansBody
 from holdfast.api.server.bodies import BODY_BYTES
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.service.model import ConfigSpec, ServiceSpec, VipSpec
 from holdfast.service.redact import NOT_SHOWN
@@ -70,7 +70,7 @@ def test_an_unknown_property_is_named_with_the_nearest(client: TestClient) -> No
 
 def test_refreshing_is_an_order_to_the_engine(client: TestClient, source: Source) -> None:
     assert client.put("/v1/state/refresh").status_code == 200
-    assert source.commands == [ev.RefreshState("records")]
+    assert source.commands == [od.RefreshState("records")]
 
 
 # -- files ------------------------------------------------------------------------------------
@@ -99,7 +99,7 @@ def test_a_file_is_stored_by_the_engine(client: TestClient, source: Source, size
     content = "x" * size
     response = client.put("/v1/state/files/VERSION", files={"file": ("name", content)})
     assert response.status_code == 200, response.text
-    assert source.commands == [ev.StoreFile("VERSION", content=content)]
+    assert source.commands == [od.StoreFile("VERSION", content=content)]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.uninstall import Forgotten, Left, Uninstalling
 from holdfast.core.view import View
 from tests.unit.api.pictures import NOW, SERVICE, Source, answered, well
@@ -30,7 +30,7 @@ def test_an_uninstall_is_ordered_by_the_name_of_the_service() -> None:
     source = Source()
     answer = client(source).post("/v1/uninstall", json={"service": "/team/etcd.prod"})
     assert answer.status_code == 200
-    assert source.commands == [ev.UninstallService("/team/etcd.prod")]
+    assert source.commands == [od.UninstallService("/team/etcd.prod")]
 
 
 @pytest.mark.parametrize("body", ["", "{}", "[]", '{"service": 5}', '{"service": "a", "b": 1}'])
@@ -96,4 +96,4 @@ def test_retired_reservations_are_listed_and_forgotten_by_name() -> None:
         }
     ]
     assert client(source).post("/v1/retired/volume-old/forget").status_code == 200
-    assert source.commands == [ev.ForgetVolume("volume-old")]
+    assert source.commands == [od.ForgetVolume("volume-old")]

@@ -6,7 +6,7 @@ from dataclasses import replace
 from fastapi.testclient import TestClient
 
 from holdfast.api.routes import restore
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.shortage import Shortage, Version
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
@@ -33,7 +33,7 @@ def test_the_command_has_the_listing_the_room_and_a_time_limit():
     answer = post(source, f"{RESTORE}?all=db&time=noon", ask_master=lambda _: inventory)
     assert (answer.status_code, answer.json()["waits_for"]) == (409, "it")
     (given,) = source.commands
-    assert given == ev.RestorePod("1a2b3c4d", FOUND, room, False, "db", "noon", given.until)
+    assert given == od.RestorePod("1a2b3c4d", FOUND, room, False, "db", "noon", given.until)
     assert 0 < given.until - source.view.at < READ_SECONDS - restore.STORE_SECONDS
 
 

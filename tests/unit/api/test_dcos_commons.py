@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.events import Verb
 from holdfast.core.launch.paused import SLEEP
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.orders import Verb
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState

@@ -12,8 +12,8 @@ from selenium.webdriver.common.keys import Keys
 
 from holdfast import __version__
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.engine.event_log import Kind
@@ -110,12 +110,12 @@ def test_orders_are_given(page: Page, source: Source) -> None:
 @pytest.mark.parametrize(
     ("place", "name", "given"),
     [
-        ("", "etcd-6", ev.ReplacePod("etcd-6", empty=("etcd-6",))),
-        ("volumes", "volume-old", ev.DestroyVolume("volume-old")),
+        ("", "etcd-6", od.ReplacePod("etcd-6", empty=("etcd-6",))),
+        ("volumes", "volume-old", od.DestroyVolume("volume-old")),
     ],
 )
 def test_what_loses_data_asks_for_the_name(
-    page: Page, source: Source, place: str, name: str, given: ev.Command
+    page: Page, source: Source, place: str, name: str, given: od.Command
 ) -> None:
     verb = str(given.verb).split()[-1].capitalize()
     page.open(place)
@@ -315,4 +315,4 @@ def test_a_canary_is_found_and_let_go(page: Page, source: Source) -> None:
     assert page.see_condition("plan-waiting")["subject"] == "plan deploy"
     page.browser.find_element(By.LINK_TEXT, "Plans").click()
     page.order("Resume deploy etcd")
-    assert source.commands == [ev.ContinuePlan("deploy", "etcd")]
+    assert source.commands == [od.ContinuePlan("deploy", "etcd")]

@@ -3,7 +3,7 @@
 import pytest
 from axe_core_python.selenium import Axe
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from tests.chromium import Page, driving
 from tests.unit.api import replicated_pictures as made
 from tests.unit.api.page_views import ShownAgents
@@ -34,5 +34,5 @@ def test_it_shows_copies_and_snapshots_and_gives_their_orders():
         assert "Replace etcd-0" not in page.buttons()
         page.button("Fail over").click()
         page.button("Close")
-        assert source.commands == [ev.RestoreVolume("vol0@first"), ev.FailOverPod("etcd-0")]
+        assert source.commands == [od.RestoreVolume("vol0@first"), od.FailOverPod("etcd-0")]
         assert complaints(browser) == []

@@ -9,7 +9,7 @@ from holdfast.agent.backup.rules.contents import NEEDS_MANIFEST
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.backup import restic
 from holdfast.backup.password import Change, Progress, State
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.catalog import Found, Unread
 from holdfast_cli import backup_password
 from holdfast_cli.errors import NotFound
@@ -95,7 +95,7 @@ def test_a_backup_is_deleted_after_the_core_has_seen_the_listing(holdfast, sourc
     monkeypatch.setattr(restic, "remove", lambda _, backup: removed.append(backup))
     for source.reply in (lambda _: never, answered(409)):
         assert holdfast("delete", OLD.id, "--yes-last", "db-0").exit_code != 0
-    assert source.commands[0] == ev.DeleteBackup(OLD.id, "db-0", last="db-0", found=ALL)
+    assert source.commands[0] == od.DeleteBackup(OLD.id, "db-0", last="db-0", found=ALL)
     assert not removed
 
     source.reply = answered(200)
@@ -126,7 +126,7 @@ def test_a_change_of_the_password_is_journalled_with_its_end(
     assert (result.exit_code, "its end" in result.output) == (code, True)
     wait_until("its end is journalled", lambda: len(source.commands) == 2)
     ended = {"result" if state is State.DONE else "failure": "its end"}
-    assert source.commands == [ev.ChangePassword("archive"), ev.ChangePassword("archive", **ended)]
+    assert source.commands == [od.ChangePassword("archive"), od.ChangePassword("archive", **ended)]
 
 
 def test_no_password_is_changed_unless_the_core_agrees(holdfast, source, shelf):

@@ -3,7 +3,7 @@
 import json
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast_cli import certificates
 from tests.unit.api.pictures import NOW, Source, with_certificates
 from tests.unit.cli.conftest import Run
@@ -39,6 +39,6 @@ def test_the_authority_is_rotated_a_step(run: Run, source: Source) -> None:
     assert run("certificates", "rotate").exit_code == 0
     assert run("certificates", "rotate", "--force").exit_code == 0
     assert source.commands == [
-        ev.RotateCertificates("own"),
-        ev.RotateCertificates("own", force=True),
+        od.RotateCertificates("own"),
+        od.RotateCertificates("own", force=True),
     ]

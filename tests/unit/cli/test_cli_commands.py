@@ -8,8 +8,8 @@ import pytest
 import requests
 from click.testing import Result
 
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.records.causes import reported
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Status
@@ -250,7 +250,7 @@ def test_health_of_a_framework_without_services_says_how_to_add_one(run: Run) ->
 def test_restart_does_not_ask(run: Run, source: Source) -> None:
     result = run("pod", "restart", "etcd-0")
     assert (result.exit_code, result.stdout) == (0, "pod restart etcd-0\n")
-    assert source.commands == [ev.RestartPod("etcd-0")]
+    assert source.commands == [od.RestartPod("etcd-0")]
 
 
 def test_replace_says_what_becomes_of_the_data_and_asks(run: Run, source: Source) -> None:
@@ -281,14 +281,14 @@ def test_replace_happens_once_the_only_copy_is_named(
     result = run("pod", "replace", "etcd-0", *arguments, typed=typed)
     assert result.exit_code == 0
     assert result.stdout.endswith("pod replace etcd-0\n")
-    assert source.commands == [ev.ReplacePod("etcd-0", empty=empty)]
+    assert source.commands == [od.ReplacePod("etcd-0", empty=empty)]
 
 
 def test_a_letter_does_where_others_have_copies(run: Run, source: Source) -> None:
     source.view = replicated(source.view)
     result = run("pod", "replace", "etcd-0", typed="y\n")
     assert "Enough other running instances have copies of this data." in result.stdout
-    assert source.commands == [ev.ReplacePod("etcd-0")]
+    assert source.commands == [od.ReplacePod("etcd-0")]
 
 
 def replicated(view: View) -> View:
@@ -314,8 +314,8 @@ def test_a_volume_is_given_back_once_confirmed(run: Run, source: Source) -> None
     assert run("volumes", "restore", "volume-old", typed="y\n").exit_code == 0
     assert run("volumes", "restore", "volume-old", "--yes", "--force").exit_code == 0
     assert source.commands == [
-        ev.RestoreVolume("volume-old"),
-        ev.RestoreVolume("volume-old", force=True),
+        od.RestoreVolume("volume-old"),
+        od.RestoreVolume("volume-old", force=True),
     ]
 
 
@@ -326,9 +326,9 @@ def test_volumes_grow_at_once_and_shrink_once_confirmed(run: Run, source: Source
     assert run("volumes", "shrink", "etcd", "256", typed="n\n").exit_code == 1
     assert run("volumes", "shrink", "etcd", "256", typed="y\n").exit_code == 0
     assert source.commands == [
-        ev.GrowVolume("etcd-0", size=2048),
-        ev.GrowVolume("etcd", size=2048, path="data"),
-        ev.ShrinkVolume("etcd", size=256),
+        od.GrowVolume("etcd-0", size=2048),
+        od.GrowVolume("etcd", size=2048, path="data"),
+        od.ShrinkVolume("etcd", size=256),
     ]
 
 
@@ -343,7 +343,7 @@ def test_nothing_but_the_id_destroys_a_volume(run: Run, source: Source, typed: s
 def test_the_id_typed_again_destroys_it(run: Run, source: Source) -> None:
     result = run("volumes", "destroy", "volume-old", typed="volume-old\n")
     assert result.exit_code == 0
-    assert source.commands == [ev.DestroyVolume("volume-old")]
+    assert source.commands == [od.DestroyVolume("volume-old")]
 
 
 def test_a_script_gives_the_id_twice(run: Run, source: Source) -> None:
@@ -353,7 +353,7 @@ def test_a_script_gives_the_id_twice(run: Run, source: Source) -> None:
     assert source.commands == []
     right = run("volumes", "destroy", "volume-lost", "--yes-destroy", "volume-lost")
     assert right.exit_code == 0
-    assert source.commands == [ev.DestroyVolume("volume-lost")]
+    assert source.commands == [od.DestroyVolume("volume-lost")]
 
 
 def test_a_volume_in_use_is_refused_before_any_question(run: Run, source: Source) -> None:
@@ -411,7 +411,7 @@ def test_recover_gives_up_what_was_named(
     broken(source)
     assert run("recover", *arguments, typed=typed).exit_code == 0
     (given,) = source.commands
-    assert given == ev.Recover("all", ("pod replace etcd-0",), empty=("etcd-0",))
+    assert given == od.Recover("all", ("pod replace etcd-0",), empty=("etcd-0",))
 
 
 def test_recover_does_the_rest_while_one_waits_for_its_agent(run: Run, source: Source) -> None:
@@ -420,7 +420,7 @@ def test_recover_does_the_rest_while_one_waits_for_its_agent(run: Run, source: S
     source.view = replace(source.view, orders=paused)
     assert run("recover", typed="\ny\n").exit_code == 0
     (given,) = source.commands
-    assert given == ev.Recover("all", ("plan continue recovery",))
+    assert given == od.Recover("all", ("plan continue recovery",))
 
 
 def test_recover_gives_up_no_only_copy_on_one_letter(run: Run, source: Source) -> None:
@@ -432,7 +432,7 @@ def test_recover_gives_up_no_only_copy_on_one_letter(run: Run, source: Source) -
     assert source.commands == []
     source.view = replicated(source.view)
     assert run("recover", typed="y\n").exit_code == 0
-    assert source.commands == [ev.Recover("all", ("pod replace etcd-0",))]
+    assert source.commands == [od.Recover("all", ("pod replace etcd-0",))]
 
 
 def test_recover_for_programs(run: Run, source: Source) -> None:

@@ -6,7 +6,7 @@ import pytest
 import requests
 from click.shell_completion import ShellComplete
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast_cli import dcos
 from holdfast_cli.earlier_releases.names import without_quorum
 from holdfast_cli.main import main
@@ -38,7 +38,7 @@ def test_without_quorum_confirms_the_replacements_and_names_its_successor(run, s
     (note,) = result.stderr.splitlines()
     assert "--yes-empty" in note
     (given,) = source.commands
-    assert given == ev.Recover(
+    assert given == od.Recover(
         "all", ("pod replace etcd-0", "pod replace etcd-1"), empty=("etcd-0", "etcd-1")
     )
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.maintenance import Answered, Cordon, Window
 from holdfast.core.roles.status import RoleStatus
 from holdfast.core.view import Upkeep

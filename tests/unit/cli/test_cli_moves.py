@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.moves import _not_started, of_moves
 from holdfast.core.progress.moves import state_of
 from holdfast.core.records.causes import Cause, CauseCode
@@ -102,7 +102,7 @@ def test_the_options_reach_the_core_in_bytes_and_seconds(run, source):
     source.view = replace(all_well(), moves={"etcd-0": done})
     result = run("pod", "move", "etcd-0", "--limit", "2M/s", "--max-pause", "2m", "--json")
     assert json.loads(result.stdout)["move"]["id"] == "move-1"
-    assert source.commands == [ev.MovePod("etcd-0", limit=2 * 1024**2, max_pause=120.0)]
+    assert source.commands == [od.MovePod("etcd-0", limit=2 * 1024**2, max_pause=120.0)]
 
 
 def test_an_unknown_target_is_refused_with_the_nearest_name(run):
@@ -120,7 +120,7 @@ def test_rebalance_asks_and_orders_what_was_shown(run):
         assert json.loads(run("rebalance", "--json", at=url).stdout)["moves"][0]["target"] == "b1"
         assert not source.commands
         assert run("rebalance", "--limit", "1K", typed="y\n", at=url).exit_code == 0
-    assert source.commands == [ev.MovePod("etcd-1", to="b1", limit=1024)]
+    assert source.commands == [od.MovePod("etcd-1", to="b1", limit=1024)]
 
 
 def test_rebalance_says_what_it_cannot_mend(run):
@@ -207,7 +207,7 @@ def test_the_repeat_that_status_proposes_keeps_the_limits_of_the_move(run, sourc
     source.view = view = replace(all_well(), moves={"etcd-0": failed})
     (found,) = of_moves(view, ())
     run(*found.command.split()[1:])
-    assert source.commands == [ev.MovePod("etcd-0", limit=500 * 1024, max_pause=10.0)]
+    assert source.commands == [od.MovePod("etcd-0", limit=500 * 1024, max_pause=10.0)]
 
 
 def test_the_repeat_of_a_failed_conversion_is_a_conversion(run, source):
@@ -215,7 +215,7 @@ def test_the_repeat_of_a_failed_conversion_is_a_conversion(run, source):
     source.view = view = replace(all_well(), moves={"etcd-0": failed})
     (found,) = of_moves(view, ())
     run(*found.command.split()[1:])
-    assert source.commands == [ev.MovePod("etcd-0", storage="fast")]
+    assert source.commands == [od.MovePod("etcd-0", storage="fast")]
 
 
 def test_explain_proposes_the_conversion_that_svc_yml_asks_for(run, source):

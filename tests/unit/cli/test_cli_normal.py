@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.tasks import PLAN, deployed, fail, service, started, succeed
@@ -32,9 +32,9 @@ def host_of(world, name):
 def test_a_restart_and_maintenance_are_stops(status, run):
     world = deployed(service())
     world.decisions.clear()
-    world.order(ev.Verb.POD_RESTART, "db-0")
+    world.order(od.Verb.POD_RESTART, "db-0")
     world.settle(4)
-    world.order(ev.Verb.MAINTENANCE_START, host_of(world, "db-0"))
+    world.order(od.Verb.MAINTENANCE_START, host_of(world, "db-0"))
     assert "db-0 stopped server stopped," in status(world.settle(4))
     assert "is in maintenance db-0-backup-nightly" in status(world, "db-0")
     explained = run("explain").stdout
@@ -46,11 +46,11 @@ def test_a_restart_and_maintenance_are_stops(status, run):
 
 def test_a_pause_is_complete_without_the_task_of_the_backup(status, run):
     world = deployed(service(count=1))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
-    world.order(ev.Verb.PLAN_STOP, PLAN)
+    world.order(od.Verb.PLAN_STOP, PLAN)
     assert "db-0 running server RUNNING, backup-nightly stopped" in status(world.settle(2))
-    world.order(ev.Verb.POD_PAUSE, "db-0")
+    world.order(od.Verb.POD_PAUSE, "db-0")
     assert "db-0 paused server PAUSED, backup-nightly stopped" in status(world.settle(4))
     assert "PAUSING" not in run("plan", "show", PLAN).stdout
     assert looks_normal(world), world.decisions
@@ -58,7 +58,7 @@ def test_a_pause_is_complete_without_the_task_of_the_backup(status, run):
 
 def test_a_server_that_stops_for_a_backup_and_one_that_leaves_it_to_another(status):
     world = deployed(service("member: leads", method="snapshot: stop"))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     fail(world, 0, Trouble.LEFT_TO_ANOTHER, "db-0 leaves this backup to another instance")
     succeed(world, 1), started(world, 1)
     shown = status(world.settle(1))
@@ -69,9 +69,9 @@ def test_a_server_that_stops_for_a_backup_and_one_that_leaves_it_to_another(stat
 
 def test_an_earlier_failure_of_a_backup_does_not_make_a_restart_a_failure(status):
     world = deployed(service(count=1))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     fail(world, 0, Trouble.WRONG_PASSWORD)
-    world.settle(2).order(ev.Verb.MAINTENANCE_START, host_of(world, "db-0"))
+    world.settle(2).order(od.Verb.MAINTENANCE_START, host_of(world, "db-0"))
     assert world.settle(3).core.view(world.now).verdicts == {}
     assert "Also: backup-nightly failed" in status(world, "db-0")
 
@@ -79,7 +79,7 @@ def test_an_earlier_failure_of_a_backup_does_not_make_a_restart_a_failure(status
 def test_a_stop_does_not_bring_back_a_failure_that_is_over():
     world = deployed(service(count=1))
     world.end("db-0-server")
-    world.settle(3, after=60.0).order(ev.Verb.MAINTENANCE_START, host_of(world, "db-0"))
+    world.settle(3, after=60.0).order(od.Verb.MAINTENANCE_START, host_of(world, "db-0"))
     assert instance_cause(world.pod("db-0")).over
     assert instance_cause(world.settle(3).pod("db-0")).over
 
@@ -93,5 +93,5 @@ def test_a_task_that_somebody_else_kills_still_looks_killed(status):
 
 def test_an_uninstall_shows_no_unplaced_instances(status):
     world = deployed(service())
-    world.order(ev.Verb.UNINSTALL, "db")
+    world.order(od.Verb.UNINSTALL, "db")
     assert status(world).startswith("db is being uninstalled")

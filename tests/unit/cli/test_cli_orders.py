@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from tests.unit.api.pictures import Source, answered
 
 Run = Callable[..., Result]
@@ -63,15 +63,15 @@ def test_with_json_nothing_is_asked(run: Run, source: Source, command: str, opti
 @pytest.mark.parametrize(
     ("command", "given"),
     [
-        ("pause", ev.InterruptPlan("deploy")),
-        ("resume", ev.ContinuePlan("deploy")),
-        ("force-restart", ev.RestartPlan("deploy")),
-        (f"force-restart etcd {STEP}", ev.RestartPlan("deploy", "etcd", STEP)),
-        (f"force-complete etcd {STEP}", ev.ForceCompletePlan("deploy", "etcd", STEP)),
+        ("pause", od.InterruptPlan("deploy")),
+        ("resume", od.ContinuePlan("deploy")),
+        ("force-restart", od.RestartPlan("deploy")),
+        (f"force-restart etcd {STEP}", od.RestartPlan("deploy", "etcd", STEP)),
+        (f"force-complete etcd {STEP}", od.ForceCompletePlan("deploy", "etcd", STEP)),
     ],
 )
 def test_update_steers_the_deploy_plan(
-    run: Run, source: Source, command: str, given: ev.Command
+    run: Run, source: Source, command: str, given: od.Command
 ) -> None:
     result = run("update", *command.split())
     assert (result.exit_code, result.stderr) == (0, "")

@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from tests.commands import command_for
 from tests.unit.api.pictures import Source
 
@@ -33,4 +33,4 @@ def test_orders_about_all_tasks_or_some(
 def test_an_operator_may_insist_on_a_pause(run: Run, source: Source) -> None:
     result = run("pod", "pause", "etcd-0", "-t", "member", "--force")
     assert result.exit_code == 0, result.output
-    assert source.commands == [ev.PausePod("etcd-0", ("member",), force=True)]
+    assert source.commands == [od.PausePod("etcd-0", ("member",), force=True)]

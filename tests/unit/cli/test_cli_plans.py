@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from click.testing import Result
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.plans.derive import stopped_words
 from holdfast.core.records.plan import Plan, Status
 from tests.unit.api.pictures import Source, answered, backup, canary, plan, well
@@ -33,28 +33,28 @@ def test_plan_list_shows_the_status_of_each_plan(run: Run, source: Source) -> No
 @pytest.mark.parametrize(
     ("command", "given"),
     [
-        ("start backup", ev.StartPlan("backup")),
+        ("start backup", od.StartPlan("backup")),
         (
             "start backup -p NAME=daily -p _E=a=b",
-            ev.StartPlan("backup", parameters={"NAME": "daily", "_E": "a=b"}),
+            od.StartPlan("backup", parameters={"NAME": "daily", "_E": "a=b"}),
         ),
-        ("stop backup", ev.StopPlan("backup")),
-        ("pause deploy", ev.InterruptPlan("deploy")),
-        ("interrupt deploy etcd", ev.InterruptPlan("deploy", "etcd")),
-        ("resume deploy", ev.ContinuePlan("deploy")),
-        ("continue deploy etcd", ev.ContinuePlan("deploy", "etcd")),
-        ("restart deploy", ev.RestartPlan("deploy")),
-        ("force-restart deploy etcd", ev.RestartPlan("deploy", "etcd")),
-        (f"restart deploy etcd {STEP}", ev.RestartPlan("deploy", "etcd", STEP)),
-        (f"force deploy etcd {STEP}", ev.ForceCompletePlan("deploy", "etcd", STEP)),
+        ("stop backup", od.StopPlan("backup")),
+        ("pause deploy", od.InterruptPlan("deploy")),
+        ("interrupt deploy etcd", od.InterruptPlan("deploy", "etcd")),
+        ("resume deploy", od.ContinuePlan("deploy")),
+        ("continue deploy etcd", od.ContinuePlan("deploy", "etcd")),
+        ("restart deploy", od.RestartPlan("deploy")),
+        ("force-restart deploy etcd", od.RestartPlan("deploy", "etcd")),
+        (f"restart deploy etcd {STEP}", od.RestartPlan("deploy", "etcd", STEP)),
+        (f"force deploy etcd {STEP}", od.ForceCompletePlan("deploy", "etcd", STEP)),
         (
             f"force-complete deploy etcd {STEP}",
-            ev.ForceCompletePlan("deploy", "etcd", STEP),
+            od.ForceCompletePlan("deploy", "etcd", STEP),
         ),
     ],
 )
 def test_an_order_reaches_the_engine(
-    run: Run, source: Source, command: str, given: ev.Command
+    run: Run, source: Source, command: str, given: od.Command
 ) -> None:
     result = run("plan", *command.split())
     assert (result.exit_code, result.stderr) == (0, "")

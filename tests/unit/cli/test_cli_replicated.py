@@ -10,7 +10,7 @@ from fastapi import FastAPI
 
 from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.api.answers import as_json
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.pods import Retired
 from holdfast.core.records.uninstall import Forgotten, Uninstalling
@@ -98,7 +98,7 @@ def test_recover_fails_over_without_asking_for_a_name(run, source):
     result = run("recover", "--yes")
     assert result.exit_code == 0, result.output
     assert "EMPTY" not in result.output
-    assert source.commands == [ev.Recover("all", ("pod failover etcd-0", "pod failover etcd-1"))]
+    assert source.commands == [od.Recover("all", ("pod failover etcd-0", "pod failover etcd-1"))]
 
 
 def test_replace_needs_the_name_and_points_to_a_failover(run, source):
@@ -107,37 +107,37 @@ def test_replace_needs_the_name_and_points_to_a_failover(run, source):
     assert (result.exit_code, source.commands) == (1, [])
     assert "`holdfast pod failover etcd-0`" in result.output
     assert run("pod", "failover", "etcd-0", "--force").exit_code == 0
-    assert source.commands == [ev.FailOverPod("etcd-0", force=True)]
+    assert source.commands == [od.FailOverPod("etcd-0", force=True)]
 
 
 @pytest.mark.parametrize(
     ("words", "wrong", "right", "told", "order"),
     [
-        ("destroy old", "y", "old", "in storage fast", ev.DestroyVolume("old", None)),
+        ("destroy old", "y", "old", "in storage fast", od.DestroyVolume("old", None)),
         (
             "destroy vol0@first",
             "vol0",
             "vol0@first",
             "itself is not changed",
-            ev.DestroyVolume("vol0@first", None),
+            od.DestroyVolume("vol0@first", None),
         ),
         (
             "destroy theirs --owner other",
             "y",
             "theirs",
             "another installation",
-            ev.DestroyVolume("theirs", "other"),
+            od.DestroyVolume("theirs", "other"),
         ),
         (
             "restore vol0@first",
             "n",
             "y",
             "without what was written since",
-            ev.RestoreVolume("vol0@first"),
+            od.RestoreVolume("vol0@first"),
         ),
-        ("restore old", "n", "y", "Newer data is on vol0 in storage fast", ev.RestoreVolume("old")),
-        ("restore theirs", "n", "y", "it is cut off", ev.RestoreVolume("theirs")),
-        ("forget theirs", "n", "y", "starts EMPTY", ev.ForgetVolume("theirs")),
+        ("restore old", "n", "y", "Newer data is on vol0 in storage fast", od.RestoreVolume("old")),
+        ("restore theirs", "n", "y", "it is cut off", od.RestoreVolume("theirs")),
+        ("forget theirs", "n", "y", "starts EMPTY", od.ForgetVolume("theirs")),
     ],
 )
 def test_an_order_is_sent_only_after_its_confirmation(

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.mesos.messages import TaskState
 from holdfast_cli import many, restore, status, watch, watched
 from holdfast_cli.connection import Reply
@@ -102,7 +102,7 @@ def test_a_restore_that_fails_ends_with_the_way_back_which_explain_and_recover_h
     ("other", "told"),
     [
         (lambda world, _: restore_backup(world, saved("99999999")), "from backup 99999999 instead"),
-        (lambda world, former: world.step(ev.RestoreVolume(former)), "to its former volumes"),
+        (lambda world, former: world.step(od.RestoreVolume(former)), "to its former volumes"),
     ],
 )
 def test_a_restore_that_another_command_replaces_is_no_success(monkeypatch, other, told):
@@ -131,7 +131,7 @@ def test_a_restore_without_volumes_is_no_success_if_it_is_given_up(monkeypatch, 
         if world.core.ledger.pods["db-0"].source:
             work(world)
             if given_up:
-                world.step(ev.ForceCompletePlan("recovery", phase="restore db-0"))
+                world.step(od.ForceCompletePlan("recovery", phase="restore db-0"))
             else:
                 world.end(TASK, TaskState.FINISHED)
         world.settle(5)
@@ -202,7 +202,7 @@ def test_the_question_says_if_the_data_may_not_fit(mb, size_then, told):
     scheduler.listed = [{**LISTED, "manifest": manifest}]
     assert re.findall("db-0 may NOT FIT: (.*?)[.]", scheduler.restore(typed="n\n").output) == told
     world = scheduler.world
-    world.order(ev.Verb.VOLUMES_GROW, "db-0", size=600)
+    world.order(od.Verb.VOLUMES_GROW, "db-0", size=600)
     world.until(lambda: world.volumes("db-0")[0].size_mb == 600)
     assert "NOT FIT" not in scheduler.restore(typed="n\n").output
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from click.testing import Result
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.uninstall import Uninstalling
 from tests.unit.api.pictures import NOW, Source, well
 

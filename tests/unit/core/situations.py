@@ -19,6 +19,7 @@ from benchmarks.in_memory import (
 )
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
@@ -89,8 +90,8 @@ class Definition:
         return self.hosted.spec("ours")
 
     @property
-    def order(self) -> ev.DefineService:
-        return ev.DefineService("id", self.hosted, self.spec)
+    def order(self) -> od.DefineService:
+        return od.DefineService("id", self.hosted, self.spec)
 
 
 class Stepper:
@@ -115,7 +116,7 @@ class Stepper:
             effects += self.step(batch or [ev.Tick()])
         return effects
 
-    def order(self, order: ev.Order) -> list[ef.Effect]:
+    def order(self, order: od.Order) -> list[ef.Effect]:
         """Have the order carried out. Raises AssertionError if it is refused."""
         effects = self.tell([order])
         replies = [each for each in effects if isinstance(each, ef.Reply)]
@@ -299,20 +300,20 @@ def backups_scheduled(pods: int) -> Situation:
 
 def backup_running(pods: int) -> Situation:
     stepper = deployed(Definition(pods, more=BACKUP))
-    stepper.order(ev.StartPlan("backup-all", service=NAME))
+    stepper.order(od.StartPlan("backup-all", service=NAME))
     return _with_statuses(stepper)
 
 
 def moving(pods: int) -> Situation:
     stepper = deployed(Definition(pods))
-    stepper.order(ev.EmptyHost("host-0", service=NAME))
+    stepper.order(od.EmptyHost("host-0", service=NAME))
     assert stepper.scheduler.view(stepper.now).services[NAME].moves
     return _with_statuses(stepper)
 
 
 def maintenance(pods: int) -> Situation:
     stepper = deployed(Definition(pods))
-    stepper.order(ev.StartMaintenance("host-0", service=NAME))
+    stepper.order(od.StartMaintenance("host-0", service=NAME))
     return _with_statuses(stepper)
 
 
@@ -374,7 +375,7 @@ def idle(pods: int) -> Situation:
 
 def restarting(pods: int) -> Situation:
     stepper = deployed(Definition(pods, pod=f"max-unavailable: {pods}"))
-    return stepper, ([ev.RestartPod(pod.name, service=NAME)] for pod in stepper.pods()[:50])
+    return stepper, ([od.RestartPod(pod.name, service=NAME)] for pod in stepper.pods()[:50])
 
 
 def idle_offers(pods: int) -> Situation:

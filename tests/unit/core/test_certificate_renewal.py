@@ -7,9 +7,10 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.certificate_renewal import due, outdated
-from holdfast.core.events import Verb
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
+from holdfast.core.orders import Verb
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.pods import Certified
 from holdfast.core.settings import CoreSettings
@@ -191,7 +192,7 @@ def test_what_is_dead_or_has_no_certificate_is_not_due() -> None:
 
 
 def rotating(world: Renewing, **parts: Any) -> list[object]:
-    effects = world.step(ev.RotateCertificates("own", id="c", **parts))
+    effects = world.step(od.RotateCertificates("own", id="c", **parts))
     (reply,) = [e for e in effects if isinstance(e, ef.Reply)]
     world.answer = str(reply.body["message"])
     return [status_of(reply), *(e for e in effects if isinstance(e, ef.RotateAuthority))]

@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus, TaskState, TaskStatus
@@ -180,7 +181,7 @@ def test_restart_kills_and_starts_in_place() -> None:
     reserved = reserved_by(driver, driver.offer(offer(1)))
     task_id = driver.task_id("db-0")
     driver.status(task_id, TaskState.RUNNING)
-    effects = driver(ev.RestartPod("db-0", id="c"))
+    effects = driver(od.RestartPod("db-0", id="c"))
     assert of(ef.Kill, effects) == [ef.Kill(task_id, "agent-1")]
     assert status_of(of(ef.Reply, effects)[0]) == 200
     assert not of(ef.Kill, driver(ev.Tick(), after=1))
@@ -196,7 +197,7 @@ def test_restart_of_one_out_of_reach_stops_it_once_it_is_back() -> None:
     task_id = driver.task_id("db-0")
     driver.status(task_id, TaskState.RUNNING)
     driver.status(task_id, TaskState.UNREACHABLE)
-    effects = driver(ev.RestartPod("db-0", id="c"))
+    effects = driver(od.RestartPod("db-0", id="c"))
     (reply,) = of(ef.Reply, effects)
     assert "will start again on its volumes when agent host-1 is back" in reply.body["message"]
     assert not of(ef.Kill, effects)
@@ -213,7 +214,7 @@ def test_restart_of_one_whose_task_is_gone_starts_it_in_place() -> None:
     task_id = driver.task_id("db-0")
     driver.status(task_id, TaskState.RUNNING)
     driver.status(task_id, TaskState.UNREACHABLE)
-    driver(ev.RestartPod("db-0", id="c"))
+    driver(od.RestartPod("db-0", id="c"))
     driver.status(task_id, TaskState.GONE, after=100)
     assert operations(driver.offer(offer(1, reserved=reserved))) == ["LAUNCH"]
 
@@ -224,7 +225,7 @@ def test_replace_waits_for_the_old_task_and_keeps_its_volume() -> None:
     reserved = reserved_by(driver, driver.offer(offer(1)))
     old = driver.task_id("db-0")
     driver.status(old, TaskState.RUNNING)
-    effects = driver(ev.ReplacePod("db-0", id="c"))
+    effects = driver(od.ReplacePod("db-0", id="c"))
     assert of(ef.Kill, effects) == [ef.Kill(old, "agent-1")]
     assert not of(ef.Accept, driver.offer(offer(2))), "the old task may still run"
     driver.status(old, TaskState.UNREACHABLE, after=15)
@@ -251,12 +252,12 @@ def test_volume_is_destroyed_only_when_named() -> None:
     driver.status(driver.task_id("db-0"), TaskState.RUNNING)
     used = driver.core.ledger.pods["db-0"].reservation
     assert used
-    refused = driver(ev.DestroyVolume(used.volumes[0].id, id="a"))
+    refused = driver(od.DestroyVolume(used.volumes[0].id, id="a"))
     assert status_of(of(ef.Reply, refused)[0]) == 409
-    driver(ev.ReplacePod("db-0", id="b"))
+    driver(od.ReplacePod("db-0", id="b"))
     driver.status(next(iter(driver.core.ledger.retired.values())).tasks[0].id, TaskState.KILLED)
     driver.offer(offer(2))
-    driver(ev.DestroyVolume(used.volumes[0].id, id="c"))
+    driver(od.DestroyVolume(used.volumes[0].id, id="c"))
     effects = driver.offer(offer(1, reserved=reserved))
     assert operations(effects) == ["DESTROY", "UNRESERVE"]
     driver.offer(offer(1), after=1)
@@ -285,8 +286,8 @@ def test_a_task_that_was_given_up_is_killed_unless_a_newer_scheduler_may_know_it
     driver.run(1)
     former = driver.task_id("db-0")
     driver.status(former, TaskState.UNREACHABLE)
-    driver(ev.ReplacePod("db-0", empty=("db-0",), id="a"))
-    driver(ev.ForgetVolume("db-0", id="b"))
+    driver(od.ReplacePod("db-0", empty=("db-0",), id="a"))
+    driver(od.ForgetVolume("db-0", id="b"))
     again = Driver(service(1), driver.store)
     again.subscribe()
     effects = again.status(former, TaskState.RUNNING, after=10)
@@ -337,7 +338,7 @@ def test_a_task_that_no_record_ever_had_is_left_alone_and_not_doubled() -> None:
     why = again.core.view(again.now).explanations["db-1"].agents.values()
     assert any(newer in each for each in why)
     assert newer in again.core.view(again.now).notes[0]
-    again(ev.KillOrphan(newer, agent="agent-1", id="k"))
+    again(od.KillOrphan(newer, agent="agent-1", id="k"))
     again.status(newer, TaskState.KILLED)
     assert not operations(again.offer(offer(3), after=1)), "its volume may be offered soon"
     assert operations(again.offer(offer(3), after=20)) == ["RESERVE", "CREATE", "LAUNCH"]
@@ -358,7 +359,7 @@ def test_an_instance_does_not_start_beside_a_volume_of_its_own_that_no_record_kn
     assert not operations(again.offer(*there, after=2))
     why = " ".join(again.core.view(again.now).explanations["db-1"].agents.values())
     assert f"`holdfast volumes forget {volume}`" in why
-    (reply,) = of(ef.Reply, again(ev.ForgetVolume(volume, id="f")))
+    (reply,) = of(ef.Reply, again(od.ForgetVolume(volume, id="f")))
     assert status_of(reply) == 200
     assert "LAUNCH" in operations(again.offer(*there, after=2))
 
@@ -397,13 +398,13 @@ def test_retired_volume_is_found_again_under_a_new_agent_id() -> None:
     reserved = reserved_by(driver, driver.offer(offer(1)))
     driver.status(driver.task_id("db-0"), TaskState.RUNNING)
     driver.status(driver.task_id("db-0"), TaskState.UNREACHABLE)
-    driver(ev.ReplacePod("db-0", empty=("db-0",), id="c"))
+    driver(od.ReplacePod("db-0", empty=("db-0",), id="c"))
     driver.offer(offer(2))
     driver.offer(offer(7, reserved=reserved))
     (left,) = driver.core.ledger.retired.values()
     assert left.reservation.agent_id == "agent-7"
     driver(ev.StatusReceived(TaskStatus(left.tasks[0].id, TaskState.GONE, agent_id="agent-7")))
-    driver(ev.DestroyVolume(left.reservation.volumes[0].id, id="d"))
+    driver(od.DestroyVolume(left.reservation.volumes[0].id, id="d"))
     driver.offer(offer(7, reserved=reserved), after=1)
     driver.offer(offer(7), after=10)
     driver.offer(offer(7), after=10)

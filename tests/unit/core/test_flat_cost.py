@@ -7,6 +7,7 @@ import pytest
 
 from benchmarks.in_memory import MASTER
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.effects import Decline, Write
 from holdfast.core.pacing import SLICE
 from tests.sampling import sample
@@ -70,9 +71,9 @@ def test_a_step_is_short_however_many_instances_change() -> None:
 @pytest.mark.parametrize(
     ("command", "most"),
     [
-        (ev.InterruptPlan("deploy", service=NAME), 15),
-        (ev.InterruptPlan("recovery", service=NAME), 15),
-        (ev.StartPlan("backup-all", service=NAME), 15),
+        (od.InterruptPlan("deploy", service=NAME), 15),
+        (od.InterruptPlan("recovery", service=NAME), 15),
+        (od.StartPlan("backup-all", service=NAME), 15),
         (replace(WITH_BACKUP, command="serve anew"), 55),  # Mesos is asked about each task
     ],
     ids=["pause", "pause of recovery", "backup", "update"],

@@ -2,7 +2,7 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.test_plan_engine import build, deployed, task

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
@@ -87,15 +87,15 @@ def fails_over(world: World) -> None:
 
 
 def pauses(world: World) -> None:
-    assert world.order(ev.Verb.POD_PAUSE, "db-0") == 200
+    assert world.order(od.Verb.POD_PAUSE, "db-0") == 200
 
 
 def restarts(world: World) -> None:
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
 
 
 def deploys_anew(world: World) -> None:
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy") in (200, 208)
+    assert world.order(od.Verb.PLAN_RESTART, "deploy") in (200, 208)
 
 
 def rolls_back(world: World) -> None:
@@ -122,7 +122,7 @@ def test_it_starts_again_on_its_agent_whatever_its_id(
     if meanwhile is pauses:
         world.settle(20)
         assert world.running() == {"db-0-node"}
-        assert world.order(ev.Verb.POD_RESUME, "db-0") == 200
+        assert world.order(od.Verb.POD_RESUME, "db-0") == 200
     assert runs_again(world)
     held = world.pod("db-0").reservation
     assert held is not None

@@ -1,6 +1,6 @@
 """What an instance owes before it starts, and what it is told of whom it takes over from."""
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Predecessor
@@ -44,7 +44,7 @@ def test_a_replaced_instance_knows_where_its_predecessor_was() -> None:
     assert former
     assert "REPLACED_IP" not in world.environment("db-0-a")
     world.behaviour = {"a": (), "b": ()}
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     world.until(lambda: len(world.launched) == 2)
     for name in ("db-0-a", "db-0-b"):
         assert hook(world, name) == "replace"
@@ -59,19 +59,19 @@ def test_the_predecessor_is_told_until_the_instance_is_deployed() -> None:
     first = world.pod("db-0").reservation
     assert first
     world.ready = False
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     world.until(lambda: world.pod("db-0").has_live_tasks)
     world.settle(2)
     second = world.pod("db-0")
     assert second.reservation != first
     assert (second.hook, second.replaced) == (None, Predecessor(first.ip, first.hostname))
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     assert world.pod("db-0").replaced == second.replaced, "the second never served"
     world.ready = True
     world.until(lambda: world.status("recovery") is Status.COMPLETE)
     assert world.environment("db-0-a")["REPLACED_IP"] == first.ip
     assert world.pod("db-0").replaced is None
-    world.order(ev.Verb.POD_RESTART, "db-0")
+    world.order(od.Verb.POD_RESTART, "db-0")
     world.forget()
     world.until(lambda: bool(world.launched))
     assert "REPLACED_IP" not in world.environment("db-0-a")
@@ -81,14 +81,14 @@ def test_an_instance_that_never_ran_has_no_predecessor() -> None:
     world = World(PAIR, 2)
     world.behaviour = {"a": (), "b": ()}
     world.until(lambda: len(world.running()) == 2)
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     pod = world.pod("db-0")
     assert (pod.hook, pod.replaced) == ("create", None)
 
 
 def test_the_record_keeps_the_predecessor() -> None:
     world = deployed(PAIR, agents=2)
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     pod = world.pod("db-0")
     assert pod.replaced is not None
     assert pod_from_json(pod_to_json(pod)) == pod

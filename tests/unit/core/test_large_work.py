@@ -3,6 +3,7 @@
 from benchmarks.in_memory import MASTER, scheduler_of, stored
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.pacing import SLICE
 from holdfast.core.recovery.decision import Choice
@@ -27,7 +28,7 @@ def with_last_lost() -> Stepper:
 def test_a_new_scheduler_knows_who_is_down_before_it_has_looked_at_all() -> None:
     records = stored(with_last_lost().scheduler._services[NAME].ledger)
     stepper = Stepper(scheduler_of(Definition(PODS).spec, records))
-    restart = ev.RestartPod("node-0", service=NAME)
+    restart = od.RestartPod("node-0", service=NAME)
     effects = stepper.step([ev.Subscribed("framework", MASTER), restart])
     assert not any(isinstance(each, ef.Reply) for each in effects)
     assert dict(view_of(stepper).upkeep.down) == {f"node-{PODS - 1}": False}

@@ -4,7 +4,7 @@ import gc
 import weakref
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.packed_executor import PackedExecutor
 from holdfast.service.hosted import Hosted
@@ -24,7 +24,7 @@ def test_nothing_keeps_the_former_core_after_an_update():
     parts = (part for part in vars(world.core._parts).values() if hasattr(part, "__dict__"))
     former = [weakref.ref(part) for part in parts if part is not world.core.ledger]
     spec = replace(world.core.ledger.service, web_url="http://example.org")
-    world.step(ev.DefineService("update", Hosted(spec.name, "", {}, {}), spec))
+    world.step(od.DefineService("update", Hosted(spec.name, "", {}, {}), spec))
     world.scheduler.view(world.now)
     gc.collect()
     assert len(former) > 20

@@ -8,6 +8,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.unrecorded import NOWHERE
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.framework.test_scheduler import MultiWorld, hosted
@@ -114,10 +115,10 @@ class Chaos(MultiWorld):
             case 5 | 6:
                 name, more = self.random.choice(NAMES), str(self.random.randrange(100))
                 what = hosted(name, more)
-                self.survive(Chaos.step, ev.DefineService("h", what, what.spec("ours")))
+                self.survive(Chaos.step, od.DefineService("h", what, what.spec("ours")))
             case _:
                 name = self.random.choice(NAMES)
-                self.survive(Chaos.step, ev.UninstallService(name, id="c", service=name))
+                self.survive(Chaos.step, od.UninstallService(name, id="c", service=name))
 
     def rounds(self, number: int) -> None:
         for _ in range(number):

@@ -4,6 +4,7 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.encode import intent_path
 from holdfast.mesos.messages import TaskState
 from tests.commands import status_of
@@ -29,7 +30,7 @@ def test_a_named_reservation_is_given_back_and_only_that() -> None:
     reserved = reserved_by(mine, mine.offer(offer(1)))
     other.offer(offer(2), offer(1, reserved=reserved))
     (name,) = names(other, "cpus")
-    reply = of(ef.Reply, other(ev.DestroyVolume(name, id="c")))[0]
+    reply = of(ef.Reply, other(od.DestroyVolume(name, id="c")))[0]
     assert status_of(reply) == 200
     effects = other.offer(offer(1, reserved=reserved))
     assert operations(effects) == ["UNRESERVE"]
@@ -46,7 +47,7 @@ def test_an_order_stays_until_what_it_names_is_gone() -> None:
     reserved = reserved_by(mine, mine.offer(offer(1)))
     other.offer(offer(2), offer(1, reserved=reserved))
     (name,) = names(other, "cpus")
-    other(ev.DestroyVolume(name, id="c"))
+    other(od.DestroyVolume(name, id="c"))
     other.offer(offer(1, reserved=reserved))
     assert operations(other.offer(offer(1, reserved=reserved), after=9)) == ["UNRESERVE"]
     left = [resource for resource in reserved if resource["name"] != "cpus"]
@@ -64,7 +65,7 @@ def test_what_another_principal_reserved_is_left() -> None:
     foreign = [_by(resource, "somebody") for resource in reserved]
     other.offer(offer(2), offer(1, reserved=foreign))
     for name in other.core.view(0).quarantined:
-        reply = of(ef.Reply, other(ev.DestroyVolume(name, id="c")))[0]
+        reply = of(ef.Reply, other(od.DestroyVolume(name, id="c")))[0]
         assert status_of(reply) == 409
         assert "'somebody'" in reply.body["message"]
     assert not other.core.ledger.intents
@@ -92,12 +93,12 @@ def test_what_another_framework_made_is_foreign_whatever_its_principal() -> None
     assert {item.owner for item in found} == {THEIRS}
     (volume,) = names(mine, "volume")
     for named in (None, "framework", "somebody"):
-        order = ev.DestroyVolume(volume, owner=named, id="c")
+        order = od.DestroyVolume(volume, owner=named, id="c")
         (reply,) = of(ef.Reply, mine(order))
         assert status_of(reply) == 409
         assert f"`--owner {THEIRS}`" in reply.body["message"]
     assert not operations(mine.offer(offer(1, reserved=reserved)))
-    order = ev.DestroyVolume(volume, owner=THEIRS, id="c")
+    order = od.DestroyVolume(volume, owner=THEIRS, id="c")
     assert status_of(of(ef.Reply, mine(order))[0]) == 200
     assert operations(mine.offer(offer(1, reserved=reserved))) == ["DESTROY", "UNRESERVE"]
 
@@ -106,7 +107,7 @@ def test_an_order_is_about_the_volume_of_the_owner_that_it_named() -> None:
     """A volume of the service's own that has the same id, as on a copied disk, is not meant."""
     mine, reserved = neighbours()
     (volume,) = names(mine, "volume")
-    mine(ev.DestroyVolume(volume, owner=THEIRS, id="c"))
+    mine(od.DestroyVolume(volume, owner=THEIRS, id="c"))
     copied = [_labelled(resource, "framework_id", "framework") for resource in reserved]
     assert not operations(mine.offer(offer(3, reserved=copied)))
 
@@ -158,10 +159,10 @@ def test_a_task_is_killed_by_its_id_unless_a_record_has_it() -> None:
     driver = Driver(service(1))
     driver.run(1)
     known = driver.task_id("db-0")
-    refused = driver(ev.KillOrphan(known, agent="agent-1", id="a"))
+    refused = driver(od.KillOrphan(known, agent="agent-1", id="a"))
     assert status_of(of(ef.Reply, refused)[0]) == 409
     assert not of(ef.Kill, refused)
-    killed = driver(ev.KillOrphan("stranger", agent="agent-1", id="b"))
+    killed = driver(od.KillOrphan("stranger", agent="agent-1", id="b"))
     assert of(ef.Kill, killed) == [ef.Kill("stranger", "agent-1")]
     driver.status("stranger", TaskState.KILLED)
 

@@ -9,6 +9,7 @@ import pytest
 from holdfast.api.routes.health import health
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
@@ -139,7 +140,7 @@ def test_a_plan_takes_the_resource_set_and_recovery_takes_it_back() -> None:
     )
     world = deployed(spec)
     world.behaviour["repair"] = ENDS
-    assert world.order(ev.Verb.PLAN_START, "repair") == 200
+    assert world.order(od.Verb.PLAN_START, "repair") == 200
     world.settle()
     assert world.names_launched() == ["db-0-repair", "db-0-node"]
     assert world.killed == ["db-0-node"]
@@ -223,7 +224,7 @@ def test_forced_step_of_a_crash_loop_is_handed_to_recovery() -> None:
     world.settle(6)
     assert world.status() is Status.DELAYED
     parts = {"phase": "db", "step": "db-0:[node]"}
-    assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 200
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 200
     world.settle(3)
     assert world.status() is Status.COMPLETE
     world.until(lambda: world.status("recovery") is Status.DELAYED)
@@ -262,7 +263,7 @@ def sidecar() -> World:
 def test_a_plan_waits_for_its_start_and_passes_its_parameters() -> None:
     world = sidecar()
     assert world.status("backup") is Status.WAITING
-    assert world.order(ev.Verb.PLAN_START, "backup", parameters={"BUCKET": "b1"}) == 200
+    assert world.order(od.Verb.PLAN_START, "backup", parameters={"BUCKET": "b1"}) == 200
     world.round()
     assert world.launched == [("db-0-backup", world.executor("db-0-node"))]
     world.settle()
@@ -275,7 +276,7 @@ def test_a_plan_waits_for_its_start_and_passes_its_parameters() -> None:
 def test_parameters_reach_the_environment_even_after_a_restart() -> None:
     world = sidecar()
     world.behaviour["backup"] = STARTS
-    world.order(ev.Verb.PLAN_START, "backup", parameters={"BUCKET": "b1"})
+    world.order(od.Verb.PLAN_START, "backup", parameters={"BUCKET": "b1"})
     world.start(SIDECAR)
     world.settle(4)
     assert world.environment("db-0-backup")["BUCKET"] == "b1"
@@ -285,14 +286,14 @@ def test_parameters_reach_the_environment_even_after_a_restart() -> None:
 @pytest.mark.parametrize("name", ["1A", "A-B", "", "Ä"])
 def test_a_parameter_must_be_a_variable(name: str) -> None:
     world = sidecar()
-    assert world.order(ev.Verb.PLAN_START, "backup", parameters={name: "x"}) == 400
+    assert world.order(od.Verb.PLAN_START, "backup", parameters={name: "x"}) == 400
     assert world.status("backup") is Status.WAITING
 
 
 @pytest.mark.parametrize("name", ["BASH_ENV", "LD_PRELOAD", "PATH", "PYTHONSTARTUP", "OTHER"])
 def test_only_parameters_that_the_plan_has_are_taken(name: str) -> None:
     world = sidecar()
-    assert world.order(ev.Verb.PLAN_START, "backup", parameters={name: "$(touch x)"}) == 400
+    assert world.order(od.Verb.PLAN_START, "backup", parameters={name: "$(touch x)"}) == 400
     assert world.status("backup") is Status.WAITING
 
 
@@ -300,17 +301,17 @@ def test_a_plan_says_which_parameters_its_commands_lack() -> None:
     backup = task("backup", Goal.ONCE, cmd="snapshot ${BUCKET:?} $RUN")
     node = task("node", volumes=DATA)
     world = deployed(build(node, backup, deploy=(("node",),), plans=(plan("backup", "backup"),)))
-    assert world.order(ev.Verb.PLAN_START, "backup") == 400
+    assert world.order(od.Verb.PLAN_START, "backup") == 400
     assert "-p BUCKET=" in world.answer
     assert world.status("backup") is Status.WAITING
-    assert world.order(ev.Verb.PLAN_START, "backup", parameters={"BUCKET": "b1"}) == 200
+    assert world.order(od.Verb.PLAN_START, "backup", parameters={"BUCKET": "b1"}) == 200
     assert "-p RUN=" in world.answer
 
 
 def test_a_plan_runs_again() -> None:
     world = sidecar()
     for run in (1, 2, 3):
-        assert world.order(ev.Verb.PLAN_START, "backup", parameters={"RUN": str(run)}) == 200
+        assert world.order(od.Verb.PLAN_START, "backup", parameters={"RUN": str(run)}) == 200
         assert world.status("backup") is not Status.COMPLETE
         world.round()
         assert world.environment("db-0-backup")["RUN"] == str(run)
@@ -323,16 +324,16 @@ def test_a_plan_runs_again() -> None:
 def test_a_stopped_plan_begins_anew() -> None:
     world = sidecar()
     world.behaviour["backup"] = STARTS
-    world.order(ev.Verb.PLAN_START, "both")
+    world.order(od.Verb.PLAN_START, "both")
     world.settle(5)
     assert world.names_launched() == ["db-0-check", "db-0-backup"]
-    assert world.order(ev.Verb.PLAN_STOP, "both") == 200
+    assert world.order(od.Verb.PLAN_STOP, "both") == 200
     world.settle(3)
     assert set(world.steps("both").values()) == {Status.PENDING}
     assert world.status("both") is Status.WAITING
     assert len(world.launched) == 2
     world.behaviour["backup"] = ENDS
-    world.order(ev.Verb.PLAN_START, "both")
+    world.order(od.Verb.PLAN_START, "both")
     world.settle()
     assert world.names_launched()[2:] == ["db-0-check", "db-0-backup"]
     assert world.status("both") is Status.COMPLETE
@@ -341,14 +342,14 @@ def test_a_stopped_plan_begins_anew() -> None:
 def test_a_stopped_plan_ends_its_one_off_tasks_and_no_others() -> None:
     world = sidecar()
     world.behaviour["backup"] = world.behaviour["check"] = STARTS
-    world.order(ev.Verb.PLAN_START, "backup", parameters={"BUCKET": "wrong"})
-    world.order(ev.Verb.PLAN_START, "check")
+    world.order(od.Verb.PLAN_START, "backup", parameters={"BUCKET": "wrong"})
+    world.order(od.Verb.PLAN_START, "check")
     world.settle(5)
     assert sorted(world.names_launched()) == ["db-0-backup", "db-0-check"]
-    assert world.order(ev.Verb.PLAN_STOP, "backup") == 200
+    assert world.order(od.Verb.PLAN_STOP, "backup") == 200
     assert world.answer.endswith("backup of db-0 is being stopped")
     world.start(world.core.ledger.service)
-    world.order(ev.Verb.PLAN_START, "backup", parameters={"BUCKET": "right"})
+    world.order(od.Verb.PLAN_START, "backup", parameters={"BUCKET": "right"})
     world.settle()
     assert set(world.killed) == {"db-0-backup"}
     assert world.environment("db-0-backup")["BUCKET"] == "right"
@@ -357,12 +358,12 @@ def test_a_stopped_plan_ends_its_one_off_tasks_and_no_others() -> None:
 def test_what_failed_in_a_stopped_plan_does_not_hold_up_its_next_run() -> None:
     world = sidecar()
     world.behaviour["backup"] = FAILS
-    world.order(ev.Verb.PLAN_START, "backup")
+    world.order(od.Verb.PLAN_START, "backup")
     world.settle(30)
     assert world.status("backup") is Status.DELAYED
     world.behaviour["backup"] = ENDS
-    world.order(ev.Verb.PLAN_STOP, "backup")
-    world.order(ev.Verb.PLAN_START, "backup")
+    world.order(od.Verb.PLAN_STOP, "backup")
+    world.order(od.Verb.PLAN_START, "backup")
     world.settle(3, after=0.1)
     assert world.status("backup") is Status.COMPLETE
 
@@ -370,10 +371,10 @@ def test_what_failed_in_a_stopped_plan_does_not_hold_up_its_next_run() -> None:
 def test_a_one_off_task_out_of_reach_is_stopped_when_its_agent_is_back() -> None:
     world = sidecar()
     world.behaviour["backup"] = STARTS
-    world.order(ev.Verb.PLAN_START, "backup")
+    world.order(od.Verb.PLAN_START, "backup")
     world.settle(3)
     world.lose(1)
-    assert world.order(ev.Verb.PLAN_STOP, "backup") == 200
+    assert world.order(od.Verb.PLAN_STOP, "backup") == 200
     world.find(1)
     world.settle(3)
     assert set(world.killed) == {"db-0-backup"}
@@ -381,8 +382,8 @@ def test_a_one_off_task_out_of_reach_is_stopped_when_its_agent_is_back() -> None
 
 def test_two_plans_at_once() -> None:
     world = sidecar()
-    world.order(ev.Verb.PLAN_START, "backup")
-    world.order(ev.Verb.PLAN_START, "check")
+    world.order(od.Verb.PLAN_START, "backup")
+    world.order(od.Verb.PLAN_START, "check")
     world.settle()
     assert sorted(world.names_launched()) == ["db-0-backup", "db-0-check"]
     assert world.status("backup") is world.status("check") is Status.COMPLETE
@@ -391,8 +392,8 @@ def test_two_plans_at_once() -> None:
 def test_two_plans_at_once_do_not_touch_each_others_task() -> None:
     world = sidecar()
     world.behaviour["check"] = (*STARTS * 5, *ENDS)
-    world.order(ev.Verb.PLAN_START, "check")
-    world.order(ev.Verb.PLAN_START, "both")
+    world.order(od.Verb.PLAN_START, "check")
+    world.order(od.Verb.PLAN_START, "both")
     world.settle(5)
     assert world.names_launched() == ["db-0-check"]
     world.settle(20)
@@ -406,7 +407,7 @@ def test_two_plans_at_once_do_not_touch_each_others_task() -> None:
 def test_toxic_sidecar_never_touches_the_server() -> None:
     world = sidecar()
     world.behaviour["backup"] = FAILS
-    world.order(ev.Verb.PLAN_START, "backup")
+    world.order(od.Verb.PLAN_START, "backup")
     world.settle(60)
     assert set(world.names_launched()) == {"db-0-backup"}
     assert len(world.launched) < 8, "it backs off"
@@ -424,9 +425,9 @@ def test_toxic_sidecar_never_touches_the_server() -> None:
 def test_server_that_fails_after_a_plan_relaunched_it_is_recovered_once() -> None:
     spec = replace(SIDECAR, plans=(plan("bounce", "node"),))
     world = deployed(spec)
-    world.order(ev.Verb.PLAN_START, "bounce")
+    world.order(od.Verb.PLAN_START, "bounce")
     assert world.status("bounce") is Status.COMPLETE, "in its first run what runs already is done"
-    world.order(ev.Verb.PLAN_START, "bounce")
+    world.order(od.Verb.PLAN_START, "bounce")
     world.settle()
     assert world.killed == ["db-0-node"]
     assert world.names_launched() == ["db-0-node"]
@@ -437,7 +438,7 @@ def test_server_that_fails_after_a_plan_relaunched_it_is_recovered_once() -> Non
     assert world.names_launched() == ["db-0-node"]
     assert not world.killed
     assert world.status("bounce") is Status.COMPLETE
-    world.order(ev.Verb.POD_RESTART, "db-0")
+    world.order(od.Verb.POD_RESTART, "db-0")
     world.settle()
     assert world.names_launched() == ["db-0-node"] * 2
     assert world.killed == ["db-0-node"]
@@ -455,14 +456,14 @@ def test_a_canary_phase_in_a_plan_of_ones_own() -> None:
     world.behaviour["backup"] = ENDS
     for _ in range(2):
         world.forget()
-        world.order(ev.Verb.PLAN_START, "backup")
+        world.order(od.Verb.PLAN_START, "backup")
         world.settle()
         assert world.status("backup") is Status.WAITING
         assert not world.launched
-        assert world.order(ev.Verb.PLAN_CONTINUE, "backup", phase="run") == 200
+        assert world.order(od.Verb.PLAN_CONTINUE, "backup", phase="run") == 200
         world.settle()
         assert world.names_launched() == ["db-0-backup"]
-        assert world.order(ev.Verb.PLAN_CONTINUE, "backup", phase="run") == 200
+        assert world.order(od.Verb.PLAN_CONTINUE, "backup", phase="run") == 200
         world.settle()
         assert world.names_launched() == [f"db-{n}-backup" for n in range(3)]
         assert world.status("backup") is Status.COMPLETE
@@ -483,8 +484,8 @@ def test_canary_deployment_and_update(strategy: Strategy) -> None:
         assert not world.launched
         assert not world.killed
         assert world.status() is Status.WAITING
-        assert world.order(ev.Verb.PLAN_CONTINUE, "deploy") == 208, "the phase must be named"
-        assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
+        assert world.order(od.Verb.PLAN_CONTINUE, "deploy") == 208, "the phase must be named"
+        assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
         world.settle()
         assert world.names_launched() == ["db-0-node"]
         assert world.status() is Status.WAITING
@@ -492,17 +493,17 @@ def test_canary_deployment_and_update(strategy: Strategy) -> None:
         world.start(spec if command == "run 1" else changed(spec, cmd=command))
         world.settle()
         assert world.names_launched() == ["db-0-node"]
-        assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
+        assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
         world.settle(30)
         assert sorted(world.names_launched()) == [f"db-{n}-node" for n in range(4)]
         assert world.status() is Status.COMPLETE
-        assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db") == 208
+        assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db") == 208
 
 
 def test_more_instances_wait_as_canaries() -> None:
     spec = build(task("node"), count=1, strategy=Strategy.PARALLEL_CANARY)
     world = World(spec, 4)
-    world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db")
+    world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db")
     world.settle()
     assert world.status() is Status.COMPLETE
     world.start(with_pod(spec, count=4))
@@ -518,23 +519,23 @@ def test_interrupt_and_continue_survive_a_restart() -> None:
     spec = build(task("node"), count=3)
     world = World(spec, 3)
     world.round()
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "deploy") == 200
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "deploy") == 208
+    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy") == 208
     world.settle()
     assert world.running() == {"db-0-node"}
     world.start(spec)
     world.settle()
     assert world.running() == {"db-0-node"}
     assert world.status() is Status.WAITING
-    assert world.order(ev.Verb.PLAN_CONTINUE, "deploy") == 200
-    assert world.order(ev.Verb.PLAN_CONTINUE, "deploy") == 208
+    assert world.order(od.Verb.PLAN_CONTINUE, "deploy") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "deploy") == 208
     world.settle()
     assert world.status() is Status.COMPLETE
 
 
 def test_recovery_is_paused_and_resumed_while_there_is_nothing_to_recover() -> None:
     world = deployed(build(task("a")))
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery") == 200
     assert world.status("recovery") is Status.WAITING
     code, body = health(world.core.view(world.now))
     assert (code, body["message"]) == (207, "waits for an operator to resume recovery")
@@ -545,10 +546,10 @@ def test_recovery_is_paused_and_resumed_while_there_is_nothing_to_recover() -> N
     resume = "recovery is paused. To resume it, type `holdfast plan resume recovery`"
     assert view.explanations["db-0"].reason == resume
     assert "Its recovery is paused" in view.verdicts["db-0"].reason
-    assert world.order(ev.Verb.PLAN_CONTINUE, "recovery") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "recovery") == 200
     world.settle()
     assert world.names_launched() == ["db-0-a"]
-    for verb in (ev.Verb.PLAN_INTERRUPT, ev.Verb.PLAN_CONTINUE):
+    for verb in (od.Verb.PLAN_INTERRUPT, od.Verb.PLAN_CONTINUE):
         assert world.order(verb, "recovery") == 200
         assert world.order(verb, "recovery") == 208
     assert world.status("recovery") is Status.COMPLETE
@@ -557,10 +558,10 @@ def test_recovery_is_paused_and_resumed_while_there_is_nothing_to_recover() -> N
     assert world.names_launched() == ["db-0-a"] * 2
 
 
-@pytest.mark.parametrize("verb", [ev.Verb.POD_RESTART, ev.Verb.POD_REPLACE, ev.Verb.POD_PAUSE])
-def test_nothing_is_stopped_that_a_paused_recovery_would_not_start(verb: ev.Verb) -> None:
+@pytest.mark.parametrize("verb", [od.Verb.POD_RESTART, od.Verb.POD_REPLACE, od.Verb.POD_PAUSE])
+def test_nothing_is_stopped_that_a_paused_recovery_would_not_start(verb: od.Verb) -> None:
     world = deployed(build(task("a")), agents=2)
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery") == 200
     assert world.order(verb, "db-0") == 409
     assert world.answer == (
         "db-0 was not stopped, because it could not start again: recovery is paused. To resume"
@@ -568,7 +569,7 @@ def test_nothing_is_stopped_that_a_paused_recovery_would_not_start(verb: ev.Verb
     )
     world.settle()
     assert (world.killed, world.running()) == ([], {"db-0-a"})
-    assert world.order(ev.Verb.PLAN_CONTINUE, "recovery") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "recovery") == 200
     assert world.order(verb, "db-0") == 200
 
 
@@ -576,11 +577,11 @@ def test_a_paused_phase_of_recovery_stays_until_it_is_resumed() -> None:
     world = deployed(build(task("a")))
     phase = "db-0:[a]"
     world.lose(1)
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "recovery", phase=phase) == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery", phase=phase) == 200
     world.find(1)
     world.settle()
     assert world.status("recovery") is Status.WAITING
-    assert world.order(ev.Verb.PLAN_CONTINUE, "recovery", phase=phase) == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "recovery", phase=phase) == 200
     assert world.status("recovery") is Status.COMPLETE
     world.end("db-0-a")
     world.settle()
@@ -590,7 +591,7 @@ def test_a_paused_phase_of_recovery_stays_until_it_is_resumed() -> None:
 def test_an_update_is_paused_before_it_is_ordered() -> None:
     spec = build(task("a"))
     world = deployed(spec)
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "deploy") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy") == 200
     _, body = health(world.core.view(world.now))
     assert body["message"] == "nothing is left to do; updates are paused"
     world.start(changed(spec, cmd="other"))
@@ -598,7 +599,7 @@ def test_an_update_is_paused_before_it_is_ordered() -> None:
     assert world.killed == []
     reason = world.core.view(world.now).explanations["db-0"].reason
     assert reason == "deploy is paused. To resume it, type `holdfast plan resume deploy`"
-    assert world.order(ev.Verb.PLAN_CONTINUE, "deploy") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "deploy") == 200
     world.settle()
     assert world.names_launched() == ["db-0-a"]
 
@@ -608,13 +609,13 @@ def test_interrupted_phase() -> None:
     phases = (PhaseSpec("first", "one"), PhaseSpec("second", "two"))
     spec = service(pods=(one, two), deploy=PlanSpec("deploy", phases, PARALLEL))
     world = World(spec, 2)
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "deploy", phase="first") == 200
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "deploy", phase="first") == 208
+    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy", phase="first") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy", phase="first") == 208
     world.start(spec)
     world.settle()
     assert world.running() == {"two-0-t"}
     assert world.status() is Status.WAITING
-    assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="first") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="first") == 200
     world.settle()
     assert world.status() is Status.COMPLETE
 
@@ -623,8 +624,8 @@ def test_forced_steps_survive_a_restart_and_are_void_with_a_new_definition() -> 
     spec = build(task("node"), count=2)
     world = World(spec, 2)
     parts = {"phase": "db", "step": "db-0:[node]"}
-    assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 200
-    assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 208
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 200
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 208
     world.start(spec)
     world.settle()
     assert world.running() == {"db-1-node"}
@@ -637,8 +638,8 @@ def test_forced_steps_survive_a_restart_and_are_void_with_a_new_definition() -> 
 def test_force_complete_of_phase_and_plan() -> None:
     for parts in ({"phase": "db"}, {}):
         world = World(build(task("node"), count=2), 2)
-        assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 200
-        assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 208
+        assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 200
+        assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy", **parts) == 208
         world.settle()
         assert not world.launched
         assert world.status() is Status.COMPLETE
@@ -647,7 +648,7 @@ def test_force_complete_of_phase_and_plan() -> None:
 def test_restart_of_a_step_launches_only_its_tasks_again() -> None:
     world = deployed(build(task("node"), task("agent"), deploy=(("node",), ("agent",)), count=2))
     parts = {"phase": "db", "step": "db-1:[agent]"}
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy", **parts) == 200
+    assert world.order(od.Verb.PLAN_RESTART, "deploy", **parts) == 200
     assert world.steps()["db-1:[agent]"] is not Status.COMPLETE
     world.settle()
     assert world.killed == ["db-1-agent"]
@@ -658,7 +659,7 @@ def test_restart_of_a_step_launches_only_its_tasks_again() -> None:
 @pytest.mark.parametrize("strategy", [SERIAL, PARALLEL])
 def test_restart_of_a_plan_takes_down_one_instance_at_a_time(strategy: Strategy) -> None:
     world = deployed(build(task("node"), count=3, strategy=strategy))
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy") == 200
+    assert world.order(od.Verb.PLAN_RESTART, "deploy") == 200
     world.start(build(task("node"), count=3, strategy=strategy))
     for _ in range(30):
         world.round()
@@ -666,7 +667,7 @@ def test_restart_of_a_plan_takes_down_one_instance_at_a_time(strategy: Strategy)
     assert sorted(world.names_launched()) == ["db-0-node", "db-1-node", "db-2-node"]
     assert set(world.killed) == {"db-0-node", "db-1-node", "db-2-node"}
     assert world.status() is Status.COMPLETE
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy", phase="db") == 200
+    assert world.order(od.Verb.PLAN_RESTART, "deploy", phase="db") == 200
 
 
 def test_restart_of_a_recovery_phase_tries_at_once() -> None:
@@ -677,7 +678,7 @@ def test_restart_of_a_recovery_phase_tries_at_once() -> None:
     assert world.status("recovery") is Status.DELAYED
     world.behaviour.clear()
     world.forget()
-    assert world.order(ev.Verb.PLAN_RESTART, "recovery", phase="db-0:[node]") == 200
+    assert world.order(od.Verb.PLAN_RESTART, "recovery", phase="db-0:[node]") == 200
     world.round()
     assert world.names_launched() == ["db-0-node"]
     world.settle(2)
@@ -686,12 +687,12 @@ def test_restart_of_a_recovery_phase_tries_at_once() -> None:
 
 def test_orders_that_make_no_sense() -> None:
     world = sidecar()
-    assert world.order(ev.Verb.PLAN_START, "nothing") == 404
-    assert world.order(ev.Verb.PLAN_START, "deploy", parameters={"A": "1"}) == 400
-    assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="no") == 404
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy", phase="db", step="no") == 404
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy", step="db-0:[node]") == 400
-    assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "deploy") == 208
+    assert world.order(od.Verb.PLAN_START, "nothing") == 404
+    assert world.order(od.Verb.PLAN_START, "deploy", parameters={"A": "1"}) == 400
+    assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="no") == 404
+    assert world.order(od.Verb.PLAN_RESTART, "deploy", phase="db", step="no") == 404
+    assert world.order(od.Verb.PLAN_RESTART, "deploy", step="db-0:[node]") == 400
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "deploy") == 208
 
 
 # Updates
@@ -872,7 +873,7 @@ def test_update_interrupted_between_two_tasks_of_a_pod_loses_nothing() -> None:
     world.start(changed(spec, cpus=1.0))
     while "db-0-a" not in world.names_launched():
         world.round()
-    world.order(ev.Verb.PLAN_INTERRUPT, "deploy")
+    world.order(od.Verb.PLAN_INTERRUPT, "deploy")
     world.settle()
     assert world.running() == {"db-0-a", "db-0-b"}
     assert world.names_launched().count("db-0-a") == 1, "what is fresh is not stopped again"
@@ -986,11 +987,11 @@ def test_decommission_can_be_interrupted() -> None:
     spec = build(task("node"), count=3, allow_decommission=True)
     world = deployed(spec)
     world.start(with_pod(spec, count=1))
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "decommission") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "decommission") == 200
     world.settle()
     assert world.running() == {"db-0-node", "db-1-node"}
     assert world.status("decommission") is Status.WAITING
-    assert world.order(ev.Verb.PLAN_CONTINUE, "decommission") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "decommission") == 200
     world.settle()
     assert world.running() == {"db-0-node"}
 
@@ -1019,7 +1020,7 @@ def test_removed_pod_type() -> None:
 def test_replace_of_a_pod_of_several_tasks() -> None:
     spec = build(task("a", volumes=DATA), task("b"), deploy=(("a",), ("b",)))
     world = deployed(spec, agents=2)
-    assert world.order(ev.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
     assert world.status() is Status.COMPLETE, "the deployment is done; this is recovery"
     world.settle()
     assert sorted(world.killed) == ["db-0-a", "db-0-b"]
@@ -1035,7 +1036,7 @@ def test_replace_of_a_pod_of_several_tasks() -> None:
 
 def test_nothing_to_do_is_silent() -> None:
     world = sidecar()
-    world.order(ev.Verb.PLAN_START, "both")
+    world.order(od.Verb.PLAN_START, "both")
     world.settle(30)
     assert world.core.suppressed
     commits = world.store.commits
@@ -1062,9 +1063,9 @@ def test_replaced_while_the_plan_begins_anew() -> None:
     """It counts as down, and the others wait for it: so it must not wait for them."""
     spec = build(task("node", volumes=DATA), count=3)
     world = deployed(spec)
-    world.order(ev.Verb.PLAN_RESTART, "deploy")
+    world.order(od.Verb.PLAN_RESTART, "deploy")
     world.until(lambda: "db-1-node" in world.killed)
-    assert world.order(ev.Verb.POD_REPLACE, "db-1") == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-1") == 200
     world.start(changed(spec, cmd="run other"))
     for _ in range(40):
         world.round()
@@ -1076,7 +1077,7 @@ def test_replaced_while_the_plan_begins_anew() -> None:
 def let_go(world: World) -> None:
     """Both canaries."""
     for _ in range(2):
-        assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
+        assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
     world.settle(30)
 
 
@@ -1095,7 +1096,7 @@ def test_a_plan_takes_instances_as_it_finds_them() -> None:
     world.forget()
     world.start(changed(spec, "node", cpus=1.0))  # it waits for the operator's word
     world.behaviour["backup"] = ENDS
-    world.order(ev.Verb.PLAN_START, "backup")
+    world.order(od.Verb.PLAN_START, "backup")
     world.settle(20)
     assert world.status("backup") is Status.COMPLETE
     assert world.names_launched() == ["db-0-backup", "db-1-backup"]
@@ -1108,7 +1109,7 @@ def test_a_plan_takes_instances_as_it_finds_them() -> None:
 def test_a_plan_whose_task_is_lost_with_its_machine_launches_it_with_its_parameters() -> None:
     world = sidecar()
     world.behaviour["backup"] = RUNS
-    world.order(ev.Verb.PLAN_START, "backup", parameters={"TO": "there"})
+    world.order(od.Verb.PLAN_START, "backup", parameters={"TO": "there"})
     world.settle(4)
     assert world.environment("db-0-backup")["TO"] == "there"
     world.lose(1)
@@ -1123,7 +1124,7 @@ def test_a_plan_whose_task_is_lost_with_its_machine_launches_it_with_its_paramet
 def test_recovery_does_not_overtake_the_steps_of_a_plan_that_begins_anew() -> None:
     spec = build(task("first"), task("second"), deploy=(("first",), ("second",)))
     world = deployed(spec)
-    world.order(ev.Verb.PLAN_RESTART, "deploy")
+    world.order(od.Verb.PLAN_RESTART, "deploy")
     world.behaviour["first"] = STARTS
     world.start(changed(spec, "first", cpus=1.0))
     world.settle()

@@ -1,6 +1,6 @@
 """Plans as operators see them: what was finished stays to be seen, what waits for room is begun."""
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from tests.unit.core.test_plan_engine import build, deployed, task
 from tests.unit.core.world import World

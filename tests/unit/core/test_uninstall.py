@@ -7,7 +7,7 @@ import pytest
 from holdfast.api.routes.pod_bodies import instance_names
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.load import is_being_uninstalled
 from holdfast.core.records.plan import Status
 from holdfast.core.records.uninstall import UNINSTALLING, Forgotten, Left, Uninstalling

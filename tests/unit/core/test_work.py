@@ -3,6 +3,7 @@
 from holdfast.api.routes.work import work_in_progress
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.progress.item import size
 from holdfast.core.records.plan import Status
@@ -31,7 +32,7 @@ def report(world, *progress):
 def running(plan=PLAN, count=1):
     world = deployed(service(count=count))
     assert work(world) == []
-    world.order(ev.Verb.PLAN_START, plan)
+    world.order(od.Verb.PLAN_START, plan)
     started(world, 0)
     world.settle(1)
     return world
@@ -87,7 +88,7 @@ def test_the_report_of_a_task_that_has_ended_is_not_shown_for_the_next():
     former = world.task("db-0", PLAN).id
     report(world, "save", MB, 0, None, 0.0)
     succeed(world, 0)
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
     world.step(ev.ProgressReported(former, Progress("save", 2 * MB, 0, None, 0.0)))
     assert work(world)[0]["done"] == 0
@@ -124,17 +125,17 @@ def test_a_deployment_has_a_time_left_only_while_it_keeps_its_pace():
     world.ready = False
     world.behaviour["server"] = ()
     assert work(world.settle(3, after=60.0))[0]["seconds_left"] is None
-    world.order(ev.Verb.PLAN_INTERRUPT, "deploy")
+    world.order(od.Verb.PLAN_INTERRUPT, "deploy")
     assert texts(world)[0].endswith("of 6 steps, paused")
 
 
 def test_a_restart_is_no_recovery_and_a_pause_no_work():
     world = deployed(service())
-    world.order(ev.Verb.POD_RESTART, "db-0")
+    world.order(od.Verb.POD_RESTART, "db-0")
     assert texts(world) == ["restart: 0 of 1 steps"]
     world.settle(4).end("db-0-server")
     assert texts(world) == ["recovery: 0 of 1 steps"]
-    world.settle(4).order(ev.Verb.POD_PAUSE, "db-0")
+    world.settle(4).order(od.Verb.POD_PAUSE, "db-0")
     assert texts(world.settle(4)) == []
 
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.core import Core
 from holdfast.core.effects import launched_tasks
 from holdfast.core.framework.config import framework_of
@@ -241,7 +242,7 @@ class Process:
 
     def _addressed(self, event: ev.Event) -> ev.Event:
         """An order without an address is for the only service."""
-        if isinstance(event, ev.Command) and not event.service:
+        if isinstance(event, od.Command) and not event.service:
             return replace(event, service=self.core.ledger.service.name)
         return event
 
@@ -337,7 +338,7 @@ class World(Process):
                     self._call_the_roll(id_ for id_, agent_id in tasks if agent_id == NOWHERE)
         return effects
 
-    def order(self, verb: ev.Verb, target: str, **parts: Any) -> int:
+    def order(self, verb: od.Verb, target: str, **parts: Any) -> int:
         """The HTTP status of an operator's command."""
         effects = self.step(command_for(verb, target, id="c", **parts))
         (reply,) = [e for e in effects if isinstance(e, ef.Reply)]

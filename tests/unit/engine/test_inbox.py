@@ -3,6 +3,7 @@
 import threading
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.engine.inbox import MOST_FROM_MASTER, Inbox
 from holdfast_executor.contract.report import Report
 from tests.unit.mesos.recorder import until
@@ -27,7 +28,7 @@ def test_nothing_is_lost_and_no_step_has_more_than_its_share():
 
 
 def test_a_command_is_in_the_next_step():
-    inbox, command = Inbox(), ev.RestartPod("db-0")
+    inbox, command = Inbox(), od.RestartPod("db-0")
     reader = flooding(inbox.from_master, FLOOD)
     until(lambda: inbox._is_full)
     inbox.post(command)

@@ -7,6 +7,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.overlap import MOST_LAGGING, doubted_by, may_lag, without_question
 from holdfast.core.tasks.echo import PREFIX
@@ -42,7 +43,7 @@ class Rig:
         self.told.append([type(event).__name__ for event in events])
         name = str(len(self.told))
         self.did.append(f"decide {name}")
-        replies = [ef.Reply(e.id, Outcome.DONE, {}) for e in events if isinstance(e, ev.Command)]
+        replies = [ef.Reply(e.id, Outcome.DONE, {}) for e in events if isinstance(e, od.Command)]
         more, self.more = self.more, []
         return [ef.Write(name, {}), *more, ef.Kill(name, None), ef.Log(name), *replies]
 
@@ -215,7 +216,7 @@ def test_the_master_is_told_the_roles_of_that_step_and_not_of_a_later_one():
 def test_an_order_without_an_answer_gets_steps_while_the_master_owes_answers():
     rig = Rig()
     rig.step = lambda events, now: [ef.Kill("task", None)]
-    rig.engine.command(ev.RestartPod("db-0"))
+    rig.engine.command(od.RestartPod("db-0"))
     for _ in range(AHEAD):
         rig.engine.cycle(rig.engine._batch())
     assert rig.engine._batch() == [ev.Tick()]
@@ -228,7 +229,7 @@ def test_while_the_master_does_not_answer_commands_are_answered_and_other_work_w
         running = thread.submit(rig.run)
         try:
             for _ in range(5):
-                assert rig.engine.command(ev.RefreshState("")).result(20).outcome is Outcome.DONE
+                assert rig.engine.command(od.RefreshState("")).result(20).outcome is Outcome.DONE
             assert len(rig.told) <= AHEAD + 5
             assert "send 2" not in rig.did
         finally:

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.policy import PolicyInForce, PolicyText
 from holdfast.daemon.policy_file import PolicyFile
 from holdfast.service.hosted import Hosted
@@ -158,7 +159,7 @@ def test_an_entry_that_nearly_names_a_service_gets_a_warning(entry, service, war
 def test_the_scheduler_logs_a_near_miss_for_a_new_service_and_for_a_new_policy():
     world, site = MultiWorld(), made_up.policy({"services": ["shops"]})
     read = ev.PolicyRead(PolicyInForce(site))
-    added = ev.DefineService("1", Hosted("shop", "", {}, {}), made_up.service())
+    added = od.DefineService("1", Hosted("shop", "", {}, {}), made_up.service())
     for warnings, event in enumerate((read, added, read)):
         world.step(event)
         assert sum("'shops' does not apply" in each for each in world.decisions) == warnings

@@ -5,7 +5,7 @@ import pytest
 from holdfast import releases
 from holdfast.api.routes import status
 from holdfast.core.conditions.plans import of_plans
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.lost_definition import UNCONFIRMED
 from holdfast.rebuild.decisions import LOST
 from holdfast_cli import status as cli_status

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
 from holdfast.core.instances.replace import begin_with
+from holdfast.core.orders import Verb
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import BackupSource, Pod, Retired
@@ -85,7 +85,7 @@ def test_on_one_agent_the_executor_tells_the_new_volumes_from_the_old(tmp_path, 
     goes_on_with(world, spec, volumes)
     (left,) = world.core.ledger.retired.values()
     back = min(volumes["retired"])
-    world.step(ev.RestoreVolume(back, force=True, id="c"))
+    world.step(od.RestoreVolume(back, force=True, id="c"))
     world.settle(rounds=30)
     assert world.volume_ids()["db-0"] == {volume.id for volume in left.reservation.volumes}
     assert "db-0-server" in world.running()

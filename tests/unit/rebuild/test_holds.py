@@ -5,7 +5,8 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.conditions.plans import of_plans
-from holdfast.core.events import StorageAnswered, Verb
+from holdfast.core.events import StorageAnswered
+from holdfast.core.orders import Verb
 from holdfast.core.records.backups_in_use import why_spared
 from holdfast.core.records.overrides import AFTER_REBUILD, overrides_to_json
 from holdfast.releases import REQUIRES

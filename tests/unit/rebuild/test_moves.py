@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.causes import CauseCode
 from holdfast.rebuild.choices import CannotRebuild
 from tests.unit.core.moves.copying import copying, move_of, moved

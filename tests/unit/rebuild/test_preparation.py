@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.encode import pod_to_json
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Predecessor

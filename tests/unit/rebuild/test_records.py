@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod
 from holdfast.rebuild.choices import CannotRebuild, Choices

@@ -8,6 +8,7 @@ from holdfast.agent.backup.rules.work import Mode
 from holdfast.api.routes.health import health
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.instances.data_loss import loss_of
 from holdfast.core.instances.replace import BY_ORDER, what_is_kept
@@ -147,13 +148,13 @@ def test_a_marked_volume_that_has_served_is_kept_and_not_offered():
     finish(world)
     (marked,) = world.volume_ids()["db-0"]
     world.forget()
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
     refuse(world, json.dumps(MARK))
     assert_restores_and_then_serves(world)
     assert world.volume_ids()["retired"] == {marked, former["db-0"]}
     assert half_restored(world) == {marked}
     assert marked in last_copies(world.core.view(world.now))
-    assert world.order(ev.Verb.VOLUMES_RESTORE, marked, force=True) == 409
+    assert world.order(od.Verb.VOLUMES_RESTORE, marked, force=True) == 409
 
 
 @pytest.mark.parametrize("way", ["backup", "former", "unmarked", "empty"])
@@ -170,9 +171,9 @@ def test_without_a_known_backup_it_waits_and_each_way_out_works(way):
         assert_restores_and_then_serves(world)
         return
     verb, target = {
-        "former": (ev.Verb.VOLUMES_RESTORE, former),
-        "unmarked": (ev.Verb.POD_RESTART, "db-0"),
-        "empty": (ev.Verb.POD_REPLACE, "db-0"),
+        "former": (od.Verb.VOLUMES_RESTORE, former),
+        "unmarked": (od.Verb.POD_RESTART, "db-0"),
+        "empty": (od.Verb.POD_REPLACE, "db-0"),
     }[way]
     assert world.order(verb, target) == 200
     world.settle(30)
@@ -218,7 +219,7 @@ def test_the_others_wait_for_the_first_and_can_return_together():
     assert {each.pod for each in world.core.ledger.retired.values()} == former.keys()
     finish(world)
     assert world.running() == {f"db-{index}-server" for index in range(3)}
-    world.step(command_for(ev.Verb.VOLUMES_RESTORE, former["db-1"], id="back"))
+    world.step(command_for(od.Verb.VOLUMES_RESTORE, former["db-1"], id="back"))
     world.settle(40)
     assert {name: world.volumes(name)[0].id for name in former} == former
 

@@ -5,7 +5,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from holdfast.core.events import Event, OffersReceived, Verb
+from holdfast.core.events import Event, OffersReceived
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import Choices

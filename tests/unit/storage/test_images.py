@@ -9,7 +9,7 @@ from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import StorageError
 from holdfast.agent.ceph.rules.fence import change_claim
 from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated.changes import brought_up_to_date
 from tests.simulation.parts.replicated.storage import Pool

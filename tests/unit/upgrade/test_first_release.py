@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.updates.update import ordered_update, take_start

@@ -11,7 +11,7 @@ from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.context import Answer, Context, Current, Unanswered
 from holdfast.api.server.parameters import in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.changed_secrets import changed_since
 from holdfast.core.backups.deletion import not_listed
 from holdfast.core.backups.repositories import emptied, gone, recorded, why_unread, with_vanished
@@ -240,7 +240,7 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
         backup = _pick(found, id)
         stored = await _journal(
             context,
-            ev.DeleteBackup(id, backup.instance, last=last or "", found=found),
+            od.DeleteBackup(id, backup.instance, last=last or "", found=found),
             f"Backup {id} was not deleted, because the scheduler could not store the command in"
             " time. The journal may show it later. Repeat the command when ZooKeeper is available.",
         )
@@ -250,7 +250,7 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
             left = await run_in_threadpool(store.remove, backup)
         except Failed as error:
             why = f"Backup {id} was not deleted: {why_unread(error, backup.repository)}."
-            await _journal(context, ev.DeleteBackup(id, failure=why), why)
+            await _journal(context, od.DeleteBackup(id, failure=why), why)
             raise HTTPException(409, why) from None
     room = f" Its room becomes free with the next deletion in its folder: {left}." if left else ""
     copies = [each.repository for each in found.backups if each.id == id and each is not backup]
@@ -258,7 +258,7 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
     return as_json({"message": f"Backup {id} of {backup.instance} was deleted{where}.{room}"})
 
 
-async def _journal(context: Context, command: ev.DeleteBackup, unanswered: str) -> Answer:
+async def _journal(context: Context, command: od.DeleteBackup, unanswered: str) -> Answer:
     try:
         return await context.ask(command)
     except Unanswered:  # its own words say that the command is carried out later

@@ -5,7 +5,7 @@ from fastapi import HTTPException, Response
 from holdfast.api.answers import commanded, new_router
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.backup_list import BackupId, find
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.deletion import not_listed
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.service.model import backup_task, trial_plan
@@ -23,7 +23,7 @@ async def verify_backup(context: Current, id: BackupId) -> Response:
     The plan `verify-NAME` shows the progress, and `/v1/backups` the result.
     """
     backup = pick_supported(await find(context), id)
-    command = ev.VerifyBackup(backup.instance, backup.name, backup.id, backup.stored.data_classes)
+    command = od.VerifyBackup(backup.instance, backup.name, backup.id, backup.stored.data_classes)
     return await context.execute(command)
 
 

@@ -9,7 +9,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, commanded, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import Flag
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.view import View
 
@@ -100,5 +100,5 @@ async def rotate_authority(context: Current, force: Force = False) -> Response:
 
     Refused while a task has a certificate from before the last step, unless `force` is true.
     """
-    command = ev.RotateCertificates("own", force=force)
+    command = od.RotateCertificates("own", force=force)
     return await context.execute(command)

@@ -19,7 +19,7 @@ from holdfast.api.routes.definition_bodies import (
 from holdfast.api.routes.definition_images import ImageBody, Pull, image_bodies, with_checked_images
 from holdfast.api.routes.known_settings import known_settings, shown_settings
 from holdfast.api.server.parameters import Flag
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.core.framework.view import FrameworkView
@@ -193,7 +193,7 @@ async def update_service(
     spec = await with_checked_images(context, spec, pull)
     by = caller.get()
     future = context.source.order(
-        lambda id_: ev.DefineService(id_, hosted, spec, by, former, settings=settings)
+        lambda id_: od.DefineService(id_, hosted, spec, by, former, settings=settings)
     )
     answer = await answered(future, f"update start {name}", context.answer_seconds)
     return as_json(answer.body, answer.status)

@@ -21,7 +21,7 @@ from holdfast.api.routes.drill_bodies import (
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.parameters import between, in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.drills.prospect import prospect
 from holdfast.core.drills.rails import Moments
 from holdfast.core.errors import CommandRefused
@@ -73,12 +73,12 @@ async def _order(
     instance: Instance = None,
     seconds: For = None,
     only_copy: OnlyCopy = None,
-) -> ev.RunDrill:
+) -> od.RunDrill:
     """Return the command that the request describes. Raises HTTPException."""
     view = context.view
     for each in (*([] if instance is None else [instance]), *(only_copy or ())):
         need_instance(view, each)
-    order = ev.RunDrill(name, instance or "", seconds or 0, tuple(only_copy or ()))
+    order = od.RunDrill(name, instance or "", seconds or 0, tuple(only_copy or ()))
     drills = view.service.drills
     if drills is None:
         return order  # the core says that drills are off
@@ -91,10 +91,10 @@ async def _order(
     return order
 
 
-Order = Annotated[ev.RunDrill, Depends(_order)]
+Order = Annotated[od.RunDrill, Depends(_order)]
 
 
-def _checked(context: Context, orders: list[ev.RunDrill]) -> list[DrillBody]:
+def _checked(context: Context, orders: list[od.RunDrill]) -> list[DrillBody]:
     views, view = context.source.view.services, context.view
     assert context.service is not None
     moments = Moments(views)
@@ -113,7 +113,7 @@ async def list_drills(context: Current, own: OwnAnswer) -> Response:
         return own
     view = context.view
     known = view.service.drills.scenarios if view.service.drills else ()
-    orders = [ev.RunDrill(each.name) for each in known]
+    orders = [od.RunDrill(each.name) for each in known]
     body: DrillsBody = {
         "service": view.service.name,
         "at": view.at,
@@ -160,7 +160,7 @@ async def stop_drill(
     running = context.view.drill
     if id is not None and (running is None or running.id != id):
         return as_json({"message": "that run is not under way; nothing was changed"}, 208)
-    return await context.execute(ev.StopDrill(""))
+    return await context.execute(od.StopDrill(""))
 
 
 @router.post(
@@ -179,7 +179,7 @@ async def dismiss_drill(
     if drill is not None:
         known = view.service.drills.scenarios if view.service.drills else ()
         need("drill", drill, {*(each.name for each in known), *(run.name for run in view.drills)})
-    return await context.execute(ev.DismissDrill(drill or ""))
+    return await context.execute(od.DismissDrill(drill or ""))
 
 
 @router.get("/drills/runs", responses={200: ok(DrillRunsBody)})

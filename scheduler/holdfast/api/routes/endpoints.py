@@ -19,7 +19,7 @@ from holdfast.api.answers import (
 )
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import Flag, PodName, in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.shared_names import backend_name
 from holdfast.core.records.addresses import values
 from holdfast.core.view import View
@@ -139,7 +139,7 @@ async def set_leader(context: Current, name: EndpointName, pod: PodName) -> Resp
     know which one was elected. Refused unless the instance says that it leads.
     """
     need("endpoint", name, endpoint_names(context.view))
-    return await context.execute(ev.SetLeader(name, pod))
+    return await context.execute(od.SetLeader(name, pod))
 
 
 @shared.get("/names", responses={200: ok(NamesBody)})

@@ -19,7 +19,7 @@ from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.orphans import OrphanClass, Users, orphans_body, roles_of
 from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.api.routes.volumes import volumes_body
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.progress.evacuations import emptying
 from holdfast.core.progress.storage_hosts import stopped_writes
@@ -80,7 +80,7 @@ async def empty_host(
     # A misspelt host would be empty at once, and the real one be switched off.
     if not force and (unchecked := await need_host(context, host)):
         raise HTTPException(503, f"{unchecked}. Nothing was changed. Repeat the command.")
-    command = ev.EmptyHost(host, limit=settings.limit, max_pause=settings.max_pause)
+    command = od.EmptyHost(host, limit=settings.limit, max_pause=settings.max_pause)
     return await run_in_all(context, command)
 
 

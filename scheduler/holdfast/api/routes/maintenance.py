@@ -19,7 +19,7 @@ from holdfast.api.routes.hosts import (
     need_host,
 )
 from holdfast.api.server.parameters import in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.blocked_stops import waiting_for_maintenance
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.scheduler import of_scheduler
@@ -232,7 +232,7 @@ _COMMAND = commanded(
 )
 
 
-async def run_in_all(context: Context, command: ev.Command, warning: str = "") -> Response:
+async def run_in_all(context: Context, command: od.Command, warning: str = "") -> Response:
     """Send the command to every service. It succeeds if one of them carries it out."""
     futures = {name: context.send(command, name) for name in context.views}
     answers = {
@@ -252,7 +252,7 @@ async def run_in_all(context: Context, command: ev.Command, warning: str = "") -
 async def start_maintenance(context: Current, host: HostName, force: AnyHost = False) -> Response:
     """Stop all pod instances on the host, as `max-unavailable` allows, and start none there."""
     warning = "" if force else await need_host(context, host)
-    return await run_in_all(context, ev.StartMaintenance(host), warning)
+    return await run_in_all(context, od.StartMaintenance(host), warning)
 
 
 @router.post("/maintenance/{host}/end", responses=_COMMAND)
@@ -261,7 +261,7 @@ async def end_maintenance(context: Current, host: HostName) -> Response:
 
     If it is being emptied, the moves that have not switched are cancelled.
     """
-    return await run_in_all(context, ev.EndMaintenance(host))
+    return await run_in_all(context, od.EndMaintenance(host))
 
 
 def host_names(hosts: str | None) -> list[str]:

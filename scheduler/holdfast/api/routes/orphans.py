@@ -28,7 +28,7 @@ from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.api.routes.volume_bodies import HALF, VolumeState
 from holdfast.api.routes.volumes import made_for_restore, owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.offers.unexpected_resources import reservation_name
 from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_owner, roles
 from holdfast.core.progress.last_copy import last_copies
@@ -153,9 +153,9 @@ async def apply(context: Current, request: Request) -> Response:
             raise HTTPException(409, f"{text}. {known[name]['hint']}. Nothing was changed.")
     answers = []
     for name in names:
-        command: ev.Command = ev.DestroyVolume(name, owner or None)
+        command: od.Command = od.DestroyVolume(name, owner or None)
         if known[name]["kind"] == "task":
-            command = ev.KillOrphan(name, known[name]["agent_id"])
+            command = od.KillOrphan(name, known[name]["agent_id"])
         answer = await context.ask(command, _whose(context.views, name))
         if answer.status != 200:
             return as_json(answer.body, answer.status)

@@ -29,7 +29,7 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.api.server.parameters import Flag, Force, PodName
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 
 router = new_router("pods")
 
@@ -164,7 +164,7 @@ async def show_pod_info(context: Current, name: Launched) -> Response:
     return as_json(pod_bodies.info_body(context.view, name))
 
 
-async def _stop(context: Context, command: ev.Command, with_message: bool) -> Response:
+async def _stop(context: Context, command: od.Command, with_message: bool) -> Response:
     tasks = pod_bodies.task_names(context.view, command.target)
     return _command_body(command.target, tasks, await context.ask(command), with_message)
 
@@ -186,7 +186,7 @@ async def restart_pod(
     Refused if more than `max-unavailable` instances would be down, or if the disruption check
     of the pod does not allow it, unless `force` is true.
     """
-    command = ev.RestartPod(name, force=force, stopped=names_in(stopped))
+    command = od.RestartPod(name, force=force, stopped=names_in(stopped))
     return await _stop(context, command, wants_message(request, message))
 
 
@@ -211,7 +211,7 @@ async def replace_pod(
     fenced, the command is refused unless `stopped` or `empty` names the instance. An instance with
     replicated volumes is replaced only if `empty` names it: a failover keeps its data.
     """
-    command = ev.ReplacePod(name, force=force, empty=names_in(empty), stopped=names_in(stopped))
+    command = od.ReplacePod(name, force=force, empty=names_in(empty), stopped=names_in(stopped))
     return await _stop(context, command, wants_message(request, message))
 
 
@@ -228,7 +228,7 @@ async def fail_over_pod(
     The next agent cuts the former one off from the volumes before it mounts them. What the
     instance has written without a sync is lost, as in a power cut.
     """
-    command = ev.FailOverPod(name, force=force)
+    command = od.FailOverPod(name, force=force)
     return await _stop(context, command, wants_message(request, message))
 
 
@@ -249,7 +249,7 @@ _bad = partial(bad_body, 'a JSON list of tasks such as ["server"]')
 
 
 async def _for_tasks(
-    context: Context, command: ev.PausePod | ev.ResumePod, request: Request, message: bool | None
+    context: Context, command: od.PausePod | od.ResumePod, request: Request, message: bool | None
 ) -> Response:
     """Run the command for the tasks in the body of the request."""
     name = command.target
@@ -264,14 +264,14 @@ async def _for_tasks(
     return _command_body(name, shown, answer, wants_message(request, message))
 
 
-async def _pause(context: Current, name: PodName, force: ForcePause = False) -> ev.PausePod:
-    return ev.PausePod(await _known(context, name), force=force)
+async def _pause(context: Current, name: PodName, force: ForcePause = False) -> od.PausePod:
+    return od.PausePod(await _known(context, name), force=force)
 
 
 @router.post("/pod/{name}/pause", responses=_COMMAND, openapi_extra=_TASKS)
 async def pause_pod(
     context: Current,
-    command: Annotated[ev.PausePod, Depends(_pause)],
+    command: Annotated[od.PausePod, Depends(_pause)],
     request: Request,
     message: Message = None,
 ) -> Response:
@@ -288,4 +288,4 @@ async def resume_pod(
     context: Current, name: Known, request: Request, message: Message = None
 ) -> Response:
     """Resume paused tasks of a pod instance."""
-    return await _for_tasks(context, ev.ResumePod(name), request, message)
+    return await _for_tasks(context, od.ResumePod(name), request, message)

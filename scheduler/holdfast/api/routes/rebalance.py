@@ -14,7 +14,7 @@ from holdfast.api.routes.hosts import ask_for_machines
 from holdfast.api.routes.move_bodies import MoveBody, move_body
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.server.bodies import bad_body, json_body, json_of
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.moves.rebalance import Proposal, propose
 from holdfast.core.progress.moves import used_bytes
@@ -130,7 +130,7 @@ async def rebalance(context: Current, request: Request, settings: Settings) -> R
     messages: list[str] = []
     for each in proposed:
         answer = await context.ask(
-            ev.MovePod(each.pod, to=each.target, limit=settings.limit, max_pause=settings.max_pause)
+            od.MovePod(each.pod, to=each.target, limit=settings.limit, max_pause=settings.max_pause)
         )
         if answer.status != 200:
             before = f". These were ordered before, and go on: {'; '.join(messages)}"

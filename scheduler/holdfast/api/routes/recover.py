@@ -22,7 +22,7 @@ from holdfast.api.server.paging import (
     Instances,
     Page,
 )
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.plans import unfinished
 from holdfast.core.conditions.summary import conditions
@@ -202,5 +202,5 @@ async def recover(
     """
     seen = texts_in(await json_of(request, _bad), _bad)
     actions = tuple("\n".join(seen).splitlines())
-    command = ev.Recover("all", actions, empty=names_in(empty), stopped=names_in(stopped))
+    command = od.Recover("all", actions, empty=names_in(empty), stopped=names_in(stopped))
     return await context.execute(command)

@@ -23,7 +23,7 @@ from holdfast.api.routes.pod_bodies import FailuresBody
 from holdfast.api.routes.restore import PointInTime
 from holdfast.api.routes.uninstall import UninstallBody, uninstall_body
 from holdfast.api.server.parameters import in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.choice import first_sources, maker_of
 from holdfast.core.conditions.summary import of_service
 from holdfast.core.conditions.vitals import Vitals
@@ -145,7 +145,7 @@ async def host_service(
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
     by = caller.get()
     future = context.source.order(
-        lambda id_: ev.DefineService(id_, hosted, spec, by, sources=sources, settings=settings)
+        lambda id_: od.DefineService(id_, hosted, spec, by, sources=sources, settings=settings)
     )
     answer = await answered(future, f"service add {spec.name}", context.answer_seconds)
     if notes and answer.status == 200:
@@ -163,7 +163,7 @@ async def host_service(
 async def remove_service(context: Current, name: ServiceName) -> Response:
     """Uninstall a service: its tasks, its reservations and its volumes, for good."""
     known = known_name(context.source.view, name)
-    answer = await context.ask(ev.UninstallService(known), known)
+    answer = await context.ask(od.UninstallService(known), known)
     return as_json({"message": answer.body["message"]}, answer.status)
 
 

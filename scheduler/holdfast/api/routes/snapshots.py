@@ -12,7 +12,7 @@ from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import instance_names
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.api.server.parameters import in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.changes import stamp
@@ -102,7 +102,7 @@ async def take_snapshot(context: Current, id: Target, name: Name = None) -> Resp
     name = f"manual-{stamp(view.at)}" if name is None else name
     if not name:
         raise HTTPException(400, "The name of the snapshot is empty. Nothing was changed.")
-    answer = await context.ask(ev.SnapshotVolume(id, name=name))
+    answer = await context.ask(od.SnapshotVolume(id, name=name))
     if answer.status != 200:
         return as_json({"message": answer.body["message"]}, answer.status)
     ids = [f"{each.id}@{name}" for each in volumes]

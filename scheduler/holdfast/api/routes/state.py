@@ -24,7 +24,7 @@ from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import status_message
 from holdfast.api.server.bodies import bad_body, field_of
 from holdfast.api.server.parameters import PodType, in_path
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.state import FILE_BYTES
 from holdfast.core.view import View
 
@@ -112,7 +112,7 @@ async def refresh_state(context: Current) -> Response:
     The scheduler writes a record again, which succeeds only while it leads. If not, it stops.
     Records are never read again while a scheduler runs.
     """
-    return await context.execute(ev.RefreshState("records"))
+    return await context.execute(od.RefreshState("records"))
 
 
 _FILES = ok(list[str], "JSON if the request accepts it, else text", ["VERSION"])
@@ -145,7 +145,7 @@ async def store_file(context: Current, name: FileName, request: Request) -> Resp
     """Store a small file of the service. A file with the same name is overwritten."""
     _check_name(name)
     content = await _uploaded(request)
-    return await context.execute(ev.StoreFile(name, content))
+    return await context.execute(od.StoreFile(name, content))
 
 
 @router.get(

@@ -8,7 +8,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, documented, need, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import need_instance
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.leading import Switchover
 from holdfast.core.view import View
 
@@ -74,7 +74,7 @@ async def switch_over(context: Current, endpoint: Endpoint = None, to: To = None
     name = _endpoint(context.view, endpoint)
     if to is not None:
         need_instance(context.view, to)
-    answer = await context.ask(ev.SwitchOver(name, to or ""))
+    answer = await context.ask(od.SwitchOver(name, to or ""))
     if answer.status not in (200, 208):
         return as_json(answer.body, answer.status)
     begun = (each for each in context.view.switchovers if each.id == answer.body.get("switchover"))

@@ -37,7 +37,7 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.api.server.parameters import Force, in_path, required_number
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.restore import gives_up
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.new_volumes import volumes_of
@@ -207,7 +207,7 @@ async def destroy_volume(
     """
     if "replicated" not in _with_snapshots(context, id):  # its claim tells who uses it
         await refuse_held(context, id)
-    return await context.execute(ev.DestroyVolume(id, owner or None))
+    return await context.execute(od.DestroyVolume(id, owner or None))
 
 
 @router.post(
@@ -228,12 +228,12 @@ async def shred_volume(context: Current, id: VolumeId) -> Response:
     if key is None:
         _volume(context, id)
     await refuse_held(context, id, needs_master=key is not None and not key.shredded)
-    answer = await context.ask(ev.DestroyVolume(id, shred=True))
+    answer = await context.ask(od.DestroyVolume(id, shred=True))
     deadline = time.monotonic() + SHRED_SECONDS
     while "waits_for" in answer.body and time.monotonic() < deadline:
         await asyncio.sleep(0.2)
         if not context.view.shortage.keys.known[id].copying:
-            answer = await context.ask(ev.DestroyVolume(id, shred=True))
+            answer = await context.ask(od.DestroyVolume(id, shred=True))
     return as_json({"message": answer.body["message"]}, answer.status)
 
 
@@ -256,7 +256,7 @@ async def restore_volume(context: Current, id: VolumeOrSnapshot, force: Force = 
     For a snapshot, the instance gets a new volume with that data.
     """
     _with_snapshots(context, id)
-    return await context.execute(ev.RestoreVolume(id, force=force))
+    return await context.execute(od.RestoreVolume(id, force=force))
 
 
 _GROWN = commanded(
@@ -276,7 +276,7 @@ async def grow_volume(
     The instances restart one after the other, as `max-unavailable` allows. Instances that are
     replaced or added later get at least this size, too. Replicated volumes grow without a restart.
     """
-    return await context.execute(ev.GrowVolume(id, _megabytes(size), path or ""))
+    return await context.execute(od.GrowVolume(id, _megabytes(size), path or ""))
 
 
 @router.post(
@@ -297,7 +297,7 @@ async def shrink_volume(
     Refused if more than 80 % of the new size are in use, if that is not known, or if `svc.yml`
     asks for more.
     """
-    return await context.execute(ev.ShrinkVolume(id, _megabytes(size), path or ""))
+    return await context.execute(od.ShrinkVolume(id, _megabytes(size), path or ""))
 
 
 @router.get("/quarantine", responses={200: ok(list[QuarantinedBody])})
@@ -332,7 +332,7 @@ async def forget_retired(context: Current, name: RetiredName) -> Response:
     known |= {item.id for item in context.view.quarantined.values() if item.owner is None}
     known |= {*context.view.replicas.volumes, *context.view.replicas.foreign()}
     need("retired reservation, volume or pod instance", name, known)
-    answer = await context.ask(ev.ForgetVolume(name))
+    answer = await context.ask(od.ForgetVolume(name))
     return as_json({"message": answer.body["message"]}, answer.status)
 
 

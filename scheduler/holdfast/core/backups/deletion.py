@@ -9,7 +9,7 @@ from dataclasses import replace
 from math import ceil
 
 from holdfast.core.errors import Conflict, NotFound, Outcome
-from holdfast.core.events import DeleteBackup
+from holdfast.core.orders import DeleteBackup
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.journal import STORED_STATUS, Entry
 from holdfast.core.records.ledger import Ledger

@@ -7,8 +7,9 @@ from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import FORMER_PASSWORD
 from holdfast.core.effects import Log
 from holdfast.core.errors import Conflict
-from holdfast.core.events import ChangePassword, RepositoriesChecked
+from holdfast.core.events import RepositoriesChecked
 from holdfast.core.evidence.volumes import DISK_USED
+from holdfast.core.orders import ChangePassword
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
 from holdfast.core.records.catalog import Found, Place, Unread
 from holdfast.core.records.runs import AllResults

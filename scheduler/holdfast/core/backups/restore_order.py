@@ -14,9 +14,9 @@ from holdfast.core.backups.guardrails import require_class
 from holdfast.core.backups.restore import keeps_volumes
 from holdfast.core.backups.room import must_fit_disk, must_fit_storage, new_places
 from holdfast.core.errors import CannotRestore, Conflict, NotFound
-from holdfast.core.events import AskRestoreTimes, RestorePod
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.replace import known_pod, replicated_sizes
+from holdfast.core.orders import AskRestoreTimes, RestorePod
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
 from holdfast.core.records.catalog import Backup

@@ -15,7 +15,7 @@ from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.run_orders import BY_SCHEDULE
 from holdfast.core.backups.runner import Runner
 from holdfast.core.effects import Effect, Reply
-from holdfast.core.events import Command, StartPlan
+from holdfast.core.orders import Command, StartPlan
 from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind, Seen, Trial
 from holdfast.core.records.backups_in_use import suspended

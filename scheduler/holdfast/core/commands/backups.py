@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups import run_orders
 from holdfast.core.backups.deletion import being_deleted
 from holdfast.core.backups.guardrails import forbidden_own
@@ -18,7 +18,7 @@ from holdfast.service.model import TRIAL, backup_task, trial_plan
 def command_runs(
     ledger: Ledger,
     plans: Mapping[str, Plan],
-    command: ev.PlanCommand,
+    command: od.PlanCommand,
     step: Step | None,
     now: float,
 ) -> tuple[Outcome, str]:
@@ -26,11 +26,11 @@ def command_runs(
     book, plan = RunBook(ledger, command.target), command.target
     changed = True
     match command:
-        case ev.StartPlan() | ev.RestartPlan():
+        case od.StartPlan() | od.RestartPlan():
             if why := book.why_forbidden(step.pod) if step else book.why_all_forbidden():
                 raise Conflict(f"{plan} was not started: {why}. Nothing was changed")
             busy = any(known.running for known in book.recorded())
-            parameters = command.parameters if isinstance(command, ev.StartPlan) else None
+            parameters = command.parameters if isinstance(command, od.StartPlan) else None
             parameters = book.orders.parameters if parameters is None else parameters
             only, backup_id = step.pod if step else "", parameters.get(TRIAL, "")
             if backup_id and not only:
@@ -39,7 +39,7 @@ def command_runs(
             text = f"{plan} was started as run {run.number}"
             if busy:
                 text += ". What is already under way ends first, and does not count for this run"
-        case ev.StopPlan():
+        case od.StopPlan():
             before = book.log, book.orders
             ended = run_orders.stop_runs(book, now)
             if not ended and before == (book.log, book.orders):
@@ -47,13 +47,13 @@ def command_runs(
             text = f"{plan} was stopped"
             if ended:
                 text += f". {book.task} of {', '.join(ended)} is being stopped"
-        case ev.InterruptPlan():
+        case od.InterruptPlan():
             changed = run_orders.pause_runs(book)
             text = f"{plan} was paused: it starts no new steps; running ones finish"
-        case ev.ContinuePlan():
+        case od.ContinuePlan():
             changed = run_orders.resume_runs(book, command.by, now)
             text = f"{plan} was resumed"
-        case ev.ForceCompletePlan():
+        case od.ForceCompletePlan():
             if book.log.latest is None:
                 raise Conflict(
                     f"{plan} has no run whose steps could be skipped. Nothing was changed"
@@ -72,7 +72,7 @@ def command_runs(
     return Outcome.DONE, text
 
 
-def verify_backup(ledger: Ledger, command: ev.VerifyBackup, now: float) -> str:
+def verify_backup(ledger: Ledger, command: od.VerifyBackup, now: float) -> str:
     """Have the instance restore one of its backups on trial. Raises CommandRefused."""
     name, backup, snapshot = command.target, command.backup, command.snapshot
     task, plan = backup_task(backup), trial_plan(backup)

@@ -1,8 +1,8 @@
 """Commands that operators run in the containers of tasks: only their record is made here."""
 
 from holdfast.core.errors import Conflict
-from holdfast.core.events import ExecInPod
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
+from holdfast.core.orders import ExecInPod
 from holdfast.core.records.ledger import Ledger
 from holdfast_executor.contract.features import EXEC
 

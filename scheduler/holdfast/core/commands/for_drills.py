@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.outbox import Outbox
@@ -18,7 +18,7 @@ class ForDrills:
         ledger: Ledger,
         out: Outbox,
         gate: Gate,
-        carry_out: Callable[[ev.Command, float], list[Effect]],
+        carry_out: Callable[[od.Command, float], list[Effect]],
     ) -> None:
         self._ledger, self._out, self._gate, self._carry_out = ledger, out, gate, carry_out
         self.has_asked = False
@@ -50,7 +50,7 @@ class ForDrills:
             for name in self._ledger.instance_names():
                 self._ledger.look_again(name)
 
-    def order(self, command: ev.Command, now: float) -> Reply | None:
+    def order(self, command: od.Command, now: float) -> Reply | None:
         """Carry out a command. Return None while somebody is asked first."""
         effects = self._carry_out(command, now)
         self._out.send(*(each for each in effects if not isinstance(each, Reply)))

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any, TypeVar
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.changed_secrets import secret_notes
 from holdfast.core.backups.deletion import delete_backup
 from holdfast.core.backups.give_up import give_up, to_give_up
@@ -56,8 +56,8 @@ from holdfast.core.volumes.shrink import shrink_volumes
 from holdfast.service.instance_names import type_of
 
 ACTIONS = {
-    ev.Verb.POD_RESTART: Action.RESTART,
-    ev.Verb.POD_REPLACE: Action.REPLACE,
+    od.Verb.POD_RESTART: Action.RESTART,
+    od.Verb.POD_REPLACE: Action.REPLACE,
 }
 
 NOT_STOPPED = "{name} was not stopped: {why}"
@@ -81,16 +81,16 @@ DENIED = {
 }
 
 
-ALLOWED_WHILE_UNINSTALLING = (ev.UninstallService, ev.ForceCompletePlan, ev.DeleteBackup)
+ALLOWED_WHILE_UNINSTALLING = (od.UninstallService, od.ForceCompletePlan, od.DeleteBackup)
 
 Result = str | tuple[Outcome, str]
 """The answer to the operator, with the outcome if that may be another than DONE."""
 
 Handler = Callable[[Any, float], Result]
-C = TypeVar("C", bound=ev.Command)
+C = TypeVar("C", bound=od.Command)
 
 
-def _on(kind: type[C], handler: Callable[[C, float], Result]) -> tuple[type[ev.Command], Handler]:
+def _on(kind: type[C], handler: Callable[[C, float], Result]) -> tuple[type[od.Command], Handler]:
     """Return a row of the table of handlers, so that its types are checked."""
     return kind, handler
 
@@ -140,53 +140,53 @@ class CommandHandler:
         self._errors = errors
         self._news = NewsWait(gate.news)
 
-    def _table(self) -> Iterable[tuple[type[ev.Command], Handler]]:
+    def _table(self) -> Iterable[tuple[type[od.Command], Handler]]:
         """Return the handler of each command. `HostedService` carries out `SetLeader` itself."""
         ledger = self._ledger
         return (
-            _on(ev.RestartPod, self._disrupt),
-            _on(ev.ReplacePod, self._disrupt),
-            _on(ev.MovePod, lambda c, now: move_pod(ledger, c, self._new_id, now)),
-            _on(ev.CancelMove, lambda c, now: cancel_move(ledger, c.target, now)),
-            _on(ev.FailOverPod, self._replicated.fail_over),
+            _on(od.RestartPod, self._disrupt),
+            _on(od.ReplacePod, self._disrupt),
+            _on(od.MovePod, lambda c, now: move_pod(ledger, c, self._new_id, now)),
+            _on(od.CancelMove, lambda c, now: cancel_move(ledger, c.target, now)),
+            _on(od.FailOverPod, self._replicated.fail_over),
             _on(
-                ev.SnapshotVolume, lambda c, now: replicated.snapshot(ledger, c.target, c.name, now)
+                od.SnapshotVolume, lambda c, now: replicated.snapshot(ledger, c.target, c.name, now)
             ),
-            _on(ev.RestorePod, self._restore_backup),
-            _on(ev.Recover, self._recover),
-            _on(ev.PausePod, self._pause),
-            _on(ev.ResumePod, self._pause),
-            _on(ev.ExecInPod, lambda c, now: admit_command(ledger, c)),
-            _on(ev.VerifyBackup, lambda c, now: verify_backup(ledger, c, now)),
-            _on(ev.AskRestoreTimes, self._restore_times),
-            _on(ev.DeleteBackup, lambda c, now: delete_backup(ledger, c)),
-            _on(ev.ChangePassword, lambda c, now: change_password(c)),
-            _on(ev.DestroyVolume, self._destroy_volume),
-            _on(ev.ForgetVolume, self._forget_volume),
-            _on(ev.RestoreVolume, self._restore),
-            _on(ev.GrowVolume, self._grow),
+            _on(od.RestorePod, self._restore_backup),
+            _on(od.Recover, self._recover),
+            _on(od.PausePod, self._pause),
+            _on(od.ResumePod, self._pause),
+            _on(od.ExecInPod, lambda c, now: admit_command(ledger, c)),
+            _on(od.VerifyBackup, lambda c, now: verify_backup(ledger, c, now)),
+            _on(od.AskRestoreTimes, self._restore_times),
+            _on(od.DeleteBackup, lambda c, now: delete_backup(ledger, c)),
+            _on(od.ChangePassword, lambda c, now: change_password(c)),
+            _on(od.DestroyVolume, self._destroy_volume),
+            _on(od.ForgetVolume, self._forget_volume),
+            _on(od.RestoreVolume, self._restore),
+            _on(od.GrowVolume, self._grow),
             _on(
-                ev.ShrinkVolume,
+                od.ShrinkVolume,
                 lambda c, now: shrink_volumes(ledger, c.target, c.path, c.size, now),
             ),
-            _on(ev.KillOrphan, self._kill_orphan),
-            _on(ev.UninstallService, lambda c, now: self._uninstall.order(c.target, now)),
-            _on(ev.StartMaintenance, lambda c, now: start_maintenance(ledger, c.target, now)),
-            _on(ev.EmptyHost, lambda c, now: empty_host(ledger, c, self._new_id, now)),
-            _on(ev.EndMaintenance, self._end_maintenance),
-            _on(ev.StartPlan, self._plan),
-            _on(ev.StopPlan, self._plan),
-            _on(ev.ContinuePlan, self._plan),
-            _on(ev.InterruptPlan, self._plan),
-            _on(ev.RestartPlan, self._plan),
-            _on(ev.ForceCompletePlan, self._plan),
-            _on(ev.SwitchOver, self._switch_over),
-            _on(ev.RotateCertificates, self._rotate),
-            _on(ev.StoreFile, lambda c, now: store_file(ledger, c.target, c.content)),
-            _on(ev.RefreshState, lambda c, now: confirm_records(ledger)),
+            _on(od.KillOrphan, self._kill_orphan),
+            _on(od.UninstallService, lambda c, now: self._uninstall.order(c.target, now)),
+            _on(od.StartMaintenance, lambda c, now: start_maintenance(ledger, c.target, now)),
+            _on(od.EmptyHost, lambda c, now: empty_host(ledger, c, self._new_id, now)),
+            _on(od.EndMaintenance, self._end_maintenance),
+            _on(od.StartPlan, self._plan),
+            _on(od.StopPlan, self._plan),
+            _on(od.ContinuePlan, self._plan),
+            _on(od.InterruptPlan, self._plan),
+            _on(od.RestartPlan, self._plan),
+            _on(od.ForceCompletePlan, self._plan),
+            _on(od.SwitchOver, self._switch_over),
+            _on(od.RotateCertificates, self._rotate),
+            _on(od.StoreFile, lambda c, now: store_file(ledger, c.target, c.content)),
+            _on(od.RefreshState, lambda c, now: confirm_records(ledger)),
         )
 
-    def carry_out(self, command: ev.Command, now: float) -> list[Effect]:
+    def carry_out(self, command: od.Command, now: float) -> list[Effect]:
         """Return what comes of the command, its answer among it.
 
         Nothing when it must be tried again: nothing of it was done yet, and nobody answered.
@@ -202,12 +202,12 @@ class CommandHandler:
             if isinstance(refusal, NotYet):
                 body["waits_for"] = refusal.waits_for
         else:
-            target = command.instance if isinstance(command, ev.RestorePod) else command.target
+            target = command.instance if isinstance(command, od.RestorePod) else command.target
             effects.append(Log(f"operator: {command.verb} {target}"))
             signer = self._gate.shortage.signer
-            if isinstance(command, ev.RotateCertificates) and signer is not None:
+            if isinstance(command, od.RotateCertificates) and signer is not None:
                 effects.append(RotateAuthority(signer.id))
-            if isinstance(command, ev.SwitchOver):
+            if isinstance(command, od.SwitchOver):
                 begun = (s for s in self._ledger.switchovers if s.is_running)
                 body["switchover"] = next((s.id for s in begun if s.endpoint == target), "")
             elif target in self._ledger.pods:
@@ -221,12 +221,12 @@ class CommandHandler:
             self._ledger.journal_command(command.by, command.words(), reply, now),
         ]
 
-    def refuse(self, command: ev.Command, why: str) -> Reply:
+    def refuse(self, command: od.Command, why: str) -> Reply:
         """Return the answer to a deferred command that is not tried again."""
         self._news.answered(command)
         return Reply(command.id, Outcome.CONFLICT, {"message": why})
 
-    def _do(self, command: ev.Command, now: float) -> tuple[Outcome, str]:
+    def _do(self, command: od.Command, now: float) -> tuple[Outcome, str]:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name
             raise Conflict(f"{name} is being uninstalled and accepts no other commands")
@@ -235,28 +235,28 @@ class CommandHandler:
         result = dict(self._table())[type(command)](command, now)
         return (Outcome.DONE, result) if isinstance(result, str) else result
 
-    def _plan(self, command: ev.PlanCommand, now: float) -> Result:
+    def _plan(self, command: od.PlanCommand, now: float) -> Result:
         if self._uninstall.begun:
             return self._uninstall.force(command, now)
-        forced = isinstance(command, ev.ForceCompletePlan) and command.target == RECOVERY
+        forced = isinstance(command, od.ForceCompletePlan) and command.target == RECOVERY
         whole_phase = command.phase if forced and command.step is None else None
         if whole_phase and (pod := to_give_up(self._ledger, whole_phase)) is not None:
             return give_up(self._ledger, pod, self._new_id, now) + self._has_left(pod.name, now)
         carry_out = command_triggered if command.target in self._ledger.triggers else command_plan
         return carry_out(self._ledger, self._coordinator.plans(now, self._errors), command, now)
 
-    def _end_maintenance(self, command: ev.EndMaintenance, now: float) -> str:
+    def _end_maintenance(self, command: od.EndMaintenance, now: float) -> str:
         ledger, host = self._ledger, command.target
         told = [stop_emptying(ledger, host, now)] if host in ledger.evacuations else []
         if host in ledger.cordons or not told:
             told.append(end_maintenance(ledger, host))
         return "; ".join(told)
 
-    def _grow(self, command: ev.GrowVolume, now: float) -> str:
+    def _grow(self, command: od.GrowVolume, now: float) -> str:
         require_disk(self._ledger, command.target, command.path, command.size)
         return grow_volumes(self._ledger, command.target, command.path, command.size, now)
 
-    def _destroy_volume(self, command: ev.DestroyVolume, now: float) -> str:
+    def _destroy_volume(self, command: od.DestroyVolume, now: float) -> str:
         if replicated.is_replicated(self._ledger, command.target) and not command.shred:
             return replicated.destroy(self._ledger, command.target, command.owner, now)
         destroy = shred_volume if command.shred else destroy_volume
@@ -267,12 +267,12 @@ class CommandHandler:
             raise _Deferred
         return text
 
-    def _forget_volume(self, command: ev.ForgetVolume, now: float) -> str:
+    def _forget_volume(self, command: od.ForgetVolume, now: float) -> str:
         if replicated.is_replicated(self._ledger, command.target):
             return replicated.forget(self._ledger, command.target, now)
         return forget_retired(self._ledger, command.target, self._unexpected.quarantined)
 
-    def _kill_orphan(self, command: ev.KillOrphan, now: float) -> str:
+    def _kill_orphan(self, command: od.KillOrphan, now: float) -> str:
         """Kill a task by its id, but only if no record explains it."""
         if (moving := self._ledger.index.transfers.get(command.target)) is not None:
             raise Conflict(
@@ -287,36 +287,36 @@ class CommandHandler:
         self._kill(command.target, command.agent, now)
         return f"task {command.target} is being killed"
 
-    def _switch_over(self, command: ev.SwitchOver, now: float) -> Result:
+    def _switch_over(self, command: od.SwitchOver, now: float) -> Result:
         self._coordinator.renew_orders(now)
         orders = deploy_orders(self._coordinator.situation(now))
         held = any(canary.held for canary in orders.canaries.values())
         updates = not (orders.interrupted or orders.phases or held or self._gate.failing)
         return self._gate.leaders.order(command, self._knows_tasks(now), updates, now)
 
-    def _rotate(self, command: ev.RotateCertificates, now: float) -> str:
+    def _rotate(self, command: od.RotateCertificates, now: float) -> str:
         return rotate(self._ledger, self._gate.shortage.signer, command.force)
 
-    def _disrupt(self, command: ev.RestartPod | ev.ReplacePod, now: float) -> str:
+    def _disrupt(self, command: od.RestartPod | od.ReplacePod, now: float) -> str:
         """Restart or replace an instance, unless the others or its check forbid that."""
         name = command.target
         writers = self._writers(name)
-        if isinstance(command, ev.ReplacePod):
+        if isinstance(command, od.ReplacePod):
             refuse_unconfirmed(self._ledger, name, writers, _stopped(command))
         confirmed = writers if name in _stopped(command) else []
         if confirmed and not self._has_reservation(name):
             return confirm_stopped(self._ledger, name, confirmed)
-        if isinstance(command, ev.ReplacePod) and name not in command.empty:
+        if isinstance(command, od.ReplacePod) and name not in command.empty:
             later = put_off(self._ledger, self._loss(name), now)
             if later is not None:  # its check is asked then
                 confirm_stopped(self._ledger, name, confirmed)
                 return later
-        if isinstance(command, ev.ReplacePod) and not command.force:
+        if isinstance(command, od.ReplacePod) and not command.force:
             self._replicated.require_new_volumes(name)
         skip = FORCE_SKIPS if command.force else ()
         self._pass_gate(ACTIONS[command.verb], name, now, skip=skip)
         confirm_stopped(self._ledger, name, confirmed)
-        if isinstance(command, ev.RestartPod):
+        if isinstance(command, od.RestartPod):
             text = restart_pod(self._ledger, name)
             if (why := self._coordinator.former_because(name)) is not None:
                 text += f". {FORMER[0].upper()}{FORMER[1:]}, because {why}"
@@ -347,7 +347,7 @@ class CommandHandler:
         pod = self._ledger.pods.get(name)
         return pod is not None and pod.reservation is not None
 
-    def _restore_backup(self, command: ev.RestorePod, now: float) -> str:
+    def _restore_backup(self, command: od.RestorePod, now: float) -> str:
         """Restore one instance, or all of a type that the operator has confirmed by its name."""
         ledger = self._ledger
         self._restore_orders.release(command)
@@ -381,7 +381,7 @@ class CommandHandler:
         )
         return ". ".join((text, *restore.choice.notes, *notes))
 
-    def _restore_times(self, command: ev.AskRestoreTimes, now: float) -> str:
+    def _restore_times(self, command: od.AskRestoreTimes, now: float) -> str:
         try:
             return self._restore_orders.times(command, now)
         except Waits as waits:
@@ -389,7 +389,7 @@ class CommandHandler:
                 raise _Deferred from None
             raise NotYet(f"No answer yet: {waits}. Repeat the command.", str(waits)) from None
 
-    def _may_restore(self, command: ev.RestorePod, restore: Restore, now: float) -> list[str]:
+    def _may_restore(self, command: od.RestorePod, restore: Restore, now: float) -> list[str]:
         """Return remarks if nothing forbids the restore. Raises CommandRefused or Waits."""
         action = Action.RESTORE_ALL if restore.together else Action.RESTORE
         if not command.force and not self._knows_tasks(now):
@@ -409,14 +409,14 @@ class CommandHandler:
             raise Waits(f"the disruption check of {restore.names[0]} has not answered") from None
         return notes
 
-    def _pause(self, command: ev.PausePod | ev.ResumePod, now: float) -> str:
+    def _pause(self, command: od.PausePod | od.ResumePod, now: float) -> str:
         """Pause tasks of an instance, if its check does not forbid that, or resume them."""
         name = command.target
         change = ordered_change(self._ledger, command)
         stopped = stopped_by(self._ledger, change) if change.pause else ()
         if change.changed:
             skip: Container[Rule] = (Rule.STORAGE,)  # what is resumed does not serve anyway
-            if isinstance(command, ev.PausePod):
+            if isinstance(command, od.PausePod):
                 skip = FORCE_SKIPS if command.force else ()
             self._pass_gate(Action.PAUSE, name, now, skip=skip, tasks=stopped)
         if stopped:
@@ -451,7 +451,7 @@ class CommandHandler:
             why = self._gate.checks.forget(name, action.value.kind, ORDERED.code)
         raise Conflict(DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why))
 
-    def _recover(self, command: ev.Recover, now: float) -> str:
+    def _recover(self, command: od.Recover, now: float) -> str:
         self._recovery.assessment.renew(now, whole=True)
         orders = self._ledger.orders.get(RECOVERY)
         proposed = proposal(self._recovery.verdicts.values(), orders, self._growth.proposed)
@@ -478,7 +478,7 @@ class CommandHandler:
         ledger, away = self._ledger, self._unreachable.away
         return loss_of(ledger.service, ledger.pods, down, away, name, ledger.replicas)
 
-    def _restore(self, command: ev.RestoreVolume, now: float) -> str:
+    def _restore(self, command: od.RestoreVolume, now: float) -> str:
         """Give a retired volume back, if neither the others nor its check forbid that.
 
         What runs on another volume is stopped only once this one has been offered. Instances that
@@ -512,11 +512,11 @@ class CommandHandler:
         return text
 
 
-def _stopped(command: ev.Command) -> tuple[str, ...]:
+def _stopped(command: od.Command) -> tuple[str, ...]:
     """Return the instances whose unreachable tasks have stopped, according to the command.
 
     To give up the data of an instance by name says that, too: its machine is lost.
     """
-    if isinstance(command, ev.ReplacePod | ev.Recover):
+    if isinstance(command, od.ReplacePod | od.Recover):
         return command.stopped + command.empty
-    return command.stopped if isinstance(command, ev.RestartPod) else ()
+    return command.stopped if isinstance(command, od.RestartPod) else ()

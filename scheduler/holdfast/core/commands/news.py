@@ -1,6 +1,6 @@
 """Keeps commands that stop an instance, or leave its data, from acting on old `News`."""
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Conflict
 from holdfast.core.tasks.news import News
 
@@ -18,7 +18,7 @@ class NewsWait:
         self._arrived: dict[str, float] = {}
         self._since: dict[str, float] = {}
 
-    def waits(self, command: ev.Command, now: float) -> bool:
+    def waits(self, command: od.Command, now: float) -> bool:
         """Return whether the command is to be tried again. Raises Conflict when that was long."""
         is_late = now - self._since.get(command.id, now) >= LATE_SECONDS
         if not (is_late or self._lacks_news(command, now)):
@@ -32,11 +32,11 @@ class NewsWait:
             " health` or the log says whether it is cut off from the master"
         )
 
-    def answered(self, command: ev.Command) -> None:
+    def answered(self, command: od.Command) -> None:
         self._arrived.pop(command.id, None)
         self._since.pop(command.id, None)
 
-    def _lacks_news(self, command: ev.Command, now: float) -> bool:
+    def _lacks_news(self, command: od.Command, now: float) -> bool:
         is_guarded = _is_guarded(command)
         if not (is_guarded or _refuses_by_itself(command)):
             return False
@@ -46,17 +46,17 @@ class NewsWait:
         return not self._news.is_confirmed(now, since=arrived)
 
 
-def _refuses_by_itself(command: ev.Command) -> bool:
+def _refuses_by_itself(command: od.Command) -> bool:
     """Return whether it has an answer of its own for missing news, and waits only for the echo."""
-    restores = isinstance(command, ev.RestorePod) and not command.force
-    return restores or isinstance(command, ev.SwitchOver)
+    restores = isinstance(command, od.RestorePod) and not command.force
+    return restores or isinstance(command, od.SwitchOver)
 
 
-def _is_guarded(command: ev.Command) -> bool:
+def _is_guarded(command: od.Command) -> bool:
     """Return whether it is a command that depends on which instances serve."""
     match command:
-        case ev.RestartPod() | ev.PausePod() | ev.FailOverPod():
+        case od.RestartPod() | od.PausePod() | od.FailOverPod():
             return not command.force
-        case ev.ReplacePod():
+        case od.ReplacePod():
             return not (command.force and command.target in command.empty)
-    return isinstance(command, ev.Recover | ev.RestoreVolume | ev.ForceCompletePlan)
+    return isinstance(command, od.Recover | od.RestoreVolume | od.ForceCompletePlan)

@@ -7,7 +7,7 @@ have the effect that the operator wants is refused.
 import shlex
 from collections.abc import Iterator
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Conflict
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
 from holdfast.core.records.plan import Plan, Status
@@ -22,17 +22,17 @@ def must_have_steps(plan: Plan) -> None:
         )
 
 
-def unchanged(plan: Plan, command: ev.PlanCommand) -> str:
+def unchanged(plan: Plan, command: od.PlanCommand) -> str:
     """Return the answer to a command that finds nothing to change. Raises Conflict."""
     what = " ".join(filter(None, (plan.name, command.phase, command.step)))
     match command:
-        case ev.ContinuePlan() | ev.StartPlan():
+        case od.ContinuePlan() | od.StartPlan():
             return ". ".join((_not_paused(plan, what), *_still_waiting(plan, command)))
-        case ev.RestartPlan():
+        case od.RestartPlan():
             return _not_restarted(plan, what)
-        case ev.ForceCompletePlan():
+        case od.ForceCompletePlan():
             return f"{what} is complete already; nothing was changed"
-        case ev.StopPlan() if plan.name not in BUILT_IN:
+        case od.StopPlan() if plan.name not in BUILT_IN:
             return f"{what} is not running; nothing was changed"
     state = "paused already" if plan.name in BUILT_IN or command.phase else "not running"
     return f"{what} is {state}; nothing was changed"
@@ -46,14 +46,14 @@ def _not_paused(plan: Plan, what: str) -> str:
     return f"{what} is not paused; nothing was changed"
 
 
-def _still_waiting(plan: Plan, command: ev.PlanCommand) -> Iterator[str]:
+def _still_waiting(plan: Plan, command: od.PlanCommand) -> Iterator[str]:
     """Yield the commands that have the effect which this one lacks."""
     if plan.interrupted:
         yield f"But the whole plan waits: type {_typed('resume', plan.name)}"
     for phase in plan.phases:
         if phase.interrupted or any(step.held for step in phase.steps):
             yield f"Its phase {phase.name} waits: type {_typed('resume', plan.name, phase.name)}"
-    if isinstance(command, ev.StartPlan) and (plan.name, plan.status) == (DEPLOY, Status.COMPLETE):
+    if isinstance(command, od.StartPlan) and (plan.name, plan.status) == (DEPLOY, Status.COMPLETE):
         yield f"To launch its tasks again, type {_typed('restart', DEPLOY)}"
 
 

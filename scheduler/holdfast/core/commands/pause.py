@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
 from holdfast.core.errors import NotFound
-from holdfast.core.events import PausePod, ResumePod
+from holdfast.core.orders import PausePod, ResumePod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.adoption import run_plans
 from holdfast.core.commands.backups import command_runs
 from holdfast.core.commands.no_effect import must_have_steps, unchanged
@@ -29,7 +29,7 @@ STOPPED = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
 
 
 def command_plan(
-    ledger: Ledger, plans: Mapping[str, Plan], command: ev.PlanCommand, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: od.PlanCommand, now: float
 ) -> tuple[Outcome, str]:
     """Carry out a command on a plan, and return the answer. Raises CommandRefused."""
     if command.target not in plans:
@@ -39,7 +39,7 @@ def command_plan(
     plan = plans[command.target]
     phase, step = _element(plan, command)
     custom = plan.name not in BUILT_IN
-    if custom and isinstance(command, ev.StartPlan | ev.RestartPlan):
+    if custom and isinstance(command, od.StartPlan | od.RestartPlan):
         must_have_steps(plan)
     known = ledger.orders.get(plan.name, PlanOverrides(plan.name, interrupted=custom))
     if plan.name == DEPLOY and known.about != ledger.target_id:
@@ -47,13 +47,13 @@ def command_plan(
     what = " ".join(filter(None, (plan.name, command.phase, command.step)))
     outcome = Outcome.DONE
     match command:
-        case ev.ContinuePlan():
+        case od.ContinuePlan():
             new, outcome = of_plans.proceed(known, plan, phase)
             text = f"{what} was resumed"
-        case ev.InterruptPlan():
+        case od.InterruptPlan():
             new, outcome = of_plans.interrupt(known, plan, phase)
             text = f"{what} was paused: it starts no new steps; running ones finish"
-        case ev.ForceCompletePlan():
+        case od.ForceCompletePlan():
             new, outcome = of_plans.force_complete(known, plan, phase, step)
             if outcome is Outcome.DONE and not _can_be_forced(plan, step):
                 raise Conflict(
@@ -61,14 +61,14 @@ def command_plan(
                     " `interrupt`",
                 )
             text = f"{what} was marked as complete, whatever its tasks do"
-        case ev.StartPlan() | ev.StopPlan() if not custom:
+        case od.StartPlan() | od.StopPlan() if not custom:
             return _steer(ledger, known, plan, command)
-        case ev.StartPlan():
+        case od.StartPlan():
             remark = check_start(ledger.service, plan, command)
             new = of_plans.start(known, plan, command.parameters, now)
             _change_one_off(ledger, plan.name, _forgiven)
             text = _started(plan, known, new) + remark
-        case ev.StopPlan():
+        case od.StopPlan():
             new = of_plans.stop(known)
             ended = _change_one_off(ledger, plan.name, lambda task: stopped(task, STOPPED))
             at_start = all(each.status is Status.PENDING for each in plan.steps())
@@ -77,7 +77,7 @@ def command_plan(
             text = f"{what} was stopped. The next start begins at its first step"
             if ended:
                 text += f". {', '.join(ended)} {'is' if len(ended) == 1 else 'are'} being stopped"
-        case ev.RestartPlan():
+        case od.RestartPlan():
             new, outcome, finished = _restart(ledger, known, plan, phase, step)
             text = f"{what} was restarted: its tasks are launched again, in the plan's order"
             if finished:
@@ -94,22 +94,22 @@ def command_plan(
 
 
 def _command_runs(
-    ledger: Ledger, plans: Mapping[str, Plan], command: ev.PlanCommand, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: od.PlanCommand, now: float
 ) -> tuple[Outcome, str]:
     """The plan of a backup has a step for each instance. Few commands need to read it."""
     name, service = command.target, ledger.service
     has_element = command.phase is not None or command.step is not None
     step = _element(plans[name], command)[1] if has_element else None
     is_empty = not service.pod(run_plans(ledger)[name]).count
-    if is_empty and isinstance(command, ev.StartPlan | ev.RestartPlan):
+    if is_empty and isinstance(command, od.StartPlan | od.RestartPlan):
         must_have_steps(plans[name])
-    if isinstance(command, ev.StartPlan):
+    if isinstance(command, od.StartPlan):
         _check_parameters(service, command)
         _need_parameters(service, command)
     return command_runs(ledger, plans, command, step, now)
 
 
-def check_start(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> str:
+def check_start(service: ServiceSpec, plan: Plan, command: od.StartPlan) -> str:
     """Return what to add to the answer that a custom plan was started. Raises CommandRefused."""
     must_have_steps(plan)
     _check_parameters(service, command)
@@ -134,7 +134,7 @@ def _started(plan: Plan, known: PlanOverrides, new: PlanOverrides) -> str:
     return f"{plan.name} is running already; nothing was changed"
 
 
-def _element(plan: Plan, command: ev.PlanCommand) -> tuple[Phase | None, Step | None]:
+def _element(plan: Plan, command: od.PlanCommand) -> tuple[Phase | None, Step | None]:
     if command.phase is None:
         if command.step is not None:
             raise Invalid("a step needs its phase, too")
@@ -164,14 +164,14 @@ def _can_be_forced(plan: Plan, step: Step | None) -> bool:
 
 
 def _steer(
-    ledger: Ledger, known: PlanOverrides, plan: Plan, command: ev.PlanCommand
+    ledger: Ledger, known: PlanOverrides, plan: Plan, command: od.PlanCommand
 ) -> tuple[Outcome, str]:
     """Start or stop a plan that begins by itself: it goes on where it is, or is interrupted.
 
     Unlike in dcos-commons it is not taken back to its beginning, where a step that formats a volume
     would do so once more.
     """
-    if isinstance(command, ev.StartPlan):
+    if isinstance(command, od.StartPlan):
         if command.parameters:
             raise Invalid(f"{plan.name} takes no parameters. Nothing was changed")
         new, outcome = of_plans.proceed(known, plan, None)
@@ -191,7 +191,7 @@ def _given(plan: str, names: Collection[str]) -> str:
     return f"To start it with them, type `holdfast plan start {plan} {given}`"
 
 
-def _need_parameters(service: ServiceSpec, command: ev.StartPlan) -> Collection[str]:
+def _need_parameters(service: ServiceSpec, command: od.StartPlan) -> Collection[str]:
     """Raise Invalid if its commands need more. Return those that they use, and that are empty."""
     missing = missing_parameters(service, command.target, command.parameters)
     if missing.needed:
@@ -202,7 +202,7 @@ def _need_parameters(service: ServiceSpec, command: ev.StartPlan) -> Collection[
     return missing.empty
 
 
-def _check_parameters(service: ServiceSpec, command: ev.StartPlan) -> None:
+def _check_parameters(service: ServiceSpec, command: od.StartPlan) -> None:
     for name in command.parameters:
         if not PARAMETER.fullmatch(name):
             raise Invalid(f"{name!r} is not a valid parameter name: use letters, digits and _")

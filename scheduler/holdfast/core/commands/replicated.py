@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Container, Mapping
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.room import must_fit_storage
 from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
 from holdfast.core.errors import CannotRestore, Conflict
@@ -45,7 +45,7 @@ class ReplicatedCommands:
         self._began: dict[str, float] = {}
         """By the id of a restore, when it was first tried."""
 
-    def fail_over(self, command: ev.FailOverPod, now: float) -> str:
+    def fail_over(self, command: od.FailOverPod, now: float) -> str:
         """Have an instance start on another agent, without a word of its own."""
         ledger, name = self._ledger, command.target
         pod = known_pod(ledger, name)
@@ -69,7 +69,7 @@ class ReplicatedCommands:
         pass_over(ledger, pod.reservation.agent_id, f"{name} has just failed over from it", now)
         return fail_over(ledger, name, ORDERED.text, self._new_id, now) + self._has_left(name, now)
 
-    def restore(self, command: ev.RestoreVolume, now: float) -> str | None:
+    def restore(self, command: od.RestoreVolume, now: float) -> str | None:
         """Have an instance start on a volume that it has left, or on a copy of a snapshot.
 
         Return None while the storage is asked whether it still has that.
@@ -100,7 +100,7 @@ class ReplicatedCommands:
         except CannotRestore as refusal:
             raise Conflict(f"Nothing was changed: {refusal}") from None
 
-    def _has_looked(self, command: ev.RestoreVolume, with_others: bool, now: float) -> bool:
+    def _has_looked(self, command: od.RestoreVolume, with_others: bool, now: float) -> bool:
         """Return whether the storage has told what it has since the command came.
 
         With `--force` an instance would return alone, not `with_others`."""

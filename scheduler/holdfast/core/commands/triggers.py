@@ -6,7 +6,7 @@ As with backups, `pause` suspends the triggers until `resume`, and `stop` until 
 from collections.abc import Mapping
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.plans import check_start, command_plan
 from holdfast.core.errors import Conflict, Outcome
 from holdfast.core.plans.derive import DEPLOY
@@ -18,7 +18,7 @@ from holdfast.core.triggers import runs
 
 
 def command_triggered(
-    ledger: Ledger, plans: Mapping[str, Plan], command: ev.PlanCommand, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: od.PlanCommand, now: float
 ) -> tuple[Outcome, str]:
     """Carry out a command on such a plan, and return the answer. Raises CommandRefused."""
     name = command.target
@@ -29,17 +29,17 @@ def command_triggered(
         ledger.put_orders(replace(ledger.orders[name], done=steps))
         runs.complete_run(ledger, name, now)
     match command:
-        case ev.StartPlan():
+        case od.StartPlan():
             outcome, text = Outcome.DONE, _start(ledger, plans, plan, command, now)
-        case ev.StopPlan():
+        case od.StopPlan():
             outcome, text = Outcome.DONE, _stop(ledger, plans, command, now)
-        case ev.InterruptPlan(phase=None):
+        case od.InterruptPlan(phase=None):
             outcome, text = _pause(ledger, name, now)
-        case ev.ContinuePlan(phase=None):
+        case od.ContinuePlan(phase=None):
             outcome, text = _resume(ledger, plans, command, now)
-        case ev.RestartPlan():
+        case od.RestartPlan():
             outcome, text = _restart(ledger, plans, command, now)
-        case ev.ForceCompletePlan() if ledger.triggers[name].open is None:
+        case od.ForceCompletePlan() if ledger.triggers[name].open is None:
             raise Conflict(f"{name} has no run whose steps could be skipped. Nothing was changed")
         case _:
             outcome, text = command_plan(ledger, plans, command, now)
@@ -65,7 +65,7 @@ def _is_deployed(plans: Mapping[str, Plan]) -> bool:
 
 
 def _start(
-    ledger: Ledger, plans: Mapping[str, Plan], plan: Plan, command: ev.StartPlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], plan: Plan, command: od.StartPlan, now: float
 ) -> str:
     name, run = plan.name, ledger.triggers[plan.name].open
     if run is None:
@@ -84,7 +84,7 @@ def _start(
     return text if run.whole else f"{text}. This run does not count for its triggers"
 
 
-def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: ev.StopPlan, now: float) -> str:
+def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: od.StopPlan, now: float) -> str:
     name, text = command.target, f"{command.target} is not running"
     if (run := ledger.triggers[name].open) is not None:
         # A run that was paused before its first step is stopped, too.
@@ -109,7 +109,7 @@ def _pause(ledger: Ledger, name: str, now: float) -> tuple[Outcome, str]:
 
 
 def _resume(
-    ledger: Ledger, plans: Mapping[str, Plan], command: ev.ContinuePlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: od.ContinuePlan, now: float
 ) -> tuple[Outcome, str]:
     name, record = command.target, ledger.triggers[command.target]
     if record.suspended is None and record.open is not None:
@@ -124,7 +124,7 @@ def _resume(
 
 
 def _restart(
-    ledger: Ledger, plans: Mapping[str, Plan], command: ev.RestartPlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: od.RestartPlan, now: float
 ) -> tuple[Outcome, str]:
     name = command.target
     outcome, text = command_plan(ledger, plans, command, now)

@@ -8,7 +8,7 @@ from holdfast.core.drills.obstacle import Kind, Obstacle
 from holdfast.core.drills.targets import NoTarget, Targets, choose, place_of
 from holdfast.core.drills.words import words
 from holdfast.core.errors import Conflict, Invalid, NotFound
-from holdfast.core.events import RunDrill
+from holdfast.core.orders import RunDrill
 from holdfast.core.records.drills import Place
 from holdfast.core.view import View
 from holdfast.inputs.spelling import did_you_mean

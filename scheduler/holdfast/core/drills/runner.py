@@ -5,6 +5,7 @@ from dataclasses import replace
 from hashlib import sha256
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.drills import kinds, rails, schedule
 from holdfast.core.drills.log import DrillLog
 from holdfast.core.drills.phases import Drill
@@ -36,7 +37,7 @@ class DrillRunner:
         self._site = NO_SITE
         self._drill: Drill | None = None
         self._held: dict[str, frozenset[str]] = {}
-        self._events: list[ev.DrillEvent | ev.DrillCommand] = []
+        self._events: list[ev.DrillEvent | od.DrillCommand] = []
         self._shown: dict[str, tuple[View, View]] = {}
         self._next_look = 0.0
 
@@ -56,10 +57,10 @@ class DrillRunner:
         if self._drill is not None and self._drill.scene.name == name:
             self._drill = None
 
-    def refusal(self, command: ev.Command) -> str | None:
+    def refusal(self, command: od.Command) -> str | None:
         """Return why a service must stay: with its records, the last word of a fault would go."""
         log = self._logs.get(command.service)
-        for run in log.runs if log and isinstance(command, ev.UninstallService) else ():
+        for run in log.runs if log and isinstance(command, od.UninstallService) else ():
             if run.awaits_undo_by_hand:
                 remedy = "Undo it by hand, and type `holdfast drill dismiss`"
             elif run.is_running and run.spec.fault in kinds.BY_COMMAND and run.undone_at is None:
@@ -69,7 +70,7 @@ class DrillRunner:
             return f"the fault of the drill {run.name} is not undone. Nothing was changed. {remedy}"
         return None
 
-    def take(self, event: ev.DrillEvent | ev.DrillCommand) -> None:
+    def take(self, event: ev.DrillEvent | od.DrillCommand) -> None:
         """Note an event for the next `step`."""
         self._events.append(event)
 
@@ -127,9 +128,9 @@ class DrillRunner:
                 self._site = event.site
         self._prepare(now)
         for event in events:
-            if not isinstance(event, ev.Command):
+            if not isinstance(event, od.Command):
                 self._learn(event, now)
-        commands = [event for event in events if isinstance(event, ev.Command)]
+        commands = [event for event in events if isinstance(event, od.Command)]
         for command in (*commands, *self._scheduled(now)):
             if command.service in self._services:
                 out.setdefault(command.service, []).extend(self._answer(command, now))
@@ -170,7 +171,7 @@ class DrillRunner:
             case _:
                 pass
 
-    def _scheduled(self, now: float) -> Iterator[ev.RunDrill]:
+    def _scheduled(self, now: float) -> Iterator[od.RunDrill]:
         if now < self._next_look or self._drill is not None:
             return
         self._next_look = now + SCHEDULE_SECONDS
@@ -182,18 +183,18 @@ class DrillRunner:
             is_due = schedule.is_due(self.shown(name, service.view(now)), drills.schedule, now)
             order = schedule.next_order(self._views(now), name, now) if is_due else ""
             log.wait = order if isinstance(order, str) else ""
-            if isinstance(order, ev.RunDrill):
+            if isinstance(order, od.RunDrill):
                 yield order
                 return
 
     # -- commands -----------------------------------------------------------------------------
 
-    def _answer(self, command: ev.DrillCommand, now: float) -> list[Effect]:
+    def _answer(self, command: od.DrillCommand, now: float) -> list[Effect]:
         body: dict[str, str] = {}
         try:
-            if isinstance(command, ev.RunDrill):
+            if isinstance(command, od.RunDrill):
                 outcome, body = Outcome.DONE, self._run(command, now)
-            elif isinstance(command, ev.StopDrill):
+            elif isinstance(command, od.StopDrill):
                 outcome, body = self._stop(command)
             else:
                 outcome, body = self._dismiss(command)
@@ -205,7 +206,7 @@ class DrillRunner:
         ledger = self._services[command.service].ledger
         return [reply, ledger.journal_command(command.by, command.words(), reply, now)]
 
-    def _run(self, order: ev.RunDrill, now: float) -> dict[str, str]:
+    def _run(self, order: od.RunDrill, now: float) -> dict[str, str]:
         name = order.service
         found = prospect(self._views(now), name, order)
         waits = next((each for each in found.obstacles if each.kind is Kind.NOT_NOW), None)
@@ -241,7 +242,7 @@ class DrillRunner:
         log.put(scene.run)
         return {"message": f"{run.name} has begun: {found.words}", "drill": run.id}
 
-    def _stop(self, command: ev.StopDrill) -> tuple[Outcome, dict[str, str]]:
+    def _stop(self, command: od.StopDrill) -> tuple[Outcome, dict[str, str]]:
         drill = self._drill
         if drill is None or not drill.scene.run.is_running:
             return Outcome.UNCHANGED, {"message": "no drill is under way; nothing was changed"}
@@ -249,7 +250,7 @@ class DrillRunner:
             raise Conflict(f"the drill under way is one of {drill.scene.name}. Stop it there")
         return Outcome.DONE, {"message": drill.stop(command.by), "drill": drill.scene.run.id}
 
-    def _dismiss(self, command: ev.DismissDrill) -> tuple[Outcome, dict[str, str]]:
+    def _dismiss(self, command: od.DismissDrill) -> tuple[Outcome, dict[str, str]]:
         log = self._logs.get(command.service, DrillLog({}))
         names = [run.name for run in open_failures(log.runs) if command.target in ("", run.name)]
         if not names:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Protocol
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.core import Core
 from holdfast.core.drills.executors import Executors
@@ -104,7 +104,7 @@ class Scene:
             self.change(stopped=printable(why, MAX_TEXT))
             self.note(Happening.STOPPED, f"stopped: {why}")
 
-    def order(self, command: ev.Command) -> Reply | None:
+    def order(self, command: od.Command) -> Reply | None:
         """Give the service a command. Return None while somebody is asked first."""
         self.touched.add(self.name)
         command = replace(command, id=self.run.id, by=f"drill {self.run.name}")

@@ -5,7 +5,7 @@ from datetime import datetime
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from holdfast.core.drills.prospect import Kind, prospect
-from holdfast.core.events import RunDrill
+from holdfast.core.orders import RunDrill
 from holdfast.core.records.drills import BY_SCHEDULE, open_failures
 from holdfast.core.records.overrides import AFTER_REBUILD, awaits_operator
 from holdfast.core.view import View

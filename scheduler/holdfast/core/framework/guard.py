@@ -9,10 +9,10 @@ from collections.abc import Container, Iterable, Mapping
 
 from holdfast.core.backups.deletion import being_deleted, being_restored, restored_into
 from holdfast.core.certificate_renewal import outdated
-from holdfast.core.events import Command, DefineService, DeleteBackup, RotateCertificates, Verb
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.offers.revive import subscribed_roles
+from holdfast.core.orders import Command, DefineService, DeleteBackup, RotateCertificates, Verb
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.stored_service import StoredService

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from holdfast.core.effects import Journalled
 from holdfast.core.errors import Outcome
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.journal import ENTRY, KEPT, STORED_STATUS, Entry
 from holdfast.core.records.load import Record, Stored, read_folder
 

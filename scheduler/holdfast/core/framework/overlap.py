@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.effects import launched_tasks
 from holdfast.core.records.unrecorded import ROLL_CALL
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -28,7 +29,7 @@ _PASSING = (
     *(ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed, ev.AgentsDeactivated),
     *(ev.VolumesMeasured, ev.ChecksReported, ev.ProgressReported, ev.RoleAnswered, ev.Tick),
     *(ev.AgentInspected, ev.QuotasTold, ev.FetchErrorRead, ev.RepositoriesChecked),
-    *(ev.Command, ev.DefineService, ev.EchoWanted),
+    *(od.Command, od.DefineService, ev.EchoWanted),
 )
 
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.restore import begin_from
 from holdfast.core.core import Core
 from holdfast.core.drills.runner import DrillRunner
@@ -119,7 +120,7 @@ class FrameworkScheduler:
         self._deactivated: ev.AgentsDeactivated | None = None
         self._failed_calls = FailedCalls()
         self._clashes = StoredClashes(settings.domains)
-        self._orders: list[ev.DefineService | ev.SchedulerStarted] = []
+        self._orders: list[od.DefineService | ev.SchedulerStarted] = []
         self._strays = StrayTasks(stored)
         self._checks = RecordChecks()
         self._removed_services: dict[str, Uninstalling] = {}
@@ -347,7 +348,7 @@ class FrameworkScheduler:
             case ev.CallFailed():
                 self._call_failed(event, now)
                 return
-            case ev.Command():
+            case od.Command():
                 self._command(event, now)
                 return
             case (
@@ -368,7 +369,7 @@ class FrameworkScheduler:
                 if event.service in self._services:
                     self._inboxes.put(event.service, event)
                 return
-            case ev.DefineService() | ev.SchedulerStarted():
+            case od.DefineService() | ev.SchedulerStarted():
                 self._orders.append(event)
                 return
             case ev.InverseOffersReceived(questions):
@@ -411,7 +412,7 @@ class FrameworkScheduler:
                 pass
         self._inboxes.put_all(event)
 
-    def _refusal(self, command: ev.Command) -> str | None:
+    def _refusal(self, command: od.Command) -> str | None:
         """Return a reason against the command that its core cannot know."""
         signer = self._shortage.shortage.signer if self._shortage else None
         refused = kept_for_others(self._services.ledgers, command, signer)
@@ -419,17 +420,17 @@ class FrameworkScheduler:
             return service.refusal(command) or self._drills.refusal(command)
         return refused
 
-    def _command(self, command: ev.Command, now: float) -> None:
+    def _command(self, command: od.Command, now: float) -> None:
         service = self._services.get(command.service)
         if (refused := self._refusal(command)) is not None:
             self._out.effects.append(ef.Reply(command.id, Outcome.CONFLICT, {"message": refused}))
         elif service is None:
             text = f"there is no service {command.service!r}; nothing was changed"
             self._out.effects.append(ef.Reply(command.id, Outcome.NOT_FOUND, {"message": text}))
-        elif isinstance(command, ev.SetLeader):
+        elif isinstance(command, od.SetLeader):
             self._carry_out(service, service.set_leader(command, now))
             self._inboxes.put(service.name, ev.Tick(), at_once=True)  # stored before its answer
-        elif isinstance(command, ev.DrillCommand):
+        elif isinstance(command, od.DrillCommand):
             self._drills.take(command)
         else:
             self._inboxes.put(service.name, command, at_once=True)
@@ -578,7 +579,7 @@ class FrameworkScheduler:
                 warning = "; ".join(filter(None, (shared, closed))) or None
                 self._carry_out(service, service.added(order, now, warning))
 
-    def _cannot_be_hosted(self, order: ev.DefineService, now: float) -> str | None:
+    def _cannot_be_hosted(self, order: od.DefineService, now: float) -> str | None:
         ending = self._uninstall.record is not None
         ledgers = self._services.ledgers
         rivals = self._services.rivals_of(claims_of(order.spec, roles(order.spec)))

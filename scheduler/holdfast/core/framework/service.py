@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.core import Core
 from holdfast.core.errors import CommandRefused, Outcome
 from holdfast.core.offers.revive import subscribed_roles
@@ -126,9 +127,9 @@ class HostedService:
         last = self.ledger.starts.get(self._start.scheduler) if self._start else None
         return last is not None and last.held
 
-    def refusal(self, command: ev.Command) -> str | None:
+    def refusal(self, command: od.Command) -> str | None:
         """Return why an instance must not move: a former definition may fail at a new address."""
-        if not (self._held and isinstance(command, ev.MovePod | ev.EmptyHost)):
+        if not (self._held and isinstance(command, od.MovePod | od.EmptyHost)):
             return None
         return (
             f"{self.ledger.service.name} runs with the ready-made definition of an earlier release,"
@@ -189,7 +190,7 @@ class HostedService:
         if self._leaders.status != before:
             self._view = None
 
-    def set_leader(self, command: ev.SetLeader, now: float) -> Iterator[ef.Effect]:
+    def set_leader(self, command: od.SetLeader, now: float) -> Iterator[ef.Effect]:
         """Carry out an operator's decision on the leader of an endpoint, and answer it. The
         next `step` yields its records."""
         if self.ledger.uninstalling is not None:
@@ -214,7 +215,7 @@ class HostedService:
     # -- another definition -------------------------------------------------------------------
 
     def added(
-        self, order: ev.DefineService, now: float, warning: str | None
+        self, order: od.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
         """Answer the order that added the service, with the `warning` if any, and begin."""
         name = self.ledger.service.name
@@ -224,12 +225,12 @@ class HostedService:
             " plan show deploy` shows the progress"
         )
         yield from self._answer(
-            ev.Verb.SERVICE_ADD, order, UpdateAnswer(Outcome.DONE, text), now, warning
+            od.Verb.SERVICE_ADD, order, UpdateAnswer(Outcome.DONE, text), now, warning
         )
         yield from self._step(self._known(), now)
 
     def define(
-        self, order: ev.DefineService, now: float, warning: str | None
+        self, order: od.DefineService, now: float, warning: str | None
     ) -> Iterator[ef.Effect]:
         """Carry out an operator's order for another definition, and answer it as `added` does."""
         answer = ordered_update(self.ledger, order.spec, order.former, self.policy)
@@ -243,10 +244,10 @@ class HostedService:
         if answer.outcome is Outcome.DONE and self.hosted is not None:
             self.hosted = order.hosted
             yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
-        yield from self._answer(ev.Verb.UPDATE_START, order, answer, now, warning)
+        yield from self._answer(od.Verb.UPDATE_START, order, answer, now, warning)
         yield from self._go_on(now)
 
-    def _keep_settings(self, order: ev.DefineService, changed: bool) -> bool:
+    def _keep_settings(self, order: od.DefineService, changed: bool) -> bool:
         """Take the settings of an accepted order; return whether `-o` has changed nothing else."""
         if self.hosted is None:
             return self._settings.ordered(order.settings, changed) and not changed
@@ -278,13 +279,13 @@ class HostedService:
                 yield ef.Log(each.text, warning=each.warning)
             if each.outcome is not None:
                 reply = self._reply("", UpdateAnswer(each.outcome, each.text))
-                words = (ev.Verb.UPDATE_START, self.ledger.service.name)
+                words = (od.Verb.UPDATE_START, self.ledger.service.name)
                 yield self.ledger.journal_command(each.by, words, reply, now)
 
     def _answer(
         self,
-        verb: ev.Verb,
-        command: ev.DefineService,
+        verb: od.Verb,
+        command: od.DefineService,
         answer: UpdateAnswer,
         now: float,
         warning: str | None,

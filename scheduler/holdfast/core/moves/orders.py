@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.disruption.cordon import closed, refuse_bad_hostname
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances import new_volumes
@@ -25,13 +25,13 @@ from holdfast.core.records.moves import (
 from holdfast.core.records.pods import Pod
 from holdfast.service.volume_kinds import storages_of
 
-Order = ev.MovePod | ev.EmptyHost
+Order = od.MovePod | od.EmptyHost
 
 WITH_DATA = " with its data"
 
 
 def move_pod(
-    ledger: Ledger, order: ev.MovePod, new_id: Callable[[], str], now: float
+    ledger: Ledger, order: od.MovePod, new_id: Callable[[], str], now: float
 ) -> str | tuple[Outcome, str]:
     """Begin a move. Given again, the order changes the limit and the longest pause."""
     _refuse_bad_numbers(order)
@@ -93,7 +93,7 @@ def move_pod(
     return f"{name} moves from {move.source_host} to {to}{data}{remarks}"
 
 
-def empty_host(ledger: Ledger, order: ev.EmptyHost, new_id: Callable[[], str], now: float) -> str:
+def empty_host(ledger: Ledger, order: od.EmptyHost, new_id: Callable[[], str], now: float) -> str:
     """Close the host for new instances, and move those that are there. Given again, the order
     repeats the moves that have failed."""
     _refuse_bad_numbers(order)
@@ -157,7 +157,7 @@ def cancel_move(ledger: Ledger, name: str, now: float) -> str:
     return f"the move is cancelled: {name} {how} on {move.source_host} with all its data{copy}"
 
 
-def _forbidden_host(ledger: Ledger, pod: Pod, order: ev.MovePod) -> str:
+def _forbidden_host(ledger: Ledger, pod: Pod, order: od.MovePod) -> str:
     """Return why the policy forbids the named host. Other moves may yet make room in its zone."""
     if order.agent is None:
         return ""
@@ -209,7 +209,7 @@ def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], no
         since=now,
         source=pod.reservation.resource_id,
         source_host=pod.reservation.hostname,
-        to=order.to if isinstance(order, ev.MovePod) else "",
+        to=order.to if isinstance(order, od.MovePod) else "",
         limit=order.limit or 0,
         max_pause=order.max_pause or DEFAULT_MAX_PAUSE,
         evacuates=pod.reservation.hostname in ledger.evacuations and not _names_host(order),
@@ -217,14 +217,14 @@ def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], no
         disposable=last.disposable if last else False,
         sent=last.sent if last else False,
         session=last.session if last else None,
-        storage=order.storage if isinstance(order, ev.MovePod) else "",
+        storage=order.storage if isinstance(order, od.MovePod) else "",
     ).without_session()
     ledger.put_move(move)
     return move
 
 
 def _names_host(order: Order) -> bool:
-    return isinstance(order, ev.MovePod) and bool(order.to)
+    return isinstance(order, od.MovePod) and bool(order.to)
 
 
 def _change(ledger: Ledger, move: Move, order: Order) -> str:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.trouble import Failed
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
@@ -32,7 +32,7 @@ ANSWER_SECONDS = 60.0
 
 WAIT = "Wait until it is up"
 
-RESUMING = (ev.Verb.PLAN_START, ev.Verb.PLAN_CONTINUE, ev.Verb.PLAN_RESTART)
+RESUMING = (od.Verb.PLAN_START, od.Verb.PLAN_CONTINUE, od.Verb.PLAN_RESTART)
 
 
 class Operator:
@@ -69,7 +69,7 @@ class Operator:
             self._world.clock.after(pick % 4, lambda: command(backup, found))
 
     def _order(
-        self, verb: ev.Verb, target: str, then: Callable[[], None] = lambda: None, **fields: Any
+        self, verb: od.Verb, target: str, then: Callable[[], None] = lambda: None, **fields: Any
     ) -> "Future[Reply]":
         """Type a command; `then` follows if it is carried out."""
 
@@ -86,7 +86,7 @@ class Operator:
 
     def back_up(self) -> "Future[Reply]":
         runs, typed = self._world.backups.runs, self._world.clock.now
-        return self._order(ev.Verb.PLAN_START, BACK_UP, lambda: runs.started(typed))
+        return self._order(od.Verb.PLAN_START, BACK_UP, lambda: runs.started(typed))
 
     def back_up_until_answered(self) -> None:
         answer = self.back_up()
@@ -98,9 +98,9 @@ class Operator:
         self._world.clock.after(20.0, again)
 
     def stop(self, pick: int) -> None:
-        self._order(ev.Verb.PLAN_STOP, BACK_UP if pick % 4 else VERIFY)
+        self._order(od.Verb.PLAN_STOP, BACK_UP if pick % 4 else VERIFY)
 
-    def ordered(self, verb: ev.Verb, plan: str, answer: "Future[Reply]") -> None:
+    def ordered(self, verb: od.Verb, plan: str, answer: "Future[Reply]") -> None:
         """Follow the commands that suspend and resume a schedule, whichever part has sent them."""
         runs, starts = self._world.backups.runs, self._starts
 
@@ -108,9 +108,9 @@ class Operator:
             if told.result().outcome is Outcome.DONE:
                 runs.stopped = self._starts == starts
 
-        if verb in (ev.Verb.PLAN_STOP, ev.Verb.PLAN_INTERRUPT):
+        if verb in (od.Verb.PLAN_STOP, od.Verb.PLAN_INTERRUPT):
             self.suspended.add(plan)
-        if plan == BACK_UP and verb is ev.Verb.PLAN_STOP:
+        if plan == BACK_UP and verb is od.Verb.PLAN_STOP:
             answer.add_done_callback(stopped)
         elif plan == BACK_UP and verb in RESUMING:
             runs.stopped, self._starts = False, starts + 1
@@ -125,12 +125,12 @@ class Operator:
 
     def verify(self, pick: int) -> None:
         def one(backup: Backup, found: Found) -> None:
-            self._order(ev.Verb.BACKUP_VERIFY, backup.instance, backup=NAME, snapshot=backup.id)
+            self._order(od.Verb.BACKUP_VERIFY, backup.instance, backup=NAME, snapshot=backup.id)
 
         if pick % 3:
             self._with_backup(pick, one)
         else:
-            self._order(ev.Verb.PLAN_START, VERIFY)
+            self._order(od.Verb.PLAN_START, VERIFY)
 
     # -- restores -------------------------------------------------------------------------------
 
@@ -164,7 +164,7 @@ class Operator:
         if force:
             world.backups.stops.forced.add(backup.id)
         answer = self._order(
-            ev.Verb.POD_RESTORE,
+            od.Verb.POD_RESTORE,
             backup.id,
             partial(self._must_be_spared, backup.id),
             found=found,
@@ -221,7 +221,7 @@ class Operator:
             _, noun, *_, volume = failing.commands[0].split()
             if noun == "volumes" and volume not in self._tried:
                 self._tried.add(volume)
-                self._order(ev.Verb.VOLUMES_RESTORE, volume)
+                self._order(od.Verb.VOLUMES_RESTORE, volume)
             elif not self._restore_another(name):
                 world.gives_up = True
             return
@@ -245,7 +245,7 @@ class Operator:
             last = backup.instance if pick % 3 == 0 else ""
             fields = {"instance": backup.instance, "last": last, "found": found}
             then = partial(remove, backup, found, last)
-            self._order(ev.Verb.BACKUP_DELETE, backup.id, then, **fields)
+            self._order(od.Verb.BACKUP_DELETE, backup.id, then, **fields)
 
         def remove(backup: Backup, found: Found, last: str) -> None:
             if backup.stored.good and not last:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.encode import retired_from_json
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec
@@ -124,7 +124,7 @@ class Backups(Part):
 
     def ordered(self, verb, target, fields, answer) -> None:
         self.operator.ordered(verb, target, answer)
-        if verb is ev.Verb.PLAN_RESTART and fields["step"]:
+        if verb is od.Verb.PLAN_RESTART and fields["step"]:
             self.restores.restarted_steps.add(fields["step"])
 
     def storing(self, writes: Writes) -> None:

@@ -2,7 +2,7 @@
 
 import random
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH
 from holdfast.service.volume_kinds import LOCAL
@@ -28,7 +28,7 @@ def pod_convert(world: World, pick: int) -> None:
     name = chosen(world.pod_names(), pick)
     to = host_of(world, name) if pick % 7 == 6 else ""
     world.order(
-        ev.Verb.POD_MOVE, name, storage=world.conversions.wanted, to=to, **of_moves._limits(pick)
+        od.Verb.POD_MOVE, name, storage=world.conversions.wanted, to=to, **of_moves._limits(pick)
     )
 
 
@@ -42,26 +42,26 @@ def convert(world: World, pick: int) -> None:
 
 def stop_and_convert(world: World, pick: int) -> None:
     if host := host_of(world, chosen(world.pod_names(), pick)):
-        world.order(ev.Verb.MAINTENANCE_START, host)
+        world.order(od.Verb.MAINTENANCE_START, host)
         world.clock.after(10.0, lambda: world.is_healed or convert(world, pick))
 
 
-def _of_image(verb: ev.Verb, code: CauseCode) -> of_storage.Switch:
+def _of_image(verb: od.Verb, code: CauseCode) -> of_storage.Switch:
     def fault(world: World, pick: int) -> None:
         volumes = world.newest.view.replicas.volumes.values()
         ids = sorted(v.id for v in volumes if v.left is not None and v.left.reason.code is code)
         if id_ := chosen(ids, pick):
-            more = {"force": pick % 2 == 1} if verb is ev.Verb.VOLUMES_RESTORE else {}
+            more = {"force": pick % 2 == 1} if verb is od.Verb.VOLUMES_RESTORE else {}
             world.order(verb, id_, **more)
 
     return fault
 
 
 ORDERS = of_storage._named(other_storage, pod_convert, convert, stop_and_convert) | {
-    "return_to_image": _of_image(ev.Verb.VOLUMES_RESTORE, CauseCode.MOVED),
-    "destroy_image": _of_image(ev.Verb.VOLUMES_DESTROY, CauseCode.MOVED),
-    "restore_half_image": _of_image(ev.Verb.VOLUMES_RESTORE, CauseCode.HALF_COPY),
-    "destroy_half_image": _of_image(ev.Verb.VOLUMES_DESTROY, CauseCode.HALF_COPY),
+    "return_to_image": _of_image(od.Verb.VOLUMES_RESTORE, CauseCode.MOVED),
+    "destroy_image": _of_image(od.Verb.VOLUMES_DESTROY, CauseCode.MOVED),
+    "restore_half_image": _of_image(od.Verb.VOLUMES_RESTORE, CauseCode.HALF_COPY),
+    "destroy_half_image": _of_image(od.Verb.VOLUMES_DESTROY, CauseCode.HALF_COPY),
 }
 OF_AGENTS = ("power_lost", "frozen", "cut_from_storage", "no_driver", "attach_stalls")
 OF_STORAGE = (

@@ -1,6 +1,6 @@
 """Instances change between local and replicated volumes. It needs `Moves` and `Storage`."""
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.moves import ENDED, MovePhase
 from holdfast.service.volume_kinds import LOCAL, storages_of
 from tests.simulation.part import Part
@@ -53,7 +53,7 @@ class Conversions(Part):
         storage = LOCAL if pod.replicated else STORAGE
         self.ask_for(storage)
         self.clock.run_until(self.clock.now + 10.0)
-        answer, last = self.world.order(ev.Verb.POD_MOVE, "db-0", storage=storage), None
+        answer, last = self.world.order(od.Verb.POD_MOVE, "db-0", storage=storage), None
 
         def ended() -> bool:
             nonlocal last

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.replicated import runner
 from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -30,7 +30,7 @@ def converting():
     wait(world, 35)
     world.conversions.ask_for(STORAGE)
     wait(world, 5)
-    world.order(ev.Verb.POD_MOVE, "db-0", storage=STORAGE)
+    world.order(od.Verb.POD_MOVE, "db-0", storage=STORAGE)
     return world
 
 
@@ -71,7 +71,7 @@ def test_a_converted_instance_that_is_down_waits_until_a_volume_is_named():
     rebuilt(world, stopped=True)
     assert serving(world) == []
     assert f"`holdfast volumes restore {image}`" in world.newest.view.explanations["db-0"].reason
-    world.order(ev.Verb.VOLUMES_RESTORE, image)
+    world.order(od.Verb.VOLUMES_RESTORE, image)
     wait(world, 90)
     assert serving(world) == [False]
 
@@ -83,7 +83,7 @@ def before_the_way_back():
     wait(world, 35)
     world.conversions.ask_for(OTHER)
     wait(world, 5)
-    world.order(ev.Verb.POD_MOVE, "db-0", storage=OTHER)
+    world.order(od.Verb.POD_MOVE, "db-0", storage=OTHER)
     wait(world, 90)
     world.conversions.ask_for(STORAGE)
     wait(world, 30)
@@ -122,8 +122,8 @@ def test_a_half_copy_is_kept_and_not_started_on(stopped):
         reason = world.newest.view.explanations["db-0"].reason
         assert source.id in reason
         assert copy.id not in reason
-        world.order(ev.Verb.VOLUMES_RESTORE, source.id)
-    world.order(ev.Verb.PLAN_CONTINUE, "deploy")  # db-0 was launched with the former svc.yml
+        world.order(od.Verb.VOLUMES_RESTORE, source.id)
+    world.order(od.Verb.PLAN_CONTINUE, "deploy")  # db-0 was launched with the former svc.yml
     _end_executors(world)
     wait(world, 90)
     assert serving(world) == [True]

@@ -7,7 +7,7 @@ import random
 from dataclasses import replace
 from functools import partial
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.drills import Phase
 from tests.simulation import faults
 from tests.simulation.faults import Fault
@@ -24,7 +24,7 @@ def run_drill(name, service, pick, deadline=None):
     deadline = deadline or service.clock.now + PATIENCE_SECONDS
     named = () if pick % 2 else tuple(service.pod_names())
     instance = chosen(service.pod_names(), pick // 5) if pick % 5 == 4 else ""
-    answer = service.order(ev.Verb.DRILL_RUN, name, only_copy=named, instance=instance)
+    answer = service.order(od.Verb.DRILL_RUN, name, only_copy=named, instance=instance)
 
     def again(told=None):
         body = told.result().body if told else {"obstacle": "not-now"}
@@ -37,11 +37,11 @@ def run_drill(name, service, pick, deadline=None):
 
 def drill_stop(service, pick):
     service.drills.site.judge.disturb(for_good=False)
-    service.order(ev.Verb.DRILL_STOP, "")
+    service.order(od.Verb.DRILL_STOP, "")
 
 
 def drill_dismiss(service, pick):
-    service.order(ev.Verb.DRILL_DISMISS, "")
+    service.order(od.Verb.DRILL_DISMISS, "")
 
 
 def drills_off(service, pick):
@@ -78,11 +78,11 @@ def _others(service):
 
 
 def restart_other(service, pick):
-    service.order(ev.Verb.POD_RESTART, chosen(_others(service), pick) or service.pod_names()[0])
+    service.order(od.Verb.POD_RESTART, chosen(_others(service), pick) or service.pod_names()[0])
 
 
 def pause_last(service, pick):
-    service.order(ev.Verb.POD_PAUSE, service.pod_names()[-1])
+    service.order(od.Verb.POD_PAUSE, service.pod_names()[-1])
 
 
 def leader_crashes(service, pick):

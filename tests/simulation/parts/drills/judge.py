@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.codes import INFO
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.records.drills import DRILL_RUN, DRILLS, Check, DrillRun, Phase, Result
@@ -116,7 +117,7 @@ class DrillJudge:
 
     def decided(self, framework, events, effects) -> None:
         """A core has taken a step. Nothing of it is stored yet."""
-        orders = {each.id: each for each in events if isinstance(each, ev.RunDrill)}
+        orders = {each.id: each for each in events if isinstance(each, od.RunDrill)}
         for event in (each for each in events if isinstance(each, ev.DrillReported)):
             heard = self._heard.setdefault((id(framework), event.report.drill), {})
             for number, job in event.report.jobs.items():

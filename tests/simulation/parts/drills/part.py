@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.drill_site import DrillSite
 from holdfast.core.records.drills import open_failures
 from holdfast.core.roles.election import Answer
@@ -177,9 +178,9 @@ class Drills(Part):
         """The operator ends a watch and the schedule, and takes note of failed drills."""
         view = self.world.newest.view
         if view.drill is not None and view.drill.name == "watch" and view.drill.phase == "fault":
-            self.world.order(ev.Verb.DRILL_STOP, "")
+            self.world.order(od.Verb.DRILL_STOP, "")
         if open_failures(view.drills):
-            self.world.order(ev.Verb.DRILL_DISMISS, "")
+            self.world.order(od.Verb.DRILL_DISMISS, "")
         if self._is_scheduled() and self.world.newest.alive:
             self.change(hours="")
         if not self.world.leaders:

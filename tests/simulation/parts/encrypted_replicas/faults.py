@@ -3,7 +3,7 @@
 import random
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.service.model import EncryptionSpec, ServiceSpec
 from tests.simulation.faults import Fault
 from tests.simulation.parts.encryption import faults as of_local
@@ -59,7 +59,7 @@ def shred(world, pick: int) -> None:
 
 def new_key(world, pick: int) -> None:
     world.order(
-        ev.Verb.POD_MOVE,
+        od.Verb.POD_MOVE,
         chosen(world.pod_names(), pick),
         storage=world.conversions.wanted,
         force=True,

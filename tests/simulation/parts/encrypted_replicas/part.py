@@ -1,6 +1,6 @@
 """Replicated volumes are encrypted, and the local ones beside them. It needs `Storage`."""
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.codes import Code
 from holdfast.core.errors import Outcome
 from tests.simulation.parts.encrypted_replicas.agent import Encrypting
@@ -50,7 +50,7 @@ class EncryptedReplicas(Keys):
             elif "has the same key" in str(result.body):
                 self.seen.add("the key of a clone is kept")
 
-        if (answer := self.world.order(ev.Verb.VOLUMES_DESTROY, id_, shred=True)) is not None:
+        if (answer := self.world.order(od.Verb.VOLUMES_DESTROY, id_, shred=True)) is not None:
             answer.add_done_callback(answered)
         if volume.left is None and not was_named and not self.world.newest.ledger.moves:
             self.judge.ordered.discard(id_)  # that order names nothing that may go

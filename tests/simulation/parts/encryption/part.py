@@ -3,7 +3,7 @@
 import random
 from types import MappingProxyType
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.codes import Code
 from holdfast.core.errors import Outcome
 from holdfast.core.instances.encryption import EncryptionState, state_of
@@ -75,7 +75,7 @@ class Encryption(Keys):
                 self._judge_shredded()
 
         in_use = volume in self.world.newest.ledger.index.volumes
-        if (answer := self.world.order(ev.Verb.VOLUMES_DESTROY, volume, shred=True)) is not None:
+        if (answer := self.world.order(od.Verb.VOLUMES_DESTROY, volume, shred=True)) is not None:
             answer.add_done_callback(answered)
         if in_use and not self.world.newest.ledger.moves:  # that order names nothing that may go
             self.judge.ordered.discard(volume)

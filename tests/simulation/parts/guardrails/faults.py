@@ -6,7 +6,7 @@ from functools import partial
 from types import SimpleNamespace
 
 from holdfast.backup.records import keep_copies
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.choice import first_sources
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
@@ -35,13 +35,13 @@ def _rules_in_force(world):
 
 def move_out(world, pick):
     to = f"host-{chosen(sorted(OUTSIDE), pick)}"
-    world.order(ev.Verb.POD_MOVE, chosen(world.pod_names(), pick // 3), to=to, force=True)
+    world.order(od.Verb.POD_MOVE, chosen(world.pod_names(), pick // 3), to=to, force=True)
 
 
 def return_to_retired(world, pick):
     held = (left.reservation for left in world.newest.view.retired.values())
     if id_ := chosen(sorted(volume.id for each in held for volume in each.volumes), pick):
-        world.order(ev.Verb.VOLUMES_RESTORE, id_, force=True)
+        world.order(od.Verb.VOLUMES_RESTORE, id_, force=True)
 
 
 def weaker_class(world, pick):
@@ -74,7 +74,7 @@ def rebalance(world, pick):
             world.guardrails.regions.violate(
                 f"rebalance proposes to move {move.pod} to {move.target}"
             )
-        world.order(ev.Verb.POD_MOVE, move.pod, to=move.target)
+        world.order(od.Verb.POD_MOVE, move.pod, to=move.target)
 
 
 def archive_records(world, pick):

@@ -4,6 +4,7 @@ from math import inf
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.roles.election import Answer
 from holdfast.core.roles.leaders import listening_tasks
 from tests.simulation.faults import host_of
@@ -55,7 +56,7 @@ class AskingScheduler(Scheduler):
 
     def _note_offers(self, batch) -> None:
         super()._note_offers(batch)
-        self.has_ordered = sum(isinstance(event, ev.Command) for event in batch) > 1
+        self.has_ordered = sum(isinstance(event, od.Command) for event in batch) > 1
 
     def _ask(self, question: ef.Question) -> None:
         if not isinstance(question, ef.RunSwitchover):

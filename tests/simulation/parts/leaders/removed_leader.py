@@ -3,7 +3,7 @@
 Any other dispute must end by itself.
 """
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from tests.simulation.machine import Task
 from tests.simulation.parts.leaders.services import ENDPOINT
 
@@ -16,4 +16,4 @@ def missing(world) -> list[str]:
 
 def name_successor(world, leader: Task | None) -> None:
     if leader and missing(world) and leader.pod in world.newest.view.roles[ENDPOINT].withheld:
-        world.order(ev.Verb.ENDPOINT_LEADER, ENDPOINT, instance=leader.pod)
+        world.order(od.Verb.ENDPOINT_LEADER, ENDPOINT, instance=leader.pod)

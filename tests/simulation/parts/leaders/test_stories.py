@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from tests.sampling import sample
 from tests.simulation import faults
 from tests.simulation.parts.leaders import services

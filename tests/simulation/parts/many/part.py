@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.service.hosted import Hosted
 from tests.simulation.part import Part
 from tests.simulation.parts.many.judge import TenantsJudge
@@ -17,7 +17,7 @@ class HostingScheduler(Scheduler):
         """The world's own service is added before anything can fail."""
         super().__init__(world, name, start)
         if not world.schedulers:
-            self.order(ev.DefineService("add", Hosted(world.spec.name, "", {}, {}), world.spec))
+            self.order(od.DefineService("add", Hosted(world.spec.name, "", {}, {}), world.spec))
             world.schedulers.append(self)  # the judges of the records ask for it
             self._cycle()
             self.engine.finish()

@@ -7,6 +7,7 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.view import View
@@ -46,8 +47,8 @@ class Share:
     def post(self, event: ev.Event) -> None:
         self._scheduler.post(event)
 
-    def order(self, order: ev.Command | ev.DefineService) -> "Future[ef.Reply]":
-        if isinstance(order, ev.Command):
+    def order(self, order: od.Command | od.DefineService) -> "Future[ef.Reply]":
+        if isinstance(order, od.Command):
             order = replace(order, id=f"{self._name} {order.id}", service=self._name)
         return self._scheduler.order(order)
 
@@ -94,7 +95,7 @@ class Tenant(World):
         if self._scheduler.alive and not self.uninstalling:
             self._orders += 1
             self.log(f"operator: host {self.name} as version {self._updates}")
-            order = ev.DefineService(f"{self.name} host-{self._orders}", self._hosted, self.target)
+            order = od.DefineService(f"{self.name} host-{self._orders}", self._hosted, self.target)
             self._answered.append(self._scheduler.order(order))
 
     def update(self, pick: int) -> None:
@@ -115,7 +116,7 @@ class Tenant(World):
             if not self.uninstalling:
                 self.uninstalled_at = self.clock.now
             self.judge.uninstalling = self.uninstalling = True
-            self.order(ev.Verb.UNINSTALL, self.name)
+            self.order(od.Verb.UNINSTALL, self.name)
 
     @property
     def _was_hosted(self) -> bool:

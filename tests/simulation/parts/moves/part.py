@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.records.moves import ENDED, Move, MovePhase
 from holdfast.service.model import VolumeKind
@@ -100,7 +100,7 @@ class Moves(Part):
                 self.pauses.stopped(name)
 
     def ordered(self, verb, target, fields, answer) -> None:
-        if verb is ev.Verb.VOLUMES_RESTORE and (named := self._returning(target)):
+        if verb is od.Verb.VOLUMES_RESTORE and (named := self._returning(target)):
             self.old_records = {}  # they have both volumes, and nothing in Mesos shows this order
             for content in named:
                 content.named = True
@@ -144,7 +144,7 @@ class Moves(Part):
                     self.seen.add("a doubted half copy")
                     self.judge.counts["doubted"] += 1
                     self.judge.ordered.update(volume.id for volume in move.target.volumes)
-                    self.world.order(ev.Verb.VOLUMES_DESTROY, move.target.volumes[0].id)
+                    self.world.order(od.Verb.VOLUMES_DESTROY, move.target.volumes[0].id)
 
     def prove(self) -> None:
         """CALM: without a fault a move succeeds, if there is an agent that the rules allow."""
@@ -157,7 +157,7 @@ class Moves(Part):
             return
         name = names[self.world.seed // 4 % len(names)]
         self.log("-- a move without faults --")
-        scheduler, answer = self.world.newest, self.world.order(ev.Verb.POD_MOVE, name)
+        scheduler, answer = self.world.newest, self.world.order(od.Verb.POD_MOVE, name)
 
         def ended() -> bool:
             move = self.judge.moves.get(name)

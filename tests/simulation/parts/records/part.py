@@ -8,7 +8,7 @@ from collections import ChainMap
 from collections.abc import Mapping
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.rebuild import decisions, older_copy
@@ -101,7 +101,7 @@ class Rebuilds(Part):
                 self._rules -= {"WRITES", "TWO"}
 
     def ordered(self, verb, target, fields, answer) -> None:
-        if verb is ev.Verb.VOLUMES_RESTORE:
+        if verb is od.Verb.VOLUMES_RESTORE:
             self.removed.pop(target, None)
             self._has_returned = True
             for left in self.world.newest.view.retired.values():
@@ -183,7 +183,7 @@ class Rebuilds(Part):
         """The operator checks svc.yml, and resumes the deployment if it is the right one."""
         if self.world.target.pods[0].tasks[0].env.get(VERSION) != WRONG:
             for service in self.world.services:
-                service.order(ev.Verb.PLAN_CONTINUE, "deploy")
+                service.order(od.Verb.PLAN_CONTINUE, "deploy")
 
     def copy_records(self) -> None:
         if self.world.newest.alive and self.world.newest.ledger.framework_id:

@@ -7,7 +7,7 @@ from holdfast.agent.ceph.rules import manage
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.claim import RESTORES, decode, image_name
 from holdfast.agent.ceph.rules.fence import change_claim
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
@@ -70,14 +70,14 @@ def run_lost_midway(world: World, midway: Midway) -> None:
     if f"`holdfast volumes restore {former}`" not in told:
         judge.violate("GUESS", f"db-0 waits, and does not name {former}: {told}")
     judge.undecided.clear()
-    world.order(ev.Verb.VOLUMES_RESTORE, former)
+    world.order(od.Verb.VOLUMES_RESTORE, former)
     _await_all(world)
 
 
 def replacement(world: World) -> str:
     """The new volume exists, and was never mounted."""
     former, known = world.newest.view.pods["db-0"].replicated[0], set(world.storage.cluster.claims)
-    world.order(ev.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True)
+    world.order(od.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True)
 
     def is_created() -> bool:
         claims = world.storage.cluster.claims
@@ -91,7 +91,7 @@ def forget(world: World) -> str:
     """The pool takes no new volume, and the former one is forgotten."""
     world.storage.cluster.troubles[Trouble.UNFIT] = world.clock.now + 150.0
     former = replacement(world)
-    world.order(ev.Verb.VOLUMES_FORGET, former)
+    world.order(od.Verb.VOLUMES_FORGET, former)
     world.clock.run_until(world.clock.now + 30.0)
     return former
 

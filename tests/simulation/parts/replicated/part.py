@@ -5,7 +5,7 @@ from typing import Any
 
 from holdfast.agent.ceph.rules.claim import Claim, decode, image_name
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.recovery.proposal import FAIL_OVER
@@ -99,20 +99,20 @@ class Storage(Part):
     def ordered(self, verb, target, fields, answer) -> None:
         judge, now = self.judge, self.clock.now
         named = [*fields.get("empty", ())]
-        if verb is ev.Verb.VOLUMES_RESTORE and (owner := self.owner(target)):
+        if verb is od.Verb.VOLUMES_RESTORE and (owner := self.owner(target)):
             named.append(owner)
             answer.add_done_callback(lambda told: self._given_back(target, told.result()))
-        if verb is ev.Verb.VOLUMES_FORGET and self._blocks_a_start(target):
+        if verb is od.Verb.VOLUMES_FORGET and self._blocks_a_start(target):
             judge.give_up(target)
         for name in named:
             judge.named[name] = now
         seen = (each for each in fields.get("seen", ()) if each.startswith(FAIL_OVER))
         failing = [each.removeprefix(f"{FAIL_OVER} ") for each in seen]
-        for name in [target] if verb is ev.Verb.POD_FAILOVER else failing:
+        for name in [target] if verb is od.Verb.POD_FAILOVER else failing:
             judge.failovers.ordered[name] = now
             if fields.get("force"):
                 judge.plans.overruled.add(name)
-        if verb is ev.Verb.PLAN_RESTART and fields["step"]:
+        if verb is od.Verb.PLAN_RESTART and fields["step"]:
             judge.run_again.add(fields["step"].partition(":")[0])
 
     def _blocks_a_start(self, id_: str) -> bool:
@@ -155,9 +155,9 @@ class Storage(Part):
             if id_ not in self.damaged and not self._lacks_its_source(id_):
                 continue
             if volume.left is None:
-                self.world.order(ev.Verb.POD_REPLACE, volume.pod, empty=(volume.pod,), force=True)
+                self.world.order(od.Verb.POD_REPLACE, volume.pod, empty=(volume.pod,), force=True)
             elif not volume.destroy and not volume.foreign:
-                self.world.order(ev.Verb.VOLUMES_FORGET, id_)
+                self.world.order(od.Verb.VOLUMES_FORGET, id_)
         used = {id_ for pod in view.pods.values() for id_ in pod.replicated}
         for id_, (_, image) in sorted(view.replicas.foreign().items()):
             name = image.claim.owner.pod
@@ -165,14 +165,14 @@ class Storage(Part):
             if f"volumes restore {id_}` continues" in told and self._has_later_twin(image.claim):
                 self.judge.violate("LATEST", f"{name} is to continue with {id_}, an older volume")
             if f"volumes forget {id_}" in told and (self.world.seed % 2 or not image.usable):
-                self.world.order(ev.Verb.VOLUMES_FORGET, id_)
+                self.world.order(od.Verb.VOLUMES_FORGET, id_)
             elif f"volumes restore {id_}" in told or id_ in used:
-                self.world.order(ev.Verb.VOLUMES_RESTORE, id_, force=True)
+                self.world.order(od.Verb.VOLUMES_RESTORE, id_, force=True)
         for name, pod in sorted(view.pods.items()):
             if any(
                 id_ in self.damaged and id_ not in view.replicas.volumes for id_ in pod.replicated
             ):
-                self.world.order(ev.Verb.POD_REPLACE, name, empty=(name,), force=True)
+                self.world.order(od.Verb.POD_REPLACE, name, empty=(name,), force=True)
 
     def _has_later_twin(self, claim: Claim) -> bool:
         images = (image for _, image in self.world.newest.view.replicas.foreign().values())
@@ -189,7 +189,7 @@ class Storage(Part):
         for name in self.names():
             pod = self.world.newest.view.pods.get(name)
             if pod and pod.replicated and pod.reservation and pod.reservation.agent_id not in here:
-                self.world.order(ev.Verb.POD_FAILOVER, name)
+                self.world.order(od.Verb.POD_FAILOVER, name)
 
     def missing(self) -> Iterator[str]:
         """Yield what the storage does not have as it was asked for."""

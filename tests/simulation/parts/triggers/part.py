@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from tests.simulation.agent import Agent
 from tests.simulation.part import Part
@@ -56,12 +56,12 @@ class Triggers(Part):
     def ordered(self, verb, target, fields, answer):
         if target not in PLANS:
             return
-        if verb is ev.Verb.PLAN_FORCE_COMPLETE:
+        if verb is od.Verb.PLAN_FORCE_COMPLETE:
             self.judge.force(target)
-        elif verb is ev.Verb.PLAN_CONTINUE and fields["phase"] is None:
+        elif verb is od.Verb.PLAN_CONTINUE and fields["phase"] is None:
             self._words[target] += 1
             self.judge.paused.discard(target)
-        elif verb is ev.Verb.PLAN_INTERRUPT and fields["phase"] is None:
+        elif verb is od.Verb.PLAN_INTERRUPT and fields["phase"] is None:
             answer.add_done_callback(partial(self._paused, target, self._words[target]))
 
     def _paused(self, plan, words, answer):
@@ -75,7 +75,7 @@ class Triggers(Part):
     def let_go(self):
         for name, record in self.world.newest.view.triggers.items():
             if record.suspended is not None:
-                self.world.order(ev.Verb.PLAN_CONTINUE, name)
+                self.world.order(od.Verb.PLAN_CONTINUE, name)
 
     def prove(self):
         """All work that is owed gets done. Then the schedule becomes rare, and all is silent."""

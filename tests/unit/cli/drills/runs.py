@@ -4,7 +4,7 @@ from concurrent.futures import Future
 from dataclasses import replace
 
 from holdfast.api.routes.drill_bodies import run_body
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.drills.prospect import prospect
 from holdfast.core.records.drill_site import DrillSite
 from holdfast.core.records.drills import (
@@ -135,11 +135,11 @@ class Playing(Source):
 
     @property
     def begun(self):
-        return [each.target for each in self.commands if isinstance(each, ev.RunDrill)]
+        return [each.target for each in self.commands if isinstance(each, od.RunDrill)]
 
     def _reply(self, command):
         future, runs = Future(), self.view.drills
-        if isinstance(command, ev.RunDrill):
+        if isinstance(command, od.RunDrill):
             if obstacles := prospect({"": self.view}, "", command).obstacles:
                 refusal = {"message": obstacles[0].text, "obstacle": obstacles[0].kind}
                 future.set_result(reply_with(409, refusal))
@@ -147,7 +147,7 @@ class Playing(Source):
             self.count += 1
             make = self.endings.pop(0) if self.endings else passed
             runs = (*runs, make(command.target, self.count))[-KEPT_RUNS:]
-        elif isinstance(command, ev.StopDrill):
+        elif isinstance(command, od.StopDrill):
             runs = (*runs[:-1], stopped(runs[-1].name, self.count, "on the order of ann"))
         self.view = replace(self.view, drills=runs)
         if self.loses_answers:

@@ -16,7 +16,7 @@ from pydantic import TypeAdapter
 from holdfast.api.answers import as_json
 from holdfast.api.routes.drill_bodies import DrillRunBody
 from holdfast.api.routes.drills import DrillsBody
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.service.model import DrillSchedule, EndpointSpec
 from holdfast_cli import polling
 from holdfast_cli.drills import client
@@ -73,7 +73,7 @@ def test_without_really_nothing_is_ordered(drill, source):
 
 def test_one_drill_is_followed_to_its_verdict(drill, source):
     done = drill("run freeze-task --really --instance etcd-1 --for 1m --only-copy etcd-1")
-    assert source.commands == [ev.RunDrill("freeze-task", "etcd-1", 60, ("etcd-1",))]
+    assert source.commands == [od.RunDrill("freeze-task", "etcd-1", 60, ("etcd-1",))]
     assert done.exit_code == 0
     for words in (
         "6.5 s  noticed",
@@ -183,7 +183,7 @@ def test_a_signal_stops_the_drill_and_the_report_is_written(drill, source, monke
     source.endings = [running]
     monkeypatch.setattr(polling, "sleep", signalled)
     done = drill("run --all --really --json")
-    assert (done.exit_code, source.commands[1:]) == (1, [ev.StopDrill("")])
+    assert (done.exit_code, source.commands[1:]) == (1, [od.StopDrill("")])
     assert [run["result"] for run in json.loads(done.stdout)["runs"]] == ["stopped"]
 
 
@@ -191,7 +191,7 @@ def test_the_timeout_stops_the_drill(drill, source, monkeypatch):
     source.endings = [running]
     monkeypatch.setattr("holdfast_cli.drills.series.monotonic", lambda: 1e12 * len(source.begun))
     done = drill("run kill-task --really --timeout 1h")
-    assert (done.exit_code, source.commands[1:]) == (10, [ev.StopDrill("")])
+    assert (done.exit_code, source.commands[1:]) == (10, [od.StopDrill("")])
 
 
 def test_the_answers_have_the_documented_shapes(source, url):

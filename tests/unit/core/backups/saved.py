@@ -2,7 +2,7 @@
 
 from holdfast.agent.backup.rules.contents import Stored
 from holdfast.agent.backup.rules.manifest import COMMAND, Manifest, SavedVolume
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.mesos.room import Room
 from holdfast.service.instance_names import type_and_index
@@ -59,4 +59,4 @@ def restore_backup(world, *backups, **options):
     """The HTTP status of the restore of the first of the backups. It is forced, unless told."""
     backups = backups or (saved(),)
     given = {"found": listed(*backups), "room": room_of(world), "force": True, **options}
-    return world.order(ev.Verb.POD_RESTORE, backups[0].id, **given)
+    return world.order(od.Verb.POD_RESTORE, backups[0].id, **given)

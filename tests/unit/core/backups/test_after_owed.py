@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.instances import of_instances
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
@@ -16,7 +17,7 @@ MEMORY = "Memory limit exceeded: Requested: 416MB Maximum Used: 416MB"
 
 def backing_up(keys="before: lock, after: unlock"):
     world = deployed(service(keys, count=1))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
     return world
 

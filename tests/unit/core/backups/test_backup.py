@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.plan import Status
@@ -58,7 +58,7 @@ def restore(world: World) -> int:
 def test_a_backup_runs_beside_the_server_each_time_it_is_ordered(world: World) -> None:
     for _ in range(2):
         server = world.task("db-0", "server")
-        assert world.order(ev.Verb.PLAN_START, "backup-nightly") == 200
+        assert world.order(od.Verb.PLAN_START, "backup-nightly") == 200
         world.settle()
         assert world.status("backup-nightly") is Status.COMPLETE
         assert world.task("db-0", "server") == server
@@ -67,7 +67,7 @@ def test_a_backup_runs_beside_the_server_each_time_it_is_ordered(world: World) -
 
 def test_a_restored_instance_has_its_data_before_it_serves(world: World) -> None:
     (before,) = world.volumes("db-0")
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.settle()
     world.forget()
     assert restore(world) == 200
@@ -93,7 +93,7 @@ def test_the_point_in_time_is_told_to_restore_and_to_nobody_else(world: World) -
     world.end("db-0-backup-nightly", TaskState.FINISHED)
     world.settle(20)
     assert "RESTORE_TIME" not in world.environment("db-0-server")
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
     assert "RESTORE_TIME" not in world.environment("db-0-backup-nightly")
 
@@ -113,7 +113,7 @@ def test_a_restored_instance_can_return_to_its_former_volume(world: World) -> No
     world.behaviour["nightly"] = FAILS
     restore(world)
     world.settle(20)
-    assert world.order(ev.Verb.VOLUMES_RESTORE, before.id) == 200
+    assert world.order(od.Verb.VOLUMES_RESTORE, before.id) == 200
     world.settle(20)
     assert world.volumes("db-0") == (before,)
     assert world.running() == {"db-0-server"}
@@ -134,14 +134,14 @@ def test_another_command_restarts_nothing_and_counts_from_the_next_backup(world:
     world.settle()
     assert world.status() is Status.COMPLETE
     assert world.names_launched() == []
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
     command = world.launch_of("db-0-backup-nightly").command
     assert work_of(command).commands.command == "dump --all ${SQL_PORT:?}"
 
 
 def test_its_commands_know_the_ports_of_the_server(world: World) -> None:
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
     port = world.environment("db-0-server")["SQL_PORT"]
     assert world.environment("db-0-backup-nightly")["SQL_PORT"] == port
@@ -176,7 +176,7 @@ def test_a_backup_starts_at_its_time_each_day(world: World) -> None:
 
 def test_a_time_without_a_scheduler_is_made_up_for_once(world: World) -> None:
     world.start(model(DAILY))
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.settle()
     assert starts(world) == 1
     world.now += 5 * DAY
@@ -210,7 +210,7 @@ def test_a_service_that_runs_gets_backups_by_a_restart_on_its_volume() -> None:
     assert world.status() is Status.COMPLETE
     assert world.names_launched() == ["db-0-server"]
     assert world.volumes("db-0") == before
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.settle()
     assert world.status("backup-nightly") is Status.COMPLETE
 
@@ -221,7 +221,7 @@ def test_one_that_is_replaced_while_it_is_restored_is_restored_elsewhere(world: 
     world.settle(5)
     world.behaviour["nightly"] = ENDS
     world.forget()
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 200
     world.settle(30)
     assert world.names_launched() == ["db-0-backup-nightly", "db-0-server"]
     assert world.status("recovery") is Status.COMPLETE
@@ -231,7 +231,7 @@ def test_a_backup_ordered_during_a_restore_waits_for_its_end(world: World) -> No
     world.behaviour["nightly"] = RUNS
     restore(world)
     world.until(lambda: "db-0-backup-nightly" in world.running())
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.settle()
     assert world.names_launched() == ["db-0-backup-nightly"]
     world.behaviour["nightly"] = ENDS
@@ -244,7 +244,7 @@ def test_an_order_to_deploy_again_does_not_get_in_the_way_of_a_restore(world: Wo
     world.behaviour["nightly"] = FAILS
     restore(world)
     world.settle(5)
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy") == 200
+    assert world.order(od.Verb.PLAN_RESTART, "deploy") == 200
     world.behaviour["nightly"] = ENDS
     world.forget()
     world.settle(40)
@@ -257,7 +257,7 @@ def test_python_and_tar_are_found_whatever_path_the_service_sets():
     world = World(model(SVC_YML.replace("cmd: serve", own)), 1)
     world.behaviour["format"] = ENDS
     world.until(lambda: world.status() is Status.COMPLETE)
-    world.step(ev.StartPlan("backup-nightly"))
+    world.step(od.StartPlan("backup-nightly"))
     world.until(lambda: "db-0-backup-nightly" in world.names_launched())
     path = world.launch_of("db-0-backup-nightly").environment["PATH"]
     assert path == "/opt/db/bin:/bin:/usr/local/bin:/usr/bin"

@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.checks import LIMIT_SECONDS, VALID_SECONDS, Verdict
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.pods import BackupSource
@@ -93,7 +93,7 @@ def test_it_runs_also_while_the_server_crashes(world):
 
 
 def test_it_waits_for_a_backup_and_does_not_end_it(world):
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: TASK in world.running())
     ask(world)
     world.settle(3)

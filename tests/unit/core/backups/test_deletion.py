@@ -9,6 +9,7 @@ from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.backup.listing import RECENT_SECONDS
 from holdfast.backup.restic import REMOVE_SECONDS
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.deletion import DELETING_SECONDS
 from holdfast.core.backups.repositories import emptied, gone, with_vanished
 from holdfast.core.records.catalog import Found, Place, Unread
@@ -45,7 +46,7 @@ def made(id_, at, instance="db-0", volume=None, shared=False, **stored):
 
 
 def delete(world, found, last=""):
-    return world.order(ev.Verb.BACKUP_DELETE, ID, instance="db-0", last=last, found=found)
+    return world.order(od.Verb.BACKUP_DELETE, ID, instance="db-0", last=last, found=found)
 
 
 @pytest.mark.parametrize(
@@ -96,7 +97,7 @@ def test_an_incomplete_backup_goes_unless_it_may_be_in_the_making(world):
     assert delete(world, found) == 200
 
     world.behaviour = {"nightly": RUNS}
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
 
     assert delete(world, found) == 409
@@ -136,7 +137,7 @@ def test_backups_that_the_records_know_and_no_repository_has_are_missed():
 def test_a_last_backup_that_is_gone_is_named_unless_an_operator_deleted_it():
     world = tasks.deployed(tasks.service(count=1))
     for id_ in ("11111111", ID):
-        world.order(ev.Verb.PLAN_START, tasks.PLAN)
+        world.order(od.Verb.PLAN_START, tasks.PLAN)
         tasks.succeed(world, 0, id_)
         world.settle(2)
     older, last = saved("11111111", run=1), saved(ID, run=2, at=2e9)
@@ -174,7 +175,7 @@ def test_a_backup_that_is_being_deleted_is_neither_restored_nor_tested(force, by
     world.settle(5)
     assert restore_backup(world, saved(ID), force=force) == 409
     assert f"backup {ID} is being deleted" in world.answer
-    assert world.order(ev.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot=ID) == 409
+    assert world.order(od.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot=ID) == 409
     assert f"backup {ID} is being deleted" in world.answer
     assert world.settle(2).killed == []
 
@@ -183,7 +184,7 @@ def test_a_deletion_counts_while_it_can_last_also_if_a_second_one_fails():
     world = tasks.deployed(tasks.service(count=1))
     for _ in range(2):
         assert delete(world, listed(saved(ID)), last="db-0") == 200
-    world.order(ev.Verb.BACKUP_DELETE, ID, failure="locked")
+    world.order(od.Verb.BACKUP_DELETE, ID, failure="locked")
     world.now += REMOVE_SECONDS + RECENT_SECONDS
     assert restore_backup(world.settle(2), saved(ID)) == 409
     assert "If that still has it in 3 min" in world.answer
@@ -203,7 +204,7 @@ def test_a_backup_that_is_there_after_a_deletion_can_be_restored(why, by_former_
     last, status = ("", 409) if why == "refused" else ("db-0", 200)
     assert delete(world, listed(saved(ID)), last) == status
     if why == "it failed":
-        world.order(ev.Verb.BACKUP_DELETE, ID, failure="locked")
+        world.order(od.Verb.BACKUP_DELETE, ID, failure="locked")
     if why == "it is long ago":
         world.now += DELETING_SECONDS
     if by_former_leader:

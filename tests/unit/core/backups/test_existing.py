@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.existing import seen_in
 from holdfast.core.backups.faults import last_made
 from holdfast.core.launch.backup_facts import backup_facts
@@ -15,7 +16,7 @@ from tests.unit.core.backups.tasks import DAY, PLAN, deployed, service, started,
 
 def back_up(world, run):
     """Return the backup, made by an agent whose clock is behind."""
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     succeed(world, 0, f"{run:08}")
     world.settle(2)
     return saved(f"{run:08}", run=run, at=record(world).made["db-0"] - 0.5)
@@ -86,12 +87,12 @@ def test_only_a_folder_that_was_read_proves_a_loss(whose):
 
 def test_what_the_keep_of_another_member_removes_is_no_loss():
     world = deployed(service("member: leads, keep: {last: 1}"))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     succeed(world, 0)
     world.settle(2)
-    world.order(ev.Verb.PLAN_STOP, PLAN)
+    world.order(od.Verb.PLAN_STOP, PLAN)
     world.settle(2)
-    world.order(ev.Verb.PLAN_START, PLAN, phase="db", step=f"db-1:[{PLAN}]")
+    world.order(od.Verb.PLAN_START, PLAN, phase="db", step=f"db-1:[{PLAN}]")
     run = started(world, 1).run
     world.step(listing(world, saved(instance="db-1", run=run, at=world.now)))
     assert record(world).existing.keys() == {"db-0"}

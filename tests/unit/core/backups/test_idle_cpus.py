@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch.idle_cpus import LABEL, as_run_by
 from holdfast.mesos.operations import as_labels
 from tests.unit.core.backups.saved import restore_backup, saved
@@ -77,7 +77,7 @@ def test_a_server_with_an_image_keeps_its_own_quota_there():
 
 def test_a_backup_beside_the_server_has_its_own_cpus():
     world = deployed(service("cpus: 1.5", count=1))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
     assert cpus(world._find(task(0))[1].info) == 1.5
     assert quota(world, SERVER) == world.pod("db-0").reservation.cpus == 1.7

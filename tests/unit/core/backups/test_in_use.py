@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.restore_order import REPEAT_SECONDS
 from holdfast.core.errors import Outcome
 from holdfast.core.records.pods import BackupSource
@@ -32,7 +32,7 @@ FOR_ALL = saved(count=2, for_all=True)
 
 
 def back_up(world, index=0):
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     return started(world, index)
 
 
@@ -119,7 +119,7 @@ def test_backups_stay_between_two_requests_but_not_for_ever():
     assert succeed(world, 0).mode is Mode.CHECK_RESTORE
     assert removal(back_up(world, 1)) == NOTHING
     found = listed(FOR_ALL)
-    assert world.order(ev.Verb.BACKUP_DELETE, FOR_ALL.id, last="db-0", found=found) == 409
+    assert world.order(od.Verb.BACKUP_DELETE, FOR_ALL.id, last="db-0", found=found) == 409
     succeed(world, 1)
     world.settle(2, after=REPEAT_SECONDS)
     assert removal(back_up(world)) == AS_USUAL
@@ -135,7 +135,7 @@ def test_a_refused_restore_holds_nothing():
 
 def test_nothing_is_removed_during_a_test_restore():
     world = deployed(service(f"{MEMBER}, verify: {{every: 30d}}"))
-    world.order(ev.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot="1a2b3c4d")
+    world.order(od.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot="1a2b3c4d")
     assert started(world, 0).mode is Mode.VERIFY
     assert removal(back_up(world, 1)) == NOTHING
 
@@ -143,7 +143,7 @@ def test_nothing_is_removed_during_a_test_restore():
 def test_a_test_restore_waits_for_a_backup_that_applies_keep():
     world = deployed(service(f"{MEMBER}, verify: {{every: 30d}}"))
     back_up(world)
-    world.order(ev.Verb.BACKUP_VERIFY, "db-1", backup="nightly", snapshot="1a2b3c4d")
+    world.order(od.Verb.BACKUP_VERIFY, "db-1", backup="nightly", snapshot="1a2b3c4d")
     world.settle(15)
     assert result(world, 1, plan=VERIFY).code is ResultCode.WAITING
     succeed(world, 0)
@@ -158,7 +158,7 @@ def test_nothing_is_removed_while_another_service_begins_with_a_backup():
             "name: db", f"name: {name}"
         )
         what = Hosted(name, text, {}, {})
-        world.step(ev.DefineService("h", what, what.spec("ours"), **more))
+        world.step(od.DefineService("h", what, what.spec("ours"), **more))
 
     def backups():
         """Return the launches of the original's backups that run."""
@@ -167,7 +167,7 @@ def test_nothing_is_removed_while_another_service_begins_with_a_backup():
 
     add("db")
     world.settle(8)
-    assert world.command(ev.Verb.PLAN_START, PLAN, "db") == 200
+    assert world.command(od.Verb.PLAN_START, PLAN, "db") == 200
     world.until(backups, 10)
     (first,) = backups()
     add("copy", sources={"db-0": BackupSource("nightly", "1a2b3c4d", service="/db")})
@@ -183,9 +183,9 @@ def test_no_service_begins_with_a_backup_that_is_being_deleted():
         Hosted(name, service(count=1).replace("name: db", f"name: {name}"), {}, {})
         for name in ("db", "copy")
     )
-    world.step(ev.DefineService("h", original, original.spec("ours")))
+    world.step(od.DefineService("h", original, original.spec("ours")))
     world.settle(8)
-    world.step(ev.DeleteBackup(backup.id, last="db-0", found=listed(backup), service="db"))
+    world.step(od.DeleteBackup(backup.id, last="db-0", found=listed(backup), service="db"))
     sources = {"db-0": BackupSource("nightly", backup.id, service="db")}
-    world.step(ev.DefineService("c", copy, copy.spec("ours"), sources=sources))
+    world.step(od.DefineService("c", copy, copy.spec("ours"), sources=sources))
     assert f"backup {backup.id} is being deleted" in world.replied["c"].body["message"]

@@ -2,6 +2,7 @@
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.tries import WORDS_SECONDS
 from holdfast.core.records.runs import ResultCode
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -14,7 +15,7 @@ RECONCILED = {"source": "SOURCE_MASTER", "reason": "REASON_RECONCILIATION"}
 def reconciled_as(state):
     """Return the world, and a function that sends the update of the agent."""
     world = deployed(service(count=1))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
     agent, running = world._find(task(0))
     id_ = running.info["task_id"]["value"]

@@ -7,7 +7,7 @@ import pytest
 from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.choice import first_sources
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.errors import CannotRestore
@@ -61,7 +61,7 @@ def volume(world, index=0):
 
 
 def back_up(world, plan=PLAN):
-    assert world.order(ev.Verb.PLAN_START, plan) == 200, world.answer
+    assert world.order(od.Verb.PLAN_START, plan) == 200, world.answer
 
 
 def serves(world, count=1):
@@ -143,7 +143,7 @@ def test_a_replacement_that_is_not_restored_is_told():
     succeed(world, 0)
     former = volume(world)
     world.settle(2)
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True) == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True) == 200
     serves(world)
     world.until(lambda: world.core.view(world.now).findings)
     (found,) = world.core.view(world.now).findings
@@ -161,7 +161,7 @@ def test_a_backup_of_a_local_volume_goes_onto_a_new_one_and_the_former_one_retur
     assert [each.id for each in started(world, 0).volumes] == [volume(world)] != [former]
     restored(world)
     serves(world)
-    assert world.order(ev.Verb.VOLUMES_RESTORE, former) == 200
+    assert world.order(od.Verb.VOLUMES_RESTORE, former) == 200
     world.settle(10)
     assert (volume(world), world.running()) == (former, {"db-0-server"})
 
@@ -196,8 +196,8 @@ def test_the_way_back_is_the_volume_from_before_all_unfinished_restores():
     fail(world, 0, Trouble.DAMAGED)
     found = failing_restore(world.core.view(world.now), "db-0")
     assert found.commands[0] == f"holdfast volumes restore {former}"
-    assert world.order(ev.Verb.VOLUMES_RESTORE, half) == 409
-    assert world.order(ev.Verb.VOLUMES_RESTORE, former) == 200
+    assert world.order(od.Verb.VOLUMES_RESTORE, half) == 409
+    assert world.order(od.Verb.VOLUMES_RESTORE, former) == 200
     assert "is half restored" in world.answer
 
 
@@ -222,7 +222,7 @@ def test_what_does_not_fit_is_refused_before_anything_stops():
     assert restore_backup(world, files(600), force=False) == 409
     assert "the backup has 600 MB, and the new volumes have 512 MB" in world.answer
     assert "holdfast volumes grow db-0" in world.answer
-    assert world.order(ev.Verb.VOLUMES_GROW, "db-0", size=200_000) == 200
+    assert world.order(od.Verb.VOLUMES_GROW, "db-0", size=200_000) == 200
     assert restore_backup(world, files(100_000), force=False) == 409
     assert "storage fast has 90000 MB free" in world.answer
     world.cluster.troubles[storage.Trouble.UNFIT] = 1e9
@@ -246,7 +246,7 @@ def test_instances_with_copies_of_each_other_return_only_together(for_all):
     assert not set(newer) & set(former)
 
     world.agent_of("db-2-server").reachable = False
-    assert world.order(ev.Verb.VOLUMES_RESTORE, former[1]) == 200
+    assert world.order(od.Verb.VOLUMES_RESTORE, former[1]) == 200
     assert [volume(world, index) for index in range(3)] == former
     world.forget()
     assert world.settle(10).names_launched() == [], "the newer db-2 may run"
@@ -255,9 +255,9 @@ def test_instances_with_copies_of_each_other_return_only_together(for_all):
     serves(world, 3)
 
     for id_ in newer[:2]:
-        assert world.order(ev.Verb.VOLUMES_DESTROY, id_) == 200
+        assert world.order(od.Verb.VOLUMES_DESTROY, id_) == 200
     world.settle(30)
-    assert world.order(ev.Verb.VOLUMES_RESTORE, newer[2]) == 409
+    assert world.order(od.Verb.VOLUMES_RESTORE, newer[2]) == 409
     assert "no other instance has its data of that time" in world.answer
 
 

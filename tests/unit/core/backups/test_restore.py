@@ -3,7 +3,7 @@ backup."""
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch import backup
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import BackupSource
@@ -147,7 +147,7 @@ def test_a_new_service_begins_with_the_backup_of_another_one() -> None:
     assert world.running() == {f"db-{index}-server" for index in range(3)}
     assert world.status() is Status.COMPLETE
     # Its own backups go elsewhere.
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: RESTORED in world.running())
     assert (work_of(world).folder, work_of(world).run) == ("db/db-0/nightly", 1)
 
@@ -168,7 +168,7 @@ def test_one_whose_agent_is_lost_during_a_backup_does_not_keep_the_others_from_t
     world = World(model(EACH_FOR_ITSELF), agents=6)
     world.behaviour = {"format": ENDS, "nightly": RUNS}
     world.settle(20)
-    assert world.order(ev.Verb.PLAN_START, "backup-nightly") == 200
+    assert world.order(od.Verb.PLAN_START, "backup-nightly") == 200
     world.until(lambda: "db-0-backup-nightly" in world.running())
     world.lose(1)
     world.behaviour = {"nightly": ENDS}
@@ -176,7 +176,7 @@ def test_one_whose_agent_is_lost_during_a_backup_does_not_keep_the_others_from_t
         world.settle(20)
         assert world.names_launched()[-2:] == ["db-1-backup-nightly", "db-2-backup-nightly"]
         world.forget()
-        assert world.order(ev.Verb.PLAN_START, "backup-nightly") == 200
+        assert world.order(od.Verb.PLAN_START, "backup-nightly") == 200
     world.end("db-0-backup-nightly")
     world.find(1)
     world.settle(40)
@@ -187,7 +187,7 @@ def test_one_that_is_replaced_before_its_first_data_is_there_begins_with_it_else
     world = World(model(SVC_YML), 6, {"db-0": SOURCE})
     world.behaviour = {"format": ENDS, "nightly": FAILS}
     world.until(lambda: RESTORED in world.running())
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 200
     world.behaviour["nightly"] = ENDS
     world.forget()
     world.settle(40)
@@ -198,7 +198,7 @@ def test_one_that_is_replaced_before_its_first_data_is_there_begins_with_it_else
 def test_one_that_is_about_to_begin_empty_waits_for_the_data_after_all(world: World) -> None:
     """It has lost its place before, and waits for an offer when the others are restored."""
     world.free_cpus = 0.0
-    assert world.order(ev.Verb.POD_REPLACE, "db-1", force=True) == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-1", force=True) == 200
     world.settle(5)
     world.behaviour["nightly"] = RUNS
     assert restore(world) == 200

@@ -9,6 +9,7 @@ from holdfast.agent.backup.rules.manifest import FILES, SavedVolume
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.restore_order import _more_room
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.errors import Outcome
@@ -57,7 +58,7 @@ def give(world, *backups, seconds=25.0, **options):
     backups = backups or (saved(),)
     options = {"room": room_of(world), "until": world.now + seconds, **options}
     world.replied.pop("r", None)
-    world.step(ev.RestorePod(backups[0].id, listed(*backups), id="r", **options))
+    world.step(od.RestorePod(backups[0].id, listed(*backups), id="r", **options))
 
 
 def answer(world):
@@ -175,7 +176,7 @@ def test_it_waits_until_mesos_has_reported_the_tasks():
 
 def test_it_waits_for_a_backup_that_is_being_made():
     world = deployed()
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     work(world)
     give(world, seconds=5)
     assert "db-0 is making a backup" in refused(world)
@@ -186,7 +187,7 @@ def test_no_backup_is_made_of_an_instance_that_is_being_restored():
     world = deployed()
     restore_backup(world)
     assert work(world).mode is Mode.RESTORE
-    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.order(od.Verb.PLAN_START, "backup-nightly")
     world.settle(5)
     assert (world.names_launched(), world.killed) == ([TASK], ["db-0-server"])
     world.end(TASK, TaskState.FINISHED)
@@ -205,7 +206,7 @@ def test_files_do_not_return_to_a_disk_that_others_have_filled():
 
 def test_the_room_is_that_of_the_grown_volume():
     world = deployed()
-    assert world.order(ev.Verb.VOLUMES_GROW, "db-0", size=600) == 200
+    assert world.order(od.Verb.VOLUMES_GROW, "db-0", size=600) == 200
     world.until(lambda: world.volumes("db-0")[0].size_mb == 600 and is_restored(world))
     world.forget()
     give(world, room=Room((offer(1, disk=400), offer(2, disk=599))))
@@ -256,7 +257,7 @@ def test_a_backup_beyond_the_size_of_its_volume_is_restored_with_a_warning(mb, i
 @pytest.mark.parametrize("backups", [run_of(3), [saved(count=3, for_all=True)]])
 def test_instances_return_to_their_agents_and_keep_their_addresses(backups):
     world = deployed(THREE, 6)
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 200
     world.agents["agent-1"].free_disk = 0.0
     world.until(lambda: is_restored(world))
     world.agents["agent-1"].free_disk = 1000.0
@@ -302,7 +303,7 @@ def test_every_failure_shows_a_way_back_that_works(trouble):
     work(world)
     back, again = failing(world).commands
     assert (failing(world).lasting, again) == (True, "holdfast restore BACKUP")
-    world.step(ev.RestoreVolume(shlex.split(back)[-1]))
+    world.step(od.RestoreVolume(shlex.split(back)[-1]))
     world.until(lambda: world.running() == {"db-0-server"})
     assert (world.volumes("db-0"), failing(world)) == (before, None)
 
@@ -323,7 +324,7 @@ def test_a_restore_that_takes_long_is_named_and_can_be_begun_again():
     found = failing_restore(world.core.view(world.now + STALLED_SECONDS), "db-0")
     assert ("`holdfast pod restart db-0`" in found.text, found.lasting) == (True, False)
     world.forget()
-    world.step(ev.RestartPod("db-0"))
+    world.step(od.RestartPod("db-0"))
     assert (work(world).mode, world.killed) == (Mode.RESTORE, [TASK])
 
 
@@ -352,7 +353,7 @@ def test_all_return_together_also_after_a_second_restore_has_failed(backups):
     assert (world.pod("db-1").source is None) == (len(backups) == 1)
     back, again = failing(world).commands
     assert again == "holdfast restore BACKUP --yes-all db"
-    world.step(ev.RestoreVolume(shlex.split(back)[-1]))
+    world.step(od.RestoreVolume(shlex.split(back)[-1]))
     world.until(lambda: world.running() == {f"{name}-server" for name in NAMES})
     assert [world.volumes(name) for name in NAMES] == before
 
@@ -392,7 +393,7 @@ def test_a_failed_restore_names_its_log_and_one_that_lost_attributes_says_so():
 
 def test_the_answer_names_an_instance_that_is_paused():
     world = deployed()
-    world.order(ev.Verb.POD_PAUSE, "db-0", force=True)
+    world.order(od.Verb.POD_PAUSE, "db-0", force=True)
     world.settle(5)
     give(world, force=True)
     assert "until `holdfast pod resume db-0`" in str(answer(world))
@@ -413,7 +414,7 @@ def test_an_instance_that_has_returned_to_its_volumes_has_the_room_that_it_leave
     (former,), world.behaviour["nightly"] = world.volumes("db-0"), ENDS
     restore_backup(world)
     world.until(lambda: is_restored(world))
-    world.step(ev.RestoreVolume(former.id))
+    world.step(od.RestoreVolume(former.id))
     world.until(lambda: world.volumes("db-0") == (former,) and is_restored(world))
     world.behaviour["nightly"] = RUNS
     give(world, room=Room((offer(1, cpus=0, ports=(2001, 3000)),)))

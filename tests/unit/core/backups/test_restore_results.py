@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.agent.backup.rules.work import Mode
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from tests.unit.core.backups.saved import listed, restore_backup, saved
 from tests.unit.core.backups.tasks import PLAN, end_with, notes, succeed
@@ -40,7 +40,7 @@ def result(world):
 
 
 def ask_times(world, backup):
-    world.step(ev.AskRestoreTimes(backup.id, listed(backup), id="r"))
+    world.step(od.AskRestoreTimes(backup.id, listed(backup), id="r"))
     assert work(world).mode is Mode.CHECK_RESTORE
     end_with(world, TASK, 0, "db-0 can be restored from backup 1a2b3c4d: up to 07:30")
     return answer(world)
@@ -74,7 +74,7 @@ def test_a_warning_outlasts_a_check_and_ends_with_the_next_backup():
     ask_times(world, saved())
     world.step(after=70.0)
     assert text in notes(world)
-    world.step(ev.StartPlan(PLAN))
+    world.step(od.StartPlan(PLAN))
     succeed(world, 0)
     world.settle(3)
     assert text not in notes(world)
@@ -84,7 +84,7 @@ def test_the_result_is_gone_when_the_restore_is_undone():
     world = deployed()
     former = world.volumes("db-0")[0].id
     assert restored(world, "RESTORED: all")
-    world.step(ev.RestoreVolume(former))
+    world.step(od.RestoreVolume(former))
     world.settle(5)
     assert result(world) is None
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch.backup import work_of
 from holdfast.core.records.catalog import Found
 from holdfast.core.records.plan import Status
@@ -152,11 +152,11 @@ def test_without_a_schedule_one_is_late_after_the_time_that_svc_yml_says(
 ) -> None:
     text = REPLICATED.replace('schedule: "17 2 * * *"', "late-after: 4h")
     world = deployed(text)
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     world.settle(20)
     world.now += after * 3600
     assert late(world) == told
-    assert world.order(ev.Verb.UNINSTALL, "db") == 200
+    assert world.order(od.Verb.UNINSTALL, "db") == 200
     assert late(world) == [], "its data is to go"
 
 
@@ -175,10 +175,10 @@ def test_a_backup_that_is_named_is_restored_on_trial_by_its_instance() -> None:
     world = deployed(WEEKLY)
     world.behaviour["nightly"] = ENDS[:1]
     named = {"backup": "nightly", "snapshot": "1a2b3c4d"}
-    assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", **named) == 200
+    assert world.order(od.Verb.BACKUP_VERIFY, "db-1", **named) == 200
     world.settle()
     assert world.names_launched() == ALL[1:2]
-    assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", **named) == 409
+    assert world.order(od.Verb.BACKUP_VERIFY, "db-1", **named) == 409
     assert work_of(world.launch_of(ALL[1]).command).backup_id == "1a2b3c4d"
     world.end(ALL[1], TaskState.FINISHED)
     world.settle()
@@ -210,7 +210,7 @@ def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
 def test_the_deletion_of_a_backup_and_its_failure_are_in_the_journal() -> None:
     world = deployed(WEEKLY)
     found = Found((backup_of("1a2b3c4d", instance="db-1"),))
-    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", last="db-1", found=found) == 200
-    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", failure="locked") == 409
+    assert world.order(od.Verb.BACKUP_DELETE, "1a2b3c4d", last="db-1", found=found) == 200
+    assert world.order(od.Verb.BACKUP_DELETE, "1a2b3c4d", failure="locked") == 409
     told = [entry.text for entry in world.core.ledger.journal.entries][-2:]
     assert told == ["Backup 1a2b3c4d of db-1 is being deleted from archive", "locked"]

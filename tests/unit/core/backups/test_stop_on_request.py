@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.records.plan import Status
@@ -32,8 +32,8 @@ def told(world):
 
 
 REQUESTS = {
-    "restart": lambda world: world.order(ev.Verb.POD_RESTART, "db-0", force=True),
-    "replace": lambda world: world.order(ev.Verb.POD_REPLACE, "db-0", force=True),
+    "restart": lambda world: world.order(od.Verb.POD_RESTART, "db-0", force=True),
+    "replace": lambda world: world.order(od.Verb.POD_REPLACE, "db-0", force=True),
 }
 
 
@@ -41,7 +41,7 @@ REQUESTS = {
 @pytest.mark.parametrize("request_", REQUESTS)
 def test_the_instance_gets_another_turn_however_often_it_is_stopped(plan, request_):
     world = deployed(ALONE)
-    world.order(ev.Verb.PLAN_START, plan)
+    world.order(od.Verb.PLAN_START, plan)
     for _ in range(4 if request_ == "restart" else 1):
         started(world, 0)
         assert REQUESTS[request_](world) == 200
@@ -53,7 +53,7 @@ def test_the_instance_gets_another_turn_however_often_it_is_stopped(plan, reques
 
 def test_an_earlier_failure_is_still_told():
     world = deployed(ALONE)
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     fail(world, 0, Trouble.UNREACHABLE, "no answer")
     started(world, 0)
     REQUESTS["restart"](world)
@@ -62,7 +62,7 @@ def test_an_earlier_failure_is_still_told():
 
 def test_a_crash_of_the_server_that_ends_the_backup_is_a_failure():
     world = deployed(ALONE)
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
     end_as(world, "db-0-server", TaskState.FAILED, "exit code 1")
     end_as(world, task(0), TaskState.FAILED, "exit code 1: no connection")
@@ -81,7 +81,7 @@ def test_a_server_is_not_stopped_for_the_backup_a_second_time():
 
 def test_a_restart_during_the_check_before_a_stop_is_no_failure():
     world = deployed(service(count=1, method="snapshot: stop"))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
     REQUESTS["restart"](world)
     for _ in range(4):

@@ -1,16 +1,16 @@
 """`backup now` keeps its effect if the schedule starts a run before an instance got its turn."""
 
 from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.runs import ResultCode
 from tests.unit.core.backups.tasks import PLAN, deployed, fail, result, service, started
 
 
 def test_what_ran_out_of_memory_is_tried_once_more():
     world = deployed(service('schedule: "* * * * *"', count=1))
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     started(world, 0)
-    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(od.Verb.PLAN_START, PLAN)
     world.settle(70)
     assert world.core.ledger.runs[PLAN].latest.scheduled
     fail(world, 0, Trouble.OUT_OF_MEMORY)

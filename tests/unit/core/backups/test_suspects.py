@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.suspects import suspects
 from holdfast.core.records.plan import Status
@@ -24,7 +24,7 @@ from tests.unit.core.backups.tasks import (
 
 def start(world, plan):
     world.settle(2, after=10.0).forget()
-    world.order(ev.Verb.PLAN_START, plan)
+    world.order(od.Verb.PLAN_START, plan)
 
 
 def after_a_failed_test(trouble=Trouble.COMMAND_FAILED, keys="member: sound"):

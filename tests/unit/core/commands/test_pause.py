@@ -5,9 +5,10 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.pause import PAUSED, PAUSING, RESUMING, shown, step_shown
-from holdfast.core.events import Verb
 from holdfast.core.launch.paused import SLEEP
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
@@ -223,7 +224,7 @@ def test_a_step_is_shown_as_paused_only_when_all_of_it_is() -> None:
     assert step_shown(pod, ("server", "helper"), paused) is None
     assert step_shown(pod, ("helper",), paused) is None
     assert step_shown(None, ("server",), paused) is None
-    world.step(ev.PausePod("db-0", id="c"))
+    world.step(od.PausePod("db-0", id="c"))
     pod, paused = world.pod("db-0"), world.core.ledger.paused["db-0"]
     assert step_shown(pod, ("server", "helper"), paused) == PAUSING
 
@@ -242,7 +243,7 @@ def test_an_instance_that_leaves_takes_its_pause_along() -> None:
 
 def test_a_pause_of_what_was_never_launched_goes_with_it() -> None:
     world = World(build(task("node"), count=2, allow_decommission=True), 1)
-    assert world.order(ev.Verb.POD_PAUSE, "db-1") == 200
+    assert world.order(od.Verb.POD_PAUSE, "db-1") == 200
     world.start(build(task("node"), allow_decommission=True))
     assert not world.core.ledger.paused
     world.start(build(task("node"), count=2, allow_decommission=True))

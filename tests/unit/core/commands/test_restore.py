@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import TaskState
@@ -44,7 +45,7 @@ def give_up(world: World, name: str = "db-0") -> int:
 def restore(world: World, volume_id: str, force: bool = False) -> int:
     """The answer to the order, which may have to wait for an offer of the volume's agent."""
     world.replied.clear()
-    world.step(ev.RestoreVolume(volume_id, force, id="c"))
+    world.step(od.RestoreVolume(volume_id, force, id="c"))
     while "c" not in world.replied:
         world.round()
     world.answer = str(world.replied["c"].body["message"])

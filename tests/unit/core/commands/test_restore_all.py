@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from tests.unit.core.backups import test_restore
 from tests.unit.core.commands.test_restore import restore, volume
@@ -93,7 +93,7 @@ def test_an_instance_that_was_added_since_is_filled_by_the_others(
 def test_without_the_former_data_of_the_first_a_backup_is_needed(
     world: World, former: dict[str, str]
 ) -> None:
-    assert world.order(ev.Verb.VOLUMES_DESTROY, former["db-0"]) == 200
+    assert world.order(od.Verb.VOLUMES_DESTROY, former["db-0"]) == 200
     world.settle(10)
     assert restore(world, former["db-1"]) == 409
     assert "Restore a backup instead" in world.answer
@@ -105,7 +105,7 @@ def test_the_last_former_volume_does_not_join_the_others(
     world: World, former: dict[str, str], kept: str
 ) -> None:
     for name in former.keys() - {kept}:
-        assert world.order(ev.Verb.VOLUMES_DESTROY, former[name]) == 200
+        assert world.order(od.Verb.VOLUMES_DESTROY, former[name]) == 200
     world.settle(10)
     assert restore(world, former[kept]) == 409
     assert "they would overwrite the volume" in world.answer

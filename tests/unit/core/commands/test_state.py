@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.state import FILE_BYTES, FILES, store_file
 from holdfast.core.core import Core
 from holdfast.core.errors import CommandRefused
@@ -17,7 +17,7 @@ from tests.unit.api.pictures import SERVICE
 from tests.unit.core.world import SETTINGS
 
 
-def command(core: Core, verb: ev.Verb, target: str, content: str = "") -> ef.Reply:
+def command(core: Core, verb: od.Verb, target: str, content: str = "") -> ef.Reply:
     """The reply to a command that was stored with what it changed."""
     effects = core.step([command_for(verb, target, content=content, id="1")], 1.0)
     (reply,) = [effect for effect in effects if isinstance(effect, ef.Reply)]
@@ -33,23 +33,23 @@ def new_core(store: MemoryStore) -> Core:
 def test_a_file_outlives_the_scheduler() -> None:
     store = MemoryStore()
     core = new_core(store)
-    effects = core.step([ev.StoreFile("VERSION", content="3", id="1")], 1.0)
+    effects = core.step([od.StoreFile("VERSION", content="3", id="1")], 1.0)
     store.commit([(e.path, e.data) for e in effects if isinstance(e, ef.Write)])
     assert new_core(store).view(2.0).files == {"VERSION": "3"}
 
 
 def test_a_file_is_replaced_and_the_former_picture_keeps_its_own() -> None:
     core = new_core(MemoryStore())
-    command(core, ev.Verb.STATE_STORE_FILE, "VERSION", "3")
+    command(core, od.Verb.STATE_STORE_FILE, "VERSION", "3")
     before = core.view(1.0)
-    assert status_of(command(core, ev.Verb.STATE_STORE_FILE, "VERSION", "4")) == 200
+    assert status_of(command(core, od.Verb.STATE_STORE_FILE, "VERSION", "4")) == 200
     assert (before.files["VERSION"], core.view(1.0).files["VERSION"]) == ("3", "4")
 
 
 def test_too_large_a_file_is_refused() -> None:
     core = new_core(MemoryStore())
     content = "ä" * (FILE_BYTES // 2 + 1)
-    assert status_of(command(core, ev.Verb.STATE_STORE_FILE, "VERSION", content)) == 400
+    assert status_of(command(core, od.Verb.STATE_STORE_FILE, "VERSION", content)) == 400
     assert core.view(1.0).files == {}
 
 
@@ -65,7 +65,7 @@ def test_the_number_of_files_is_bounded() -> None:
 def test_confirming_the_records_writes_one_of_them() -> None:
     core = new_core(MemoryStore())
     core.step([], 1.0)
-    effects = core.step([ev.RefreshState("records", id="1")], 1.0)
+    effects = core.step([od.RefreshState("records", id="1")], 1.0)
     assert "target" in [effect.path for effect in effects if isinstance(effect, ef.Write)]
 
 

@@ -7,7 +7,7 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.service.disruption_model import DisruptionCheck
 from tests.unit.core.evidence.test_checks import service

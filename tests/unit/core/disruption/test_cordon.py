@@ -7,6 +7,7 @@ import pytest
 from holdfast.api.routes.drain_order import check, order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.plan import Status
 from holdfast.core.recovery.decision import Choice
@@ -51,7 +52,7 @@ def drain(world: World, number: int, state: TaskState = TaskState.KILLED) -> Non
 def test_a_closed_host_is_emptied_and_waits_until_it_is_opened() -> None:
     world = deployed()
     volumes = world.volumes("db-0")
-    assert world.order(ev.Verb.MAINTENANCE_START, "host-1") == 200
+    assert world.order(od.Verb.MAINTENANCE_START, "host-1") == 200
     assert "db-0 will be stopped, within max-unavailable" in world.answer
     world.settle()
     assert world.killed == ["db-0-node"]
@@ -60,7 +61,7 @@ def test_a_closed_host_is_emptied_and_waits_until_it_is_opened() -> None:
     assert world.task("db-0", "node").failures == 0
     world.settle(5, after=100.0)
     assert not world.launched
-    assert world.order(ev.Verb.MAINTENANCE_END, "host-1") == 200
+    assert world.order(od.Verb.MAINTENANCE_END, "host-1") == 200
     world.settle()
     assert world.names_launched() == ["db-0-node"]
     assert world.volumes("db-0") == volumes
@@ -69,12 +70,12 @@ def test_a_closed_host_is_emptied_and_waits_until_it_is_opened() -> None:
 
 def test_two_closed_hosts_are_emptied_one_after_the_other() -> None:
     world = deployed()
-    world.order(ev.Verb.MAINTENANCE_START, "host-1")
-    world.order(ev.Verb.MAINTENANCE_START, "host-2")
+    world.order(od.Verb.MAINTENANCE_START, "host-1")
+    world.order(od.Verb.MAINTENANCE_START, "host-2")
     world.settle()
     assert world.killed == ["db-0-node"]
     assert "max-unavailable" in reason(world, "db-1")
-    world.order(ev.Verb.MAINTENANCE_END, "host-1")
+    world.order(od.Verb.MAINTENANCE_END, "host-1")
     world.until(lambda: "db-0-node" in world.running())
     world.settle()
     assert world.killed == ["db-0-node", "db-1-node"]
@@ -83,7 +84,7 @@ def test_two_closed_hosts_are_emptied_one_after_the_other() -> None:
 
 def test_a_closed_host_outlives_the_scheduler_and_gets_nothing_new() -> None:
     world = World(service(2), 3)
-    world.order(ev.Verb.MAINTENANCE_START, "host-1")
+    world.order(od.Verb.MAINTENANCE_START, "host-1")
     assert "No pod of this service is there now" in world.answer
     spec = world.core.ledger.service
     world.start(spec)
@@ -92,9 +93,9 @@ def test_a_closed_host_outlives_the_scheduler_and_gets_nothing_new() -> None:
         pod.reservation.hostname for pod in world.core.ledger.pods.values() if pod.reservation
     }
     assert places == {"host-2", "host-3"}
-    world.order(ev.Verb.MAINTENANCE_START, "host-2")
+    world.order(od.Verb.MAINTENANCE_START, "host-2")
     world.settle()
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     world.settle()
     agents = world.core.view(world.now).explanations["db-0"].agents
     assert agents["host-1"] == "maintenance: `holdfast maintenance end host-1` ends it"
@@ -103,15 +104,15 @@ def test_a_closed_host_outlives_the_scheduler_and_gets_nothing_new() -> None:
 @pytest.mark.parametrize(
     ("verb", "host", "status"),
     [
-        (ev.Verb.MAINTENANCE_END, "host-1", 404),
-        (ev.Verb.MAINTENANCE_START, "", 400),
-        (ev.Verb.MAINTENANCE_START, "a/b", 400),
-        (ev.Verb.MAINTENANCE_START, "host-9", 409),
+        (od.Verb.MAINTENANCE_END, "host-1", 404),
+        (od.Verb.MAINTENANCE_START, "", 400),
+        (od.Verb.MAINTENANCE_START, "a/b", 400),
+        (od.Verb.MAINTENANCE_START, "host-9", 409),
     ],
 )
-def test_orders_that_make_no_sense_change_nothing(verb: ev.Verb, host: str, status: int) -> None:
+def test_orders_that_make_no_sense_change_nothing(verb: od.Verb, host: str, status: int) -> None:
     world = deployed()
-    world.order(ev.Verb.MAINTENANCE_START, "host-9")
+    world.order(od.Verb.MAINTENANCE_START, "host-9")
     before = dict(world.core.ledger.cordons)
     assert world.order(verb, host) == status
     assert world.core.ledger.cordons == before
@@ -128,7 +129,7 @@ def test_a_drained_agent_is_waited_for_and_counts_as_no_failure() -> None:
         assert reason(world, "db-1") == (
             "it waits until agent host-2, which Mesos drained, is reactivated"
         )
-        assert world.order(ev.Verb.POD_RESTART, "db-0") == 409
+        assert world.order(od.Verb.POD_RESTART, "db-0") == 409
         assert world.task("db-1", "node").failures == 0
         world.agents["agent-2"].reachable = True
         world.settle(4)
@@ -175,7 +176,7 @@ def test_no_policy_replaces_what_waits_for_a_drained_agent() -> None:
 
 def test_no_policy_replaces_what_was_stopped_for_a_closed_host() -> None:
     world = with_policy()
-    assert world.order(ev.Verb.MAINTENANCE_START, "host-1") == 200
+    assert world.order(od.Verb.MAINTENANCE_START, "host-1") == 200
     world.settle(30, after=100.0)
     assert "db-0-node" not in world.running()
     assert not world.core.ledger.retired
@@ -238,7 +239,7 @@ def test_an_order_is_judged_by_the_news_that_came_with_it() -> None:
     world = deployed()
     task_id = world.task("db-1", "node").id
     failed = TaskStatus(task_id, TaskState.FAILED, agent_id="agent-2", uuid="uuid")
-    effects = world.step(ev.RestartPod("db-0", id="first"), ev.StatusReceived(failed))
+    effects = world.step(od.RestartPod("db-0", id="first"), ev.StatusReceived(failed))
     (refused,) = (effect for effect in effects if isinstance(effect, ef.Reply))
     assert status_of(refused) == 409
     assert "db-1 is already down or stopping" in refused.body["message"]
@@ -247,8 +248,8 @@ def test_an_order_is_judged_by_the_news_that_came_with_it() -> None:
 def test_of_two_orders_at_once_the_second_counts_what_the_first_takes_down() -> None:
     world = deployed()
     effects = world.step(
-        ev.RestartPod("db-0", id="first"),
-        ev.RestartPod("db-1", id="second"),
+        od.RestartPod("db-0", id="first"),
+        od.RestartPod("db-1", id="second"),
     )
     replies = {effect.id: status_of(effect) for effect in effects if isinstance(effect, ef.Reply)}
     assert replies == {"first": 200, "second": 409}

@@ -7,6 +7,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.disruption.disruption_check import (
     AGAIN_SECONDS,
     MOST_SECONDS,
@@ -54,7 +55,7 @@ class Guarded(World):
     def reason(self, name: str) -> str:
         return self.core.view(self.now).explanations[name].reason
 
-    def command(self, verb: ev.Verb, target: str, **parts: Any) -> None:
+    def command(self, verb: od.Verb, target: str, **parts: Any) -> None:
         self.step(command_for(verb, target, id=f"c{len(self.replies)}", **parts))
 
 
@@ -140,7 +141,7 @@ def test_what_is_stopped_makes_answers_about_its_type_void() -> None:
     spec = guarded(3, max_unavailable=3)
     world = updating(spec)
     (question,) = world.asked
-    world.command(ev.Verb.POD_RESTART, "db-2", force=True)
+    world.command(od.Verb.POD_RESTART, "db-2", force=True)
     world.step(ev.DisruptionAnswered(question.id, "db", True))
     assert world.killed == ["db-2-node"], "that yes was given when db-2 still ran"
     world.settle(2)
@@ -198,8 +199,8 @@ def test_a_failure_is_mended_without_asking() -> None:
     assert world.asked == []
 
 
-@pytest.mark.parametrize("verb", [ev.Verb.POD_RESTART, ev.Verb.POD_REPLACE])
-def test_an_order_is_answered_once_the_check_has(verb: ev.Verb) -> None:
+@pytest.mark.parametrize("verb", [od.Verb.POD_RESTART, od.Verb.POD_REPLACE])
+def test_an_order_is_answered_once_the_check_has(verb: od.Verb) -> None:
     world = world_of(guarded())
     world.command(verb, "db-0")
     assert world.replies == []
@@ -218,7 +219,7 @@ def test_an_order_is_answered_once_the_check_has(verb: ev.Verb) -> None:
 
 def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
     world = world_of(guarded())
-    world.command(ev.Verb.POD_PAUSE, "db-0")
+    world.command(od.Verb.POD_PAUSE, "db-0")
     assert world.replies == []
     question = world.tell(False, "no quorum").question
     assert (question["action"], question["tasks"]) == ("pause", ["node"])
@@ -227,12 +228,12 @@ def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
     assert "does not allow stopping it: no quorum. Nothing was changed" in refused.body["message"]
     assert world.core.ledger.paused == {}
     assert world.killed == []
-    world.command(ev.Verb.POD_PAUSE, "db-0")
+    world.command(od.Verb.POD_PAUSE, "db-0")
     world.tell(True)
     assert status_of(world.replies[-1]) == 200
     assert world.killed == ["db-0-node"]
     world.settle(4)
-    assert world.order(ev.Verb.POD_RESUME, "db-0") == 200
+    assert world.order(od.Verb.POD_RESUME, "db-0") == 200
     assert world.asked == []
 
 
@@ -240,7 +241,7 @@ def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
 def test_a_second_pause_is_asked_about_only_when_the_first_has_stopped(stops: bool) -> None:
     world = world_of(guarded(3))
     for name in ("db-0", "db-1"):
-        world.step(command_for(ev.Verb.POD_PAUSE, name, id=name))
+        world.step(command_for(od.Verb.POD_PAUSE, name, id=name))
     world.tell(True)
     world.tell(True)
     world.step(ev.Tick(), after=1.0)
@@ -256,8 +257,8 @@ def test_a_second_pause_is_asked_about_only_when_the_first_has_stopped(stops: bo
 
 def test_a_pause_waits_for_the_former_tasks_of_a_replaced_instance() -> None:
     world = world_of(guarded(3), agents=4)
-    world.command(ev.Verb.POD_REPLACE, "db-0", force=True)
-    world.command(ev.Verb.POD_PAUSE, "db-1")
+    world.command(od.Verb.POD_REPLACE, "db-0", force=True)
+    world.command(od.Verb.POD_PAUSE, "db-1")
     assert (world.killed, world.asked) == (["db-0-node"], [])
     world.settle(3)
     assert world.tell(True).question["pod"] == "db-1"
@@ -266,9 +267,9 @@ def test_a_pause_waits_for_the_former_tasks_of_a_replaced_instance() -> None:
 def test_of_a_pause_all_are_asked_about_that_it_stops() -> None:
     spec = build(task("node"), task("proxy", essential=False), count=1, disruption_check=CHECK)
     world = world_of(spec)
-    world.command(ev.Verb.POD_PAUSE, "db-0", tasks=("proxy",))
+    world.command(od.Verb.POD_PAUSE, "db-0", tasks=("proxy",))
     assert world.tell(False, "no").question["tasks"] == ["proxy"]
-    world.command(ev.Verb.POD_PAUSE, "db-0", tasks=("node",))
+    world.command(od.Verb.POD_PAUSE, "db-0", tasks=("node",))
     assert world.tell(True).question["tasks"] == ["node", "proxy"]
     world.settle(6)
     assert sorted(world.killed) == ["db-0-node", "db-0-proxy"]
@@ -276,18 +277,18 @@ def test_of_a_pause_all_are_asked_about_that_it_stops() -> None:
 
 def test_a_pause_of_what_does_not_run_or_that_is_wrong_asks_nobody() -> None:
     world = world_of(guarded())
-    assert world.order(ev.Verb.POD_PAUSE, "db-0", tasks=("nothing",)) == 404
-    assert world.order(ev.Verb.POD_PAUSE, "db-0", force=True) == 200
+    assert world.order(od.Verb.POD_PAUSE, "db-0", tasks=("nothing",)) == 404
+    assert world.order(od.Verb.POD_PAUSE, "db-0", force=True) == 200
     assert world.killed == ["db-0-node"]
     world.behaviour["node"] = (TaskState.FAILED,)
     world.end("db-1-node")
-    assert world.order(ev.Verb.POD_PAUSE, "db-1") == 200
+    assert world.order(od.Verb.POD_PAUSE, "db-1") == 200
     assert world.asked == []
 
 
 def test_an_operator_who_insists_is_obeyed_at_once() -> None:
     world = world_of(guarded())
-    assert world.order(ev.Verb.POD_RESTART, "db-0", force=True) == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0", force=True) == 200
     assert world.asked == []
     assert world.killed == ["db-0-node"]
 
@@ -295,7 +296,7 @@ def test_an_operator_who_insists_is_obeyed_at_once() -> None:
 def test_whoever_insists_on_a_restart_overrules_the_step_that_waits() -> None:
     world = updating()
     world.tell(False, "not now")
-    assert world.order(ev.Verb.POD_RESTART, "db-0", force=True) == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0", force=True) == 200
     world.settle(4)
     assert world.names_launched() == ["db-0-node"]
     assert list(world.steps().values()) == [Status.COMPLETE, Status.PENDING]
@@ -306,7 +307,7 @@ def test_whoever_insists_on_a_restart_overrules_the_end_that_waits() -> None:
     world = world_of(spec)
     world.start(with_pod(spec, count=1))
     world.settle(2)
-    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
     world.settle(4)
     assert "db-1" not in world.core.ledger.pods
     assert world.launched == []
@@ -316,7 +317,7 @@ def test_an_order_about_what_does_not_run_needs_no_yes() -> None:
     world = world_of(guarded())
     world.behaviour["node"] = (TaskState.FAILED,)
     world.end("db-0-node")
-    assert world.order(ev.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
     assert world.asked == []
 
 
@@ -363,7 +364,7 @@ def test_a_closed_host_waits_for_a_yes() -> None:
     world = world_of(guarded())
     agent = world.pod("db-0").reservation
     assert agent is not None
-    world.command(ev.Verb.MAINTENANCE_START, agent.hostname)
+    world.command(od.Verb.MAINTENANCE_START, agent.hostname)
     assert world.asked[0].question["action"] == "maintenance"
     assert world.killed == []
     world.tell(True)
@@ -449,9 +450,9 @@ def test_a_plan_of_ones_own_asks_before_it_stops_something() -> None:
     again = plan("again", "node")
     spec = replace(guarded(1), plans=(again,))
     world = world_of(spec)
-    world.command(ev.Verb.PLAN_START, "again")
+    world.command(od.Verb.PLAN_START, "again")
     world.settle(2)
-    world.command(ev.Verb.PLAN_RESTART, "again")
+    world.command(od.Verb.PLAN_RESTART, "again")
     world.settle(2)
     assert world.asked[0].question["action"] == "restart"
     assert world.killed == []

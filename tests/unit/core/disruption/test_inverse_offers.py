@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.disruption.cordon import HORIZON_SECONDS
 from holdfast.core.disruption.inverse_offers import WITHDRAWN_SECONDS
 from holdfast.core.records.maintenance import LEAD_SECONDS
@@ -91,19 +92,19 @@ def test_what_was_accepted_outlives_the_scheduler() -> None:
 def test_an_agent_about_to_go_counts_as_down_until_the_end_of_its_window() -> None:
     world = deployed()
     assert ask(world, 1, start=LEAD_SECONDS + 100.0) == ["inverse-1"]
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
     world.settle(8)
     world.step(ev.Tick(), after=100.0)
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 409
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 409
     assert "db-0 is already down or stopping" in world.answer
     world.lose(3)
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 409, "it is up yet, and another is down"
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 409, "it is up yet, and another is down"
     world.find(3)
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
     world.settle(8)
     world.step(ev.Tick(), after=2 * HOUR)
     assert not world.core.ledger.windows
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
 
 
 def test_a_window_that_nobody_asks_about_any_more_was_taken_back() -> None:
@@ -135,7 +136,7 @@ def test_a_window_that_is_over_counts_while_the_schedule_lists_it() -> None:
     assert ask(world, 1, 2, start=60.0) == []
     assert "The window of host-3 is over; it counts until" in world.decisions[-1]
     assert ask(world, 1, start=100 * HOUR) == [], "it has no end that anybody knows"
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 409
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 409
     assert ask(world, 3, start=-HOUR, hours=0.5) == ["inverse-3"], "its own machine may go"
     world.step(ev.OffersReceived((offer(3, id_="o"),)))
     assert not world.core.ledger.windows
@@ -298,8 +299,8 @@ def test_what_is_serviced_is_no_disaster() -> None:
 # -- orders ---------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("verb", [ev.Verb.POD_RESTART, ev.Verb.POD_REPLACE])
-def test_an_order_that_takes_down_too_many_is_refused_unless_forced(verb: ev.Verb) -> None:
+@pytest.mark.parametrize("verb", [od.Verb.POD_RESTART, od.Verb.POD_REPLACE])
+def test_an_order_that_takes_down_too_many_is_refused_unless_forced(verb: od.Verb) -> None:
     world = deployed(agents=5)
     world.lose(2)
     assert world.order(verb, "db-0") == 409
@@ -314,6 +315,6 @@ def test_an_order_that_takes_down_too_many_is_refused_unless_forced(verb: ev.Ver
 
 def test_two_orders_at_once_are_not_both_carried_out() -> None:
     world = deployed()
-    commands = [ev.RestartPod(f"db-{n}", id=str(n)) for n in range(3)]
+    commands = [od.RestartPod(f"db-{n}", id=str(n)) for n in range(3)]
     replies = [e for e in world.step(*commands) if isinstance(e, ef.Reply)]
     assert [status_of(reply) for reply in replies] == [200, 409, 409]

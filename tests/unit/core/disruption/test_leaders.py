@@ -14,6 +14,7 @@ from holdfast.api.context import Context
 from holdfast.api.routes.drain_order import order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import framework_of
 from holdfast.core.records.plan import Status
 from holdfast.core.roles.election import Answer
@@ -94,7 +95,7 @@ def test_a_renewal_changes_the_leader_once_although_its_certificate_is_due_first
     world = Led()
     world.now += 3600
     for name in ("db-1", "db-2"):
-        assert world.order(ev.Verb.POD_RESTART, name) == 200
+        assert world.order(od.Verb.POD_RESTART, name) == 200
         world.settle(8)
     world.forget()
     world.now = world.task("db-0", "server").certified.ends - 30 * DAY
@@ -108,11 +109,11 @@ def test_a_leader_waits_for_a_new_follower_although_it_has_waited_before(silence
     world = Led(SVC_YML.replace("count: 3", "count: 2"))
     host, world.silent = world.pod("db-0").reservation.hostname, ["db-1"]
     for verb, target, seconds in (
-        (ev.Verb.POD_RESTART, "db-1", 40),
-        (ev.Verb.MAINTENANCE_START, host, 5),
-        (ev.Verb.MAINTENANCE_END, host, 5),
-        (ev.Verb.POD_RESTART, "db-1", 40),
-        (ev.Verb.MAINTENANCE_START, host, silence),
+        (od.Verb.POD_RESTART, "db-1", 40),
+        (od.Verb.MAINTENANCE_START, host, 5),
+        (od.Verb.MAINTENANCE_END, host, 5),
+        (od.Verb.POD_RESTART, "db-1", 40),
+        (od.Verb.MAINTENANCE_START, host, silence),
     ):
         assert world.order(verb, target) == 200
         world.settle(seconds)
@@ -130,9 +131,9 @@ def test_the_host_of_the_leader_is_serviced_last():
 
 def test_an_operator_stops_no_instance_during_a_switchover_without_force():
     world = Led()
-    assert world.order(ev.Verb.SWITCHOVER, "primary", to="db-1") == 200
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 409
-    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 409
+    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
 
 
 def test_a_switchover_is_refused_in_the_step_in_which_the_server_of_the_leader_ends():
@@ -140,7 +141,7 @@ def test_a_switchover_is_refused_in_the_step_in_which_the_server_of_the_leader_e
     world = Led(SVC_YML.replace("endpoints:", watch))
     agent = world.pod("db-0").reservation.agent_id
     ended = TaskStatus(world.task("db-0", "server").id, TaskState.FAILED, agent_id=agent, uuid="u")
-    order = command_for(ev.Verb.SWITCHOVER, "primary", id="c")
+    order = command_for(od.Verb.SWITCHOVER, "primary", id="c")
     effects = world.step(ev.StatusReceived(ended), order)
     (reply,) = (each for each in effects if isinstance(each, ef.Reply))
     assert (status_of(reply), world.commands) == (409, [])
@@ -215,7 +216,7 @@ def test_the_command_tells_a_failure(typed):
     ],
 )
 def test_the_command_is_refused(typed, words, code, told):
-    assert typed.world.order(ev.Verb.POD_PAUSE, "db-1") == 200
+    assert typed.world.order(od.Verb.POD_PAUSE, "db-1") == 200
     typed.world.settle(8)
     result = typed("switchover", *words)
     assert (result.exit_code, typed.world.core.ledger.switchovers) == (code, ())
@@ -231,10 +232,10 @@ def test_the_preview_has_the_leader_last(typed, tmp_path):
 
 def test_an_update_in_the_midst_does_not_repeat_the_command():
     world = Led()
-    assert world.order(ev.Verb.SWITCHOVER, "primary") == 200
+    assert world.order(od.Verb.SWITCHOVER, "primary") == 200
     (command,), world.commands = world.commands, []
     other = replace(read(), web_url="http://db.example/")
-    world.step(ev.DefineService("u", Hosted("db", "", {}, {}), other))
+    world.step(od.DefineService("u", Hosted("db", "", {}, {}), other))
     world.settle(15)
     assert (world.core.ledger.service.web_url, world.leaders) == (other.web_url, ["db-0"])
     world.commands = [command]

@@ -6,7 +6,7 @@ from functools import cache
 import yaml
 
 from holdfast.core.drills.prospect import prospect
-from holdfast.core.events import RunDrill
+from holdfast.core.orders import RunDrill
 from holdfast.core.records.drill_site import DrillSite
 from holdfast.core.records.drills import Check, DrillRun, Finding, Phase, Place, Writes
 from holdfast.core.roles.status import RoleStatus

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.drills import rails
 from holdfast.core.errors import Conflict, Invalid, NotFound
 from holdfast.core.records.causes import Cause, CauseCode
@@ -189,20 +189,20 @@ def test_an_instance_that_has_come_to_the_zone_meanwhile_forbids_the_fault():
 
 def test_the_answers_to_commands():
     world = deployed(role=False)
-    assert world.order(ev.Verb.DRILL_STOP, "") == 208
-    assert world.order(ev.Verb.DRILL_RUN, "kill-task") == 200
-    assert world.order(ev.Verb.DRILL_RUN, "watch") == 409
+    assert world.order(od.Verb.DRILL_STOP, "") == 208
+    assert world.order(od.Verb.DRILL_RUN, "kill-task") == 200
+    assert world.order(od.Verb.DRILL_RUN, "watch") == 409
     assert world.replied["c"].body["obstacle"] == "not-now"
-    assert world.order(ev.Verb.DRILL_STOP, "") == 200
+    assert world.order(od.Verb.DRILL_STOP, "") == 200
     (run,) = view_of(world).drills
     assert (run.result, run.ordered_at) == ("stopped", None)
-    assert world.order(ev.Verb.DRILL_DISMISS, "") == 208
+    assert world.order(od.Verb.DRILL_DISMISS, "") == 208
 
 
 def test_a_probe_that_never_answers_fails_its_drill_without_a_fault():
     world = deployed(role=False)
-    world.order(ev.Verb.DRILL_RUN, "kill-task")
+    world.order(od.Verb.DRILL_RUN, "kill-task")
     (run,) = view_of(world.settle(8, after=10.0)).drills
     assert ([each.check for each in run.failures], run.ordered_at) == (["probe"], None)
-    assert world.order(ev.Verb.DRILL_DISMISS, "kill-task") == 200
+    assert world.order(od.Verb.DRILL_DISMISS, "kill-task") == 200
     assert world.records()[f"drills/{run.id}"]["seen"]

@@ -4,7 +4,7 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.conditions.checks import of_checks, still_ready
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.tasks.cause import CHECKED
 from holdfast.mesos.messages import TaskState, TaskStatus

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.engine.masked import without_secrets
 from holdfast.notify.alerts import is_unknown
 from holdfast.notify.subjects import Subject, SubjectKind

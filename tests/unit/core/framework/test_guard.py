@@ -4,7 +4,7 @@ from unittest.mock import patch
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework import guard
 from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.core.records.load import open_ledger
@@ -69,6 +69,6 @@ def test_stored_services_that_share_a_domain_open_and_can_be_updated():
 
 def test_a_service_beyond_the_limits_is_refused_before_anything_is_built():
     world, large = MultiWorld(), hosted(backups(190))
-    assert world._answered(world.step(ev.DefineService("h", large, large.spec("ours")))) == 409
+    assert world._answered(world.step(od.DefineService("h", large, large.spec("ours")))) == 409
     assert "x is too large: backups.n19: makes 1910000 tasks" in world.answer
     assert not world.multi.view(world.now).services

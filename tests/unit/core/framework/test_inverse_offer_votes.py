@@ -2,8 +2,8 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
+from holdfast.core.orders import Verb
 from holdfast.mesos.messages import InverseOffer, Unavailability
 from tests.unit.core.framework.test_scheduler import MultiWorld
 

@@ -4,8 +4,8 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
 from holdfast.core.framework.journal import FrameworkJournal
+from holdfast.core.orders import Verb
 from holdfast.core.records.journal import KEPT, Entry
 from holdfast.core.records.load import BadRecord
 from tests.unit.core.framework.test_scheduler import MultiWorld

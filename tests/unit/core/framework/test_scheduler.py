@@ -8,12 +8,13 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.offer_discipline import OfferDiscipline
 from holdfast.core.framework.registration import LATE_SECONDS
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
+from holdfast.core.orders import Verb
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
 from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
@@ -70,7 +71,7 @@ class MultiWorld(World):
 
     def host(self, name: str, more: str = "") -> int:
         what = hosted(name, more)
-        effects = self.step(ev.DefineService("h", what, what.spec("ours")))
+        effects = self.step(od.DefineService("h", what, what.spec("ours")))
         return self._answered(effects)
 
     def command(self, verb: Verb, target: str, service: str) -> int:
@@ -188,7 +189,7 @@ def test_what_cannot_be_changed_is_refused_and_nothing_stored(two: MultiWorld) -
     smaller = YAML.replace("count: 2", "count: 1")
     what = Hosted("one", smaller, {"NAME": "one"}, {})
     before = two.store.load()
-    effects = two.step(ev.DefineService("h", what, what.spec("ours")))
+    effects = two.step(od.DefineService("h", what, what.spec("ours")))
     assert two._answered(effects) == 409
     assert "keeps running unchanged" in two.answer
     assert {path for path in two.store.load() if two.store.load()[path] != before.get(path)} == {
@@ -246,7 +247,7 @@ def test_a_record_of_a_service_that_makes_no_sense_is_named_as_it_is_stored(
 def test_roles_are_told_before_any_other_call() -> None:
     world = MultiWorld()
     what = hosted("one")
-    effects = world.step(ev.DefineService("h", what, what.spec("ours")))
+    effects = world.step(od.DefineService("h", what, what.spec("ours")))
     calls = [e for e in effects if isinstance(e, ef.CALL_TYPES)]
     assert isinstance(calls[0], ef.UpdateFramework)
     failed = ev.CallFailed(calls[0], "busy", sent=False)
@@ -257,7 +258,7 @@ def test_roles_are_told_before_any_other_call() -> None:
 def test_roles_are_told_once_more_when_an_older_word_may_have_come_late() -> None:
     world = MultiWorld()
     what = hosted("one")
-    world.step(ev.DefineService("h", what, what.spec("ours")))
+    world.step(od.DefineService("h", what, what.spec("ours")))
     world.step(ev.CallFailed(ef.UpdateFramework(), "no answer", sent=True))
     assert ef.UpdateFramework() in world.step(after=1.0)
     assert ef.UpdateFramework() not in world.step(after=LATE_SECONDS - 2.0)
@@ -268,7 +269,7 @@ def test_roles_are_told_once_more_when_an_older_word_may_have_come_late() -> Non
 def test_wishes_for_offers_name_the_role(two: MultiWorld) -> None:
     two.settle(20)
     assert two.multi.suppressed_roles == two.multi.roles
-    effects = two.step(ev.ReplacePod("node-0", id="c", service="one"), after=1.0)
+    effects = two.step(od.ReplacePod("node-0", id="c", service="one"), after=1.0)
     effects += two.step(after=1.0)
     revived = [e.roles for e in effects if isinstance(e, ef.Revive)]
     assert revived
@@ -277,7 +278,7 @@ def test_wishes_for_offers_name_the_role(two: MultiWorld) -> None:
 
 
 def test_a_failed_call_goes_back_to_whoever_made_it(two: MultiWorld) -> None:
-    effects = two.step(ev.RestartPod("node-0", id="c", service="one"))
+    effects = two.step(od.RestartPod("node-0", id="c", service="one"))
     (kill,) = [e for e in effects if isinstance(e, ef.Kill)]
     assert kill.task_id.startswith("one__")
     two.step(ev.CallFailed(kill, "no answer", sent=True))
@@ -309,7 +310,7 @@ def test_a_task_given_up_with_its_service_is_killed_should_it_show_up(two: Multi
     view = two.multi.view(two.now).services["one"]
     for held in {left.reservation.hostname for left in view.retired.values()}:
         phase = f"unreserve-resources-{held}"
-        two.step(ev.ForceCompletePlan("deploy", phase, id="f", service="one"))
+        two.step(od.ForceCompletePlan("deploy", phase, id="f", service="one"))
     two.until(lambda: "one" not in two.multi.view(two.now).services)
     two.start()
     status = TaskStatus(task_id, TaskState.RUNNING, agent_id="agent-1", uuid="uuid")
@@ -331,9 +332,9 @@ def test_no_service_frees_what_another_one_has(two: MultiWorld) -> None:
     tasks = two.task_ids("/team/two")
     assert len(volumes) == len(tasks) == 2
     before = two.store.load()
-    commands = [ev.KillOrphan(id_, "agent-1") for id_ in tasks]
-    commands += [ev.DestroyVolume(name) for name in (*volumes, *names)]
-    commands += [ev.RestoreVolume(name) for name in volumes]
+    commands = [od.KillOrphan(id_, "agent-1") for id_ in tasks]
+    commands += [od.DestroyVolume(name) for name in (*volumes, *names)]
+    commands += [od.RestoreVolume(name) for name in volumes]
     for command in commands:
         effects = two.step(replace(command, id="c", service="one"))
         assert two._answered(effects) == 409
@@ -342,7 +343,7 @@ def test_no_service_frees_what_another_one_has(two: MultiWorld) -> None:
         assert not [e for e in effects if isinstance(e, ef.Kill)]
     assert two.store.load() == before
     assert two.command(Verb.VOLUMES_DESTROY, left.reservation.volumes[0].id, "/team/two") == 200
-    stranger = ev.KillOrphan("stranger", agent="agent-1", id="c", service="one")
+    stranger = od.KillOrphan("stranger", agent="agent-1", id="c", service="one")
     killed = [e for e in two.step(stranger) if isinstance(e, ef.Kill)]
     assert killed == [ef.Kill("stranger", "agent-1")]
 
@@ -507,7 +508,7 @@ def test_who_gives_a_service_a_backup_without_a_repository_is_told() -> None:
     for repositories, told in (({}, True), ({"archive": ["one"]}, False)):
         world.start(conduct=CoreSettings(repositories=repositories))
         for _ in ("add", "update"):
-            assert world._answered(world.step(ev.DefineService("h", what, what.spec("o")))) == 200
+            assert world._answered(world.step(od.DefineService("h", what, what.spec("o")))) == 200
             assert ("the scheduler has no repository 'archive'" in world.answer) is told
 
 
@@ -516,9 +517,9 @@ def test_the_answer_of_a_disruption_check_reaches_whoever_asked() -> None:
     for name in ("one", "two"):
         yaml = YAML + f"    disruption-check: {{url: 'http://{name}/'}}\n"
         what = Hosted(name, yaml, {"NAME": name, "MORE": ""}, {})
-        world._answered(world.step(ev.DefineService("h", what, what.spec("ours"))))
+        world._answered(world.step(od.DefineService("h", what, what.spec("ours"))))
     world.until(lambda: world.well("one", "two"))
-    orders = [ev.RestartPod("node-0", id=name, service=name) for name in ("one", "two")]
+    orders = [od.RestartPod("node-0", id=name, service=name) for name in ("one", "two")]
     asked = [e for e in world.step(*orders) if isinstance(e, ef.AskDisruption)]
     assert [(e.service, e.check.url) for e in asked] == [
         ("one", "http://one/"),

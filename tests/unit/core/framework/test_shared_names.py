@@ -7,7 +7,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.routes.health import health
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework import guard
 from holdfast.discovery.leader_watch import NO_LEADERS
 from holdfast.discovery.names import names_of
@@ -32,7 +32,7 @@ def stored(*definitions):
     world = MultiWorld()
     with patch.object(guard, "derived_names", lambda _: set()):
         for each in map(hosted, definitions):
-            world.step(ev.DefineService("h", each, each.spec("ours")))
+            world.step(od.DefineService("h", each, each.spec("ours")))
             world.until(lambda name=each.name: world.well(name))
     world.start()
     return world
@@ -87,7 +87,7 @@ def test_a_stored_clash_serves_neither_and_is_an_alarm_until_an_update_ends_it()
         assert code == 207
         assert "'db-main' of shop and endpoint 'main' of shop-db share" in body["message"]
     renamed = hosted(service("shop-db", "first"))
-    world.step(ev.DefineService("h", renamed, renamed.spec("ours")))
+    world.step(od.DefineService("h", renamed, renamed.spec("ours")))
     world.until(lambda: world.well("shop-db"))
     assert backends(world) == {"shop-db-main": 1, "shop-web": 1, "shop-db-first": 1}
     assert health(views(world)["shop"])[0] == 200
@@ -95,7 +95,7 @@ def test_a_stored_clash_serves_neither_and_is_an_alarm_until_an_update_ends_it()
 
 def test_a_clash_is_logged_once():
     world, clashing = MultiWorld(), hosted(service("x", "a.b", "a-b"))
-    effects = [*world.step(ev.DefineService("h", clashing, clashing.spec("ours"))), *world.step()]
+    effects = [*world.step(od.DefineService("h", clashing, clashing.spec("ours"))), *world.step()]
     assert len([e for e in effects if isinstance(e, ef.Log) and "share" in e.text]) == 1
 
 

@@ -8,7 +8,8 @@ import pytest
 from holdfast.api.routes.definitions import _compared
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
 from holdfast.mesos.messages import AgentFeatures, TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
@@ -47,7 +48,7 @@ def definition(name, volume="v", count=1, **more):
 
 def define(world, name, **how):
     what = definition(name, **how)
-    return world._answered(world.step(ev.DefineService("h", what, what.spec("ours"))))
+    return world._answered(world.step(od.DefineService("h", what, what.spec("ours"))))
 
 
 def running(**how):

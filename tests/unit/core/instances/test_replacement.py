@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
@@ -65,7 +65,7 @@ def name_nodes(spec: ServiceSpec | None = None, agents: int = 3) -> World:
 
 def test_recovery_follows_the_steps_of_replace() -> None:
     world = name_nodes()
-    world.order(ev.Verb.POD_REPLACE, "name-0")
+    world.order(od.Verb.POD_REPLACE, "name-0")
     assert world.steps("recovery") == {
         "name-0:[bootstrap]": Status.PENDING,
         "name-0:[node, aide]": Status.PENDING,
@@ -82,7 +82,7 @@ def test_recovery_follows_the_steps_of_replace() -> None:
 
 def test_what_the_replacement_leaves_out_is_done_for_good() -> None:
     world = name_nodes()
-    world.order(ev.Verb.POD_REPLACE, "name-0")
+    world.order(od.Verb.POD_REPLACE, "name-0")
     world.settle(20)
     for spec in (changed(named(), cmd="other"), named()):
         world.start(spec)
@@ -93,7 +93,7 @@ def test_what_the_replacement_leaves_out_is_done_for_good() -> None:
     world.settle(30)
     assert world.status() is Status.COMPLETE
     assert "name-0-format" not in world.names_launched()
-    world.order(ev.Verb.POD_REPLACE, "name-0")
+    world.order(od.Verb.POD_REPLACE, "name-0")
     world.settle(30)
     assert "name-0-format" in world.names_launched(), "without `replace` all of it is launched"
 
@@ -101,7 +101,7 @@ def test_what_the_replacement_leaves_out_is_done_for_good() -> None:
 def test_an_update_does_not_overtake_the_replacement() -> None:
     world = name_nodes()
     world.behaviour["bootstrap"] = CRASHES
-    world.order(ev.Verb.POD_REPLACE, "name-1")
+    world.order(od.Verb.POD_REPLACE, "name-1")
     world.settle(3)
     world.start(changed(named(), "node", cmd="other"))
     world.settle(40)
@@ -116,7 +116,7 @@ def test_an_update_does_not_overtake_the_replacement() -> None:
 def test_a_replacement_that_fails_later_goes_on_where_it_was() -> None:
     world = name_nodes()
     world.behaviour["node"] = (TaskState.STARTING,)
-    world.order(ev.Verb.POD_REPLACE, "name-1")
+    world.order(od.Verb.POD_REPLACE, "name-1")
     world.until(lambda: "name-1-node" in world.running())
     world.start(named())
     world.end("name-1-node")
@@ -133,7 +133,7 @@ def test_an_instance_not_yet_deployed_is_deployed_as_any() -> None:
     world.until(lambda: "name-0-node" in world.running())
     world.behaviour = {"format": ENDS, "bootstrap": ENDS}
     world.forget()
-    world.order(ev.Verb.POD_REPLACE, "name-0")
+    world.order(od.Verb.POD_REPLACE, "name-0")
     world.settle(20)
     assert world.names_launched()[0] == "name-0-format"
 
@@ -142,7 +142,7 @@ def test_tasks_that_run_and_are_not_in_the_steps_follow_them() -> None:
     spec = named()
     own = PlanSpec("replace", (PhaseSpec("n", "name", steps=steps(("bootstrap",), ("node",))),))
     world = name_nodes(replace(spec, plans=(own,)))
-    world.order(ev.Verb.POD_REPLACE, "name-0")
+    world.order(od.Verb.POD_REPLACE, "name-0")
     world.settle(20)
     assert world.names_launched() == ["name-0-bootstrap", "name-0-node", "name-0-aide"]
 
@@ -153,12 +153,12 @@ def test_a_plan_of_ones_own_that_begins_anew_does_not_overtake_the_replacement()
     world = World(build(NODE, repair, count=2, deploy=(("node",),), plans=plans), 3)
     world.behaviour = {"repair": ENDS}
     world.settle(20)
-    world.order(ev.Verb.PLAN_START, "repair")
+    world.order(od.Verb.PLAN_START, "repair")
     world.settle(20)
     world.forget()
     world.behaviour["node"] = (TaskState.STARTING,)
-    world.order(ev.Verb.POD_REPLACE, "db-0")
-    assert world.order(ev.Verb.PLAN_RESTART, "repair") == 200
+    world.order(od.Verb.POD_REPLACE, "db-0")
+    assert world.order(od.Verb.PLAN_RESTART, "repair") == 200
     world.settle(10)
     assert world.pod("db-0").deployed is not None
     assert world.names_launched() == ["db-0-node"], "its data is yet to come"
@@ -172,8 +172,8 @@ def test_a_plan_of_ones_own_that_begins_anew_does_not_overtake_the_replacement()
 def test_a_deploy_plan_that_begins_anew_waits_for_one_that_is_being_replaced() -> None:
     world = name_nodes()
     world.behaviour["bootstrap"] = (TaskState.RUNNING,)
-    world.order(ev.Verb.POD_REPLACE, "name-1")
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy") == 200
+    world.order(od.Verb.POD_REPLACE, "name-1")
+    assert world.order(od.Verb.PLAN_RESTART, "deploy") == 200
     world.settle(20)
     assert "name-1-bootstrap" in world.names_launched()
     assert "name-0-node" not in world.killed, "name-1 does not serve yet, and one may be down"
@@ -192,7 +192,7 @@ def ring(**rule: Any) -> ServiceSpec:
 
 def test_others_are_restarted_one_after_the_other() -> None:
     world = deployed(ring(), agents=5)
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     world.until(lambda: bool(world.pod("db-2").restart))
     assert world.steps("recovery") == {
         "db-0:[node]": Status.COMPLETE,
@@ -215,7 +215,7 @@ def test_others_are_restarted_one_after_the_other() -> None:
 
 def test_restarts_are_owed_whatever_becomes_of_the_scheduler() -> None:
     world = deployed(ring(), agents=5)
-    world.order(ev.Verb.POD_REPLACE, "db-2")
+    world.order(od.Verb.POD_REPLACE, "db-2")
     world.until(lambda: "db-1-node" in world.killed)
     world.start(ring())
     world.settle(30)
@@ -225,23 +225,23 @@ def test_restarts_are_owed_whatever_becomes_of_the_scheduler() -> None:
 
 def test_only_some_replacements_concern_others() -> None:
     world = deployed(ring(index_below=2), agents=5)
-    world.order(ev.Verb.POD_REPLACE, "db-2")
+    world.order(od.Verb.POD_REPLACE, "db-2")
     world.settle(30)
     assert world.killed == ["db-2-node"]
     world.forget()
-    world.order(ev.Verb.POD_REPLACE, "db-1")
+    world.order(od.Verb.POD_REPLACE, "db-1")
     world.settle(40)
     assert world.killed == ["db-1-node", "db-0-node", "db-2-node", "db-3-node"]
 
 
 def test_who_was_started_since_need_not_be_restarted() -> None:
     world = deployed(ring(), agents=5)
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     world.until(lambda: bool(world.pod("db-2").restart))
-    world.order(ev.Verb.PLAN_INTERRUPT, "recovery")
-    world.order(ev.Verb.POD_RESTART, "db-3")
+    world.order(od.Verb.PLAN_INTERRUPT, "recovery")
+    world.order(od.Verb.POD_RESTART, "db-3")
     world.forget()
-    world.order(ev.Verb.PLAN_CONTINUE, "recovery")
+    world.order(od.Verb.PLAN_CONTINUE, "recovery")
     world.settle(40)
     assert sorted(world.names_launched()) == ["db-1-node", "db-2-node", "db-3-node"]
 
@@ -257,9 +257,9 @@ def test_a_task_that_ends_by_itself_is_not_cut_short_by_a_restart() -> None:
         after_replace=(AfterReplaceSpec("db"),),
     )
     world = deployed(spec, agents=3)
-    world.order(ev.Verb.PLAN_START, "save")
+    world.order(od.Verb.PLAN_START, "save")
     world.until(lambda: "db-0-backup" in world.running())
-    world.order(ev.Verb.POD_REPLACE, "db-1")
+    world.order(od.Verb.POD_REPLACE, "db-1")
     world.settle(20)
     assert "db-0-node" in world.killed
     assert "db-0-backup" not in world.killed
@@ -330,8 +330,8 @@ def test_the_operator_may_say_that_it_is_drained() -> None:
     world.start(leaver(2))
     world.until(lambda: "db-2-drain" in world.running())
     forced = {"phase": "db-2", "step": "db-2:[drain]"}
-    assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "decommission", phase="db-2") == 409
-    assert world.order(ev.Verb.PLAN_FORCE_COMPLETE, "decommission", **forced) == 200
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "decommission", phase="db-2") == 409
+    assert world.order(od.Verb.PLAN_FORCE_COMPLETE, "decommission", **forced) == 200
     world.settle(20)
     assert world.running() == {"db-0-node", "db-1-node"}
     assert world.core.ledger.orders["decommission"].forced == frozenset(), "not for the next one"
@@ -341,17 +341,17 @@ def test_an_instance_that_stays_after_all_is_drained_anew_when_it_leaves() -> No
     world = deployed(leaver())
     world.behaviour["drain"] = ENDS
     world.start(leaver(2))
-    world.order(ev.Verb.PLAN_INTERRUPT, "decommission")
-    world.order(ev.Verb.PLAN_CONTINUE, "decommission")
+    world.order(od.Verb.PLAN_INTERRUPT, "decommission")
+    world.order(od.Verb.PLAN_CONTINUE, "decommission")
     world.until(lambda: world.names_launched().count("db-2-drain") == 1)
     world.round()
-    world.order(ev.Verb.PLAN_INTERRUPT, "decommission")
+    world.order(od.Verb.PLAN_INTERRUPT, "decommission")
     world.settle(3)
     world.start(leaver(3))
     world.settle(10)
     assert world.running() == {"db-0-node", "db-1-node", "db-2-node"}
     world.start(leaver(2))
-    world.order(ev.Verb.PLAN_CONTINUE, "decommission")
+    world.order(od.Verb.PLAN_CONTINUE, "decommission")
     world.settle(20)
     assert world.names_launched().count("db-2-drain") == 2
     assert world.running() == {"db-0-node", "db-1-node"}
@@ -370,7 +370,7 @@ def test_a_phase_may_take_the_last_instance_first() -> None:
 
 def test_a_replaced_pod_type_that_is_gone_owes_nothing() -> None:
     world = deployed(with_pod(ring(), allow_decommission=True), agents=5)
-    world.order(ev.Verb.POD_REPLACE, "db-3")
+    world.order(od.Verb.POD_REPLACE, "db-3")
     world.start(with_pod(ring(), allow_decommission=True, count=2))
     world.settle(30)
     assert world.running() == {"db-0-node", "db-1-node"}
@@ -378,11 +378,11 @@ def test_a_replaced_pod_type_that_is_gone_owes_nothing() -> None:
 
 def test_a_growth_that_is_taken_back_leaves_the_restart_after_a_replacement() -> None:
     world = deployed(ring(), agents=5)
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     world.until(lambda: bool(world.pod("db-3").restart))
     (volume,) = world.volumes("db-3")
     for size in (volume.size_mb + 100, volume.size_mb):
-        assert world.order(ev.Verb.VOLUMES_GROW, "db-3", size=int(size)) == 200
+        assert world.order(od.Verb.VOLUMES_GROW, "db-3", size=int(size)) == 200
     assert "db-3-node" in world.settle(40).killed
 
 
@@ -395,12 +395,12 @@ def test_a_replacement_ends_before_the_last_steps_unless_they_are_skipped(is_for
 
     world = deployed(spec(2))
     world.behaviour["drain"] = ENDS
-    world.order(ev.Verb.POD_REPLACE, "db-1")
+    world.order(od.Verb.POD_REPLACE, "db-1")
     world.until(lambda: "db-1-bootstrap" in world.running())
     world.start(spec(1))
     assert world.settle(10).names_launched() == ["db-1-bootstrap"]
     if is_forced:
-        world.order(ev.Verb.PLAN_FORCE_COMPLETE, "decommission", phase="db-1", step="db-1:[drain]")
+        world.order(od.Verb.PLAN_FORCE_COMPLETE, "decommission", phase="db-1", step="db-1:[drain]")
     else:
         world.end("db-1-bootstrap", TaskState.FINISHED)
     assert world.settle(30).running() == {"db-0-node"}

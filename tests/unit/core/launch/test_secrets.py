@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.launch.secrets import certificates, has_references, secrets, with_references
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Reservation
@@ -63,13 +64,13 @@ def test_what_runs_is_not_stopped_for_a_missing_secret() -> None:
     world.settle()
     assert world.names_launched() == ["db-0-a"]
     world.step(MISSING)
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 409
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 409
     assert world.answer == (
         "db-0 was not stopped, because it could not start again: it waits for secret"
         " db/password: it is nowhere"
     )
     world.step(FOUND)
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
 
 
 def in_need(spec: ServiceSpec, agents: int = 2, **behaviour: tuple[TaskState, ...]) -> World:
@@ -81,7 +82,7 @@ def in_need(spec: ServiceSpec, agents: int = 2, **behaviour: tuple[TaskState, ..
 
 def test_what_serves_is_not_given_up_for_one_that_could_not_start() -> None:
     world = in_need(build(task("a", volumes=DATA)))
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 409
+    assert world.order(od.Verb.POD_REPLACE, "db-0", force=True) == 409
     assert (
         "db-0 was not stopped, because it could not start again: it waits for secret"
         in world.answer
@@ -89,19 +90,19 @@ def test_what_serves_is_not_given_up_for_one_that_could_not_start() -> None:
     world.settle()
     assert (world.killed, world.core.ledger.retired) == ([], {})
     world.step(FOUND)
-    assert world.order(ev.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
     world.settle()
     world.step(MISSING)
     (left,) = world.core.ledger.retired.values()
     (volume,) = left.reservation.volumes
-    assert world.order(ev.Verb.VOLUMES_RESTORE, volume.id) == 409
+    assert world.order(od.Verb.VOLUMES_RESTORE, volume.id) == 409
     assert "could not start again" in world.answer
 
 
 def test_what_is_down_may_be_replaced_and_waits() -> None:
     world = in_need(build(task("a", volumes=DATA)))
     world.end("db-0-a")
-    assert world.order(ev.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert world.launched == []
     assert reason(world) == "it waits for secret db/password: it is nowhere"

@@ -1,7 +1,7 @@
 """Plays the two tasks of a move in the `World`."""
 
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.moves import MovePhase
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer

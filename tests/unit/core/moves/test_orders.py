@@ -1,6 +1,6 @@
 """Orders to move that are refused or have no effect."""
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.moves import MovePhase
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service

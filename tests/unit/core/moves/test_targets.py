@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import Verb, VolumesMeasured
+from holdfast.core.events import VolumesMeasured
 from holdfast.core.moves.switch import give_up_target
 from holdfast.core.moves.target import target_spec
+from holdfast.core.orders import Verb
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.plan import Status

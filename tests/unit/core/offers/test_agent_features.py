@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.offers import agent_features
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import HostVolumeSpec, NetworkSpec, SeccompSpec, ServiceSpec
@@ -179,7 +180,7 @@ def test_an_address_of_its_own_is_kept_and_told_to_peers() -> None:
     world.settle()
     assert world.task("db-0", "node").ip == "9.0.0.7"
     assert world.environment("db-1-node")["POD_PEERS"] == "db-0=9.0.0.7"
-    world.order(ev.Verb.POD_REPLACE, "db-0")
+    world.order(od.Verb.POD_REPLACE, "db-0")
     replaced = world.pod("db-0").replaced
     assert replaced is not None
     assert replaced.ip == "9.0.0.7"

@@ -8,6 +8,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.offers import evaluator, held, turns
 from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.records.unrecorded import Unrecorded
@@ -203,7 +204,7 @@ def test_an_old_offer_does_not_prove_that_nothing_was_reserved(waits):
         world.step(ev.OffersReceived((*others, rest)), ev.StatusReceived(dropped))
         former = world.core
         changed = replace(former.ledger.service, web_url="http://example.org")
-        world.step(ev.DefineService("update", Hosted(changed.name, "", {}, {}), changed), after=10)
+        world.step(od.DefineService("update", Hosted(changed.name, "", {}, {}), changed), after=10)
         assert world.core is not former
         use(world, [])
     else:

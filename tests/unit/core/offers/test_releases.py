@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from holdfast.core import events as ev
 from holdfast.core.effects import Accept
-from holdfast.core.events import Verb
 from holdfast.core.offers.releases import AGAIN_SECONDS
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from tests.commands import command_for
 from tests.unit.core.made_up_offers import service

@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.encode import pod_from_json
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
@@ -190,7 +191,7 @@ def test_a_former_volume_of_the_instance_is_no_proof() -> None:
     left = world.pod("db-0").reservation
     assert left is not None
     world.free_cpus = 0.0
-    world.order(ev.Verb.POD_REPLACE, "db-0", force=True)
+    world.order(od.Verb.POD_REPLACE, "db-0", force=True)
     world.settle(3)
     old = world.agents.pop("agent-1")
     world.free_cpus = 8.0
@@ -294,7 +295,7 @@ def test_a_former_instance_that_mesos_tells_nothing_of_is_explained() -> None:
     world.agents.pop("agent-1")
     world.step(ev.Disconnected("the master is gone"))
     world.step(ev.Subscribed("framework", MASTER))
-    world.order(ev.Verb.POD_REPLACE, "db-0", force=True, empty=("db-0",))
+    world.order(od.Verb.POD_REPLACE, "db-0", force=True, empty=("db-0",))
     world.settle(3)
     assert "is still being stopped" in world.core.view(world.now).explanations["db-0"].reason
     silence(world)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.instances.availability import PATIENCE_SECONDS
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
@@ -94,16 +94,16 @@ def test_an_instance_that_does_not_get_ready_is_changed_after_a_while() -> None:
 
 def test_while_the_plan_is_paused_it_starts_as_it_was_and_says_so() -> None:
     world = failing()
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "deploy") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "deploy") == 200
     world.start(changed(build(NODE, count=2), cmd="repaired"))
     world.until(lambda: bool(world.launched))
     assert versions(world) == ["run node", "run node"]
     world.until(lambda: world.task("db-1", "node").dead)
     assert "former definition, because deploy is paused" in reason(world, "db-1")
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
     assert "former definition, because deploy is paused" in world.answer
     world.behaviour.clear()
-    assert world.order(ev.Verb.PLAN_CONTINUE, "deploy") == 200
+    assert world.order(od.Verb.PLAN_CONTINUE, "deploy") == 200
     world.until(lambda: world.status() is Status.COMPLETE)
     assert versions(world) == ["repaired", "repaired"]
 
@@ -112,7 +112,7 @@ def test_a_canary_that_fails_says_who_lets_it_go() -> None:
     spec = build(NODE, count=2, strategy=Strategy.SERIAL_CANARY)
     world = World(spec, 2)
     while world.status() is not Status.COMPLETE:
-        world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db")
+        world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db")
         world.round()
     world.behaviour["db-1-node"] = FAILS
     world.end("db-1-node")
@@ -121,7 +121,7 @@ def test_a_canary_that_fails_says_who_lets_it_go() -> None:
     world.start(changed(spec, cmd="repaired"))
     assert "`holdfast plan resume deploy db`" in reason(world, "db-1")
     for _ in range(2):
-        assert world.order(ev.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
+        assert world.order(od.Verb.PLAN_CONTINUE, "deploy", phase="db") == 200
     world.settle(2)
     assert versions(world) == ["run node", "repaired"]
 
@@ -134,7 +134,7 @@ def test_who_restarts_an_instance_while_an_update_waits_gets_what_he_changed() -
     world.start(changed(spec, cmd="new"))
     world.settle(3)
     assert not world.launched
-    assert world.order(ev.Verb.POD_RESTART, "db-2", force=True) == 200
+    assert world.order(od.Verb.POD_RESTART, "db-2", force=True) == 200
     assert "former" not in world.answer
     world.settle(4)
     assert versions(world) == ["run node", "run node", "new"]
@@ -146,7 +146,7 @@ def test_nothing_waits_for_itself() -> None:
     world = deployed(spec)
     world.end("db-0-node")
     world.settle(6)
-    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
     world.settle(4)
     world.start(changed(spec, cmd="new"))
     world.settle(2)

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.service.model import SeccompSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World

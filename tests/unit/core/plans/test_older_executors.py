@@ -9,8 +9,8 @@ from holdfast import __version__
 from holdfast.api.routes.health import health
 from holdfast.api.routes.metrics import Metrics
 from holdfast.api.routes.version import version_body
-from holdfast.core.events import Verb
 from holdfast.core.launch.executor_release import release_of, required_by
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast_executor.contract.features import FEATURES
 from holdfast_executor.contract.launch import TaskLaunch

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.api.context import STATUS
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
 from holdfast.core.records.catalog import Found
@@ -19,54 +19,54 @@ from tests.unit.made_up_backups import backup_of
 
 
 def given(number):
-    return "ann", ev.RestartPod(f"pod-{number}").words(), reply_with(200, {"message": ""})
+    return "ann", od.RestartPod(f"pod-{number}").words(), reply_with(200, {"message": ""})
 
 
 # Written out, because they are the stored format.
 STORED = {
-    "pod restart a": ev.RestartPod("a"),
-    "pod restart a with stopped, force": ev.RestartPod("a", ("a",), force=True),
-    "pod replace a with empty, stopped, force": ev.ReplacePod("a", ("a",), ("a",), force=True),
-    "recover all with seen": ev.Recover("all", ()),
-    "recover all with seen, empty, stopped": ev.Recover("all", ("x",), ("a",), ("a",)),
-    "restore db-0 with backup, snapshot": ev.RestorePod("s", listed(saved("s"))),
-    "restore t-0 with backup, snapshot, force, all, time": ev.RestorePod(
+    "pod restart a": od.RestartPod("a"),
+    "pod restart a with stopped, force": od.RestartPod("a", ("a",), force=True),
+    "pod replace a with empty, stopped, force": od.ReplacePod("a", ("a",), ("a",), force=True),
+    "recover all with seen": od.Recover("all", ()),
+    "recover all with seen, empty, stopped": od.Recover("all", ("x",), ("a",), ("a",)),
+    "restore db-0 with backup, snapshot": od.RestorePod("s", listed(saved("s"))),
+    "restore t-0 with backup, snapshot, force, all, time": od.RestorePod(
         "s", listed(), force=True, all="t", time="0", until=1.0
     ),
-    "backup verify a with backup, snapshot": ev.VerifyBackup("a", "b", "s"),
-    "backup delete s with instance": ev.DeleteBackup("s", instance="a"),
-    "backup times s": ev.AskRestoreTimes("s", listed()),
-    "backup delete s with failure": ev.DeleteBackup("s", failure="locked"),
-    "backup delete s with instance, last": ev.DeleteBackup(
+    "backup verify a with backup, snapshot": od.VerifyBackup("a", "b", "s"),
+    "backup delete s with instance": od.DeleteBackup("s", instance="a"),
+    "backup times s": od.AskRestoreTimes("s", listed()),
+    "backup delete s with failure": od.DeleteBackup("s", failure="locked"),
+    "backup delete s with instance, last": od.DeleteBackup(
         "s", "a", last="a", found=Found((backup_of("s"),))
     ),
-    "backup change-password r": ev.ChangePassword("r"),
-    "backup change-password r with result": ev.ChangePassword("r", result="done"),
-    "backup change-password r with failure": ev.ChangePassword("r", failure="locked"),
-    "pod pause a": ev.PausePod("a"),
-    "pod pause a with y, x, --force": ev.PausePod("a", ("y", "x", "y"), force=True),
-    "pod resume a with x": ev.ResumePod("a", ("x", "x")),
-    "pod exec a with server": ev.ExecInPod("a", "server", "ls"),
-    "volumes destroy v": ev.DestroyVolume("v"),
-    "volumes destroy v with owner": ev.DestroyVolume("v", "other"),
-    "volumes forget v": ev.ForgetVolume("v"),
-    "volumes restore v with force": ev.RestoreVolume("v", force=True),
-    "volumes grow v with size, path": ev.GrowVolume("v", 1, "data"),
-    "volumes shrink v with size": ev.ShrinkVolume("v", 0),
-    "orphans kill t with agent": ev.KillOrphan("t", None),
-    "uninstall db": ev.UninstallService("db"),
-    "maintenance start h": ev.StartMaintenance("h"),
-    "maintenance end h": ev.EndMaintenance("h"),
-    "plan start p with B, A": ev.StartPlan("p", parameters={"B": "1", "A": "2"}),
-    "plan stop p": ev.StopPlan("p"),
-    "plan continue p phase": ev.ContinuePlan("p", "phase"),
-    "plan interrupt p": ev.InterruptPlan("p"),
-    "plan restart p phase step": ev.RestartPlan("p", "phase", "step"),
-    "plan force-complete p phase": ev.ForceCompletePlan("p", "phase"),
-    "endpoint leader e with instance": ev.SetLeader("e", "a"),
-    "authority rotate own with force": ev.RotateCertificates("own", force=True),
-    "state store-file f with content": ev.StoreFile("f", ""),
-    "state refresh records": ev.RefreshState("records"),
+    "backup change-password r": od.ChangePassword("r"),
+    "backup change-password r with result": od.ChangePassword("r", result="done"),
+    "backup change-password r with failure": od.ChangePassword("r", failure="locked"),
+    "pod pause a": od.PausePod("a"),
+    "pod pause a with y, x, --force": od.PausePod("a", ("y", "x", "y"), force=True),
+    "pod resume a with x": od.ResumePod("a", ("x", "x")),
+    "pod exec a with server": od.ExecInPod("a", "server", "ls"),
+    "volumes destroy v": od.DestroyVolume("v"),
+    "volumes destroy v with owner": od.DestroyVolume("v", "other"),
+    "volumes forget v": od.ForgetVolume("v"),
+    "volumes restore v with force": od.RestoreVolume("v", force=True),
+    "volumes grow v with size, path": od.GrowVolume("v", 1, "data"),
+    "volumes shrink v with size": od.ShrinkVolume("v", 0),
+    "orphans kill t with agent": od.KillOrphan("t", None),
+    "uninstall db": od.UninstallService("db"),
+    "maintenance start h": od.StartMaintenance("h"),
+    "maintenance end h": od.EndMaintenance("h"),
+    "plan start p with B, A": od.StartPlan("p", parameters={"B": "1", "A": "2"}),
+    "plan stop p": od.StopPlan("p"),
+    "plan continue p phase": od.ContinuePlan("p", "phase"),
+    "plan interrupt p": od.InterruptPlan("p"),
+    "plan restart p phase step": od.RestartPlan("p", "phase", "step"),
+    "plan force-complete p phase": od.ForceCompletePlan("p", "phase"),
+    "endpoint leader e with instance": od.SetLeader("e", "a"),
+    "authority rotate own with force": od.RotateCertificates("own", force=True),
+    "state store-file f with content": od.StoreFile("f", ""),
+    "state refresh records": od.RefreshState("records"),
 }
 
 
@@ -81,15 +81,15 @@ def test_every_outcome_is_stored_as_the_status_that_the_api_answers():
 
 
 def test_every_verb_has_a_command_and_every_command_a_handler():
-    assert set(ev.Verb) - set(COMMAND_TYPES) == {ev.Verb.SERVICE_ADD, ev.Verb.UPDATE_START}
+    assert set(od.Verb) - set(COMMAND_TYPES) == {od.Verb.SERVICE_ADD, od.Verb.UPDATE_START}
     handled = dict(new_core(MemoryStore())._parts.commands._table())
-    assert set(COMMAND_TYPES.values()) - set(handled) == {ev.SetLeader, *get_args(ev.DrillCommand)}
+    assert set(COMMAND_TYPES.values()) - set(handled) == {od.SetLeader, *get_args(od.DrillCommand)}
 
 
 def test_a_command_is_stored_with_its_change_and_read_again() -> None:
     store = MemoryStore()
     core = new_core(store)
-    order = ev.StoreFile("VERSION", content="x", id="1", by="ann")
+    order = od.StoreFile("VERSION", content="x", id="1", by="ann")
     effects = core.step([order], 7.0)
     writes = [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
     assert {"files/VERSION", "journal/000"} <= {path for path, _ in writes}
@@ -101,7 +101,7 @@ def test_a_command_is_stored_with_its_change_and_read_again() -> None:
 
 def test_a_refused_command_is_journalled_too() -> None:
     core = new_core(MemoryStore())
-    effects = core.step([ev.RestartPod("nothing-0", id="1", by="bob")], 7.0)
+    effects = core.step([od.RestartPod("nothing-0", id="1", by="bob")], 7.0)
     (told,) = [effect for effect in effects if isinstance(effect, ef.Journalled)]
     assert (told.by, told.what, told.status) == ("bob", "pod restart nothing-0", 404)
     assert "no pod instance nothing-0" in told.text
@@ -109,7 +109,7 @@ def test_a_refused_command_is_journalled_too() -> None:
 
 def test_values_of_parameters_are_nowhere_in_it() -> None:
     core = new_core(MemoryStore())
-    order = ev.StartPlan("backup", parameters={"TOKEN": "hunter2"}, id="1")
+    order = od.StartPlan("backup", parameters={"TOKEN": "hunter2"}, id="1")
     effects = core.step([order], 7.0)
     kept = [e for e in effects if isinstance(e, ef.Journalled | ef.Log)]
     records = [e for e in effects if isinstance(e, ef.Write) and e.path.startswith("journal/")]
@@ -137,7 +137,7 @@ def test_it_goes_on_where_it_was_in_whatever_order_it_is_read() -> None:
 def test_long_words_are_cut() -> None:
     entry = Journal().note(
         "y" * 9999,
-        ev.RestartPod("x" * 9999).words(),
+        od.RestartPod("x" * 9999).words(),
         reply_with(404, {"message": "z" * 9999}),
         1.0,
     )
@@ -147,5 +147,5 @@ def test_long_words_are_cut() -> None:
 
 def test_two_commands_of_one_step_are_two_entries() -> None:
     core = new_core(MemoryStore())
-    core.step([ev.RefreshState("records", id=str(n)) for n in range(2)], 1.0)
+    core.step([od.RefreshState("records", id=str(n)) for n in range(2)], 1.0)
     assert [entry.number for entry in core.ledger.journal.entries] == [0, 1]

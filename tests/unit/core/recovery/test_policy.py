@@ -6,7 +6,8 @@ from typing import Any
 from holdfast.api.routes.recover import recover_body
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.recovery.decision import Choice
 from holdfast.mesos.messages import TaskState
@@ -249,7 +250,7 @@ def test_the_operator_replaces_also_in_a_disaster() -> None:
     for name in ("db-0", "db-1"):
         lost(world, name)
     assert world.core.view(world.now).disaster
-    assert world.order(ev.Verb.POD_REPLACE, "db-0") == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
     world.settle()
     assert world.core.view(world.now).disaster is None
 
@@ -282,11 +283,11 @@ def test_a_crash_loop_is_no_reason_to_give_data_up() -> None:
 def test_paused_recovery_replaces_nothing() -> None:
     world = deployed(databases(), agents=4)
     lost(world, "db-0")
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery") == 200
     world.settle(300)
     assert choices(world) == {"db-0": Choice.WAIT}
     assert not is_replaced(world)
-    world.order(ev.Verb.PLAN_CONTINUE, "recovery")
+    world.order(od.Verb.PLAN_CONTINUE, "recovery")
     assert is_replaced(world)
 
 
@@ -302,14 +303,14 @@ def test_unreachable_under_another_name_is_no_new_failure() -> None:
 
 
 def order_recovery(world: World, *seen: str) -> int:
-    return world.order(ev.Verb.RECOVER, "all", seen=tuple(seen))
+    return world.order(od.Verb.RECOVER, "all", seen=tuple(seen))
 
 
 def test_all_that_is_broken_is_mended_at_one_word() -> None:
     world = deployed(databases(replacement=None), agents=7)
     for name in ("db-0", "db-1"):
         lost(world, name)
-    assert world.order(ev.Verb.PLAN_INTERRUPT, "recovery") == 200
+    assert world.order(od.Verb.PLAN_INTERRUPT, "recovery") == 200
     names = ["plan continue recovery", "pod replace db-0", "pod replace db-1"]
     assert order_recovery(world, *reversed(names)) == 200
     world.settle()
@@ -358,7 +359,7 @@ def test_an_instance_that_is_down_is_given_up_with_its_agent() -> None:
     number = host(world, "db-0")
     agent = world.agents[f"agent-{number}"]
     world.end("db-0-node")
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
     task_id = world.task("db-0", "node").id
     agent.reachable = False
     world.settle()

@@ -6,12 +6,12 @@ import pytest
 from immutables import Map
 
 from holdfast.core.errors import Conflict, Outcome
-from holdfast.core.events import MovePod, Verb
 from holdfast.core.evidence.volumes import Measured
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.last_launch import task_info
 from holdfast.core.moves import conversion
 from holdfast.core.moves.orders import move_pod
+from holdfast.core.orders import MovePod, Verb
 from holdfast.core.records.moves import Move, MovePhase, move_from_json, move_to_json
 from holdfast.core.records.plan import Status
 from holdfast.rebuild.choices import CannotRebuild

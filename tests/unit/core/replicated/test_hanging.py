@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.replicated.hanging import STUCK_SECONDS
 from holdfast.core.replicated.supply import why_no_new_volume, why_unusable
 from holdfast.mesos.messages import InverseOffer, Unavailability

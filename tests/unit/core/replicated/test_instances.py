@@ -8,8 +8,9 @@ import pytest
 from holdfast.agent.ceph.rules.state import Snapshot
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.events import StatusReceived, Verb, VolumesMeasured
+from holdfast.core.events import StatusReceived, VolumesMeasured
 from holdfast.core.last_launch import task_info
+from holdfast.core.orders import Verb
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Status
 from holdfast.core.updates.existing import existing

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from holdfast.agent.ceph.rules.claim import decode, image_name
-from holdfast.core.events import Verb
 from holdfast.core.instances.availability import is_down
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated import runner, supply
 from holdfast.state.memory import MemoryStore

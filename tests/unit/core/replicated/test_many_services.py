@@ -1,7 +1,7 @@
 """The services of one framework share a storage, and each has only its own volumes."""
 
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.service.hosted import Hosted
 from tests.unit.core.framework.test_scheduler import MultiWorld
 from tests.unit.core.replicated.with_storage import REPLICATED, WithStorage
@@ -10,7 +10,7 @@ from tests.unit.core.replicated.with_storage import REPLICATED, WithStorage
 class Many(WithStorage, MultiWorld):
     def host(self, name, more=""):
         what = Hosted(name, REPLICATED, {"NAME": name, "MORE": more}, {})
-        return self._answered(self.step(ev.DefineService("h", what, what.spec("ours"))))
+        return self._answered(self.step(od.DefineService("h", what, what.spec("ours"))))
 
     def images(self):
         return {name.rpartition(".")[2] for name in self.cluster.images}

@@ -10,7 +10,7 @@ from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.service.model import GrowthRule
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.replicated import with_storage

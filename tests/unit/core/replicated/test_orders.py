@@ -14,7 +14,7 @@ from holdfast.api.routes.storage_bodies import nearest_copy
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated.runner import INSPECT_SECONDS
 from holdfast.service.model import CloneSpec

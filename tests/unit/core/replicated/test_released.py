@@ -12,7 +12,7 @@ import pytest
 
 from holdfast.agent.ceph.rules.attachment import Attachment, attachment_of
 from holdfast.agent.ceph.rules.claim import decode
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.replicated import REPLICATED, VOLUME, volume_to_json
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.replicated import mounted_epochs

@@ -3,7 +3,8 @@
 import pytest
 
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
-from holdfast.core.events import StatusReceived, Verb
+from holdfast.core.events import StatusReceived
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.replicated.test_instances import Stored, read

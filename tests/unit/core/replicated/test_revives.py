@@ -1,8 +1,8 @@
 """A failover does not wait for its turn to ask for offers."""
 
 from holdfast.core import effects as ef
-from holdfast.core.events import Verb
 from holdfast.core.offers.revive import TOKENS, Demand
+from holdfast.core.orders import Verb
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.plan import Status
 from tests.unit.core.replicated.test_instances import Stored, read

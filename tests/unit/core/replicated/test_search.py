@@ -10,7 +10,7 @@ from holdfast.agent.ceph.rules.attachment import Attachment
 from holdfast.agent.ceph.rules.claim import decode, image_name
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.replicated.search import classes_of
 from holdfast.core.settings import USUAL
 from tests.simulation.parts.replicated.storage import Pool

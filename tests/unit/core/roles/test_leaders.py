@@ -7,6 +7,7 @@ from holdfast.api.routes.health import health
 from holdfast.api.routes.metrics import Metrics
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.roles.election import Answer
 from holdfast.notify.alerts import Level
 from holdfast.notify.subjects import Subject, SubjectKind
@@ -46,7 +47,7 @@ def follow(world, *answers):
 
 
 def settle(world, instance, endpoint="primary"):
-    command = ev.SetLeader(endpoint, instance, id="c", service="db")
+    command = od.SetLeader(endpoint, instance, id="c", service="db")
     return world._answered(world.step(command))
 
 
@@ -55,7 +56,7 @@ def world():
     """node-1 was elected after node-0."""
     world = MultiWorld()
     hosted = Hosted("db", YAML, {}, {})
-    world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
+    world.step(od.DefineService("h", hosted, hosted.spec("ours")))
     world.until(lambda: world.well("db"))
     follow(world, True, False)
     say(world, None, True)
@@ -66,7 +67,7 @@ def test_an_instance_that_joins_a_deployed_service_does_not_replace_its_leader()
     world = MultiWorld()
     for count in (1, 2):
         hosted = Hosted("db", YAML.replace("count: 2", f"count: {count}"), {}, {})
-        world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
+        world.step(od.DefineService("h", hosted, hosted.spec("ours")))
         world.until(lambda: world.well("db"))
     follow(world, True, False)
     say(world, True, True)
@@ -75,7 +76,7 @@ def test_an_instance_that_joins_a_deployed_service_does_not_replace_its_leader()
 
 def test_an_instance_of_the_first_deployment_replaces_a_leader_that_it_followed():
     world, hosted = MultiWorld(), Hosted("db", YAML, {}, {})
-    world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
+    world.step(od.DefineService("h", hosted, hosted.spec("ours")))
     world.until(lambda: world.well("db"))
     follow(world, True, False)
     say(world, True, True)
@@ -136,4 +137,4 @@ def test_the_command_line_sends_the_decision(world):
         words = [f"--url={url}", "endpoints", "primary", "--leader", "node-0"]
         CliRunner().invoke(main, words)
     (given,) = source.commands
-    assert given == ev.SetLeader("primary", "node-0")
+    assert given == od.SetLeader("primary", "node-0")

@@ -7,6 +7,7 @@ import pytest
 from benchmarks.in_memory import PODS_PER_AGENT
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.news import WAIT_SECONDS
 from holdfast.core.errors import Outcome
 from holdfast.core.records.pods import Pod, Task
@@ -125,7 +126,7 @@ def replies(effects):
     return [(e.outcome, e.body["message"]) for e in effects if isinstance(e, ef.Reply)]
 
 
-@pytest.mark.parametrize("command", [ev.RestartPod, ev.ReplacePod])
+@pytest.mark.parametrize("command", [od.RestartPod, od.ReplacePod])
 def test_a_command_is_judged_by_the_news_that_came_before_it(command):
     world = Behind(version("old", 0), 4).settle(20)
     world.since = world.now - 1
@@ -142,11 +143,11 @@ def test_a_command_is_judged_by_the_news_that_came_before_it(command):
 def test_in_a_long_backlog_a_command_is_refused_unless_it_is_forced():
     world = Behind(version("old", 0), 3).settle(20)
     world.since = world.now - 1
-    assert not replies(world.step(ev.RestartPod("db-1", id="c"), after=0.1))
+    assert not replies(world.step(od.RestartPod("db-1", id="c"), after=0.1))
     ((outcome, text),) = replies(world.step(after=WAIT_SECONDS))
     assert (outcome, world.killed) == (Outcome.CONFLICT, [])
     assert "Nothing was changed" in text
-    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1", force=True) == 200
     assert world.killed
 
 
@@ -168,7 +169,7 @@ def test_a_command_waits_until_a_new_leader_has_heard_of_the_tasks():
     world = World(version("old", 0), 4).settle(20)
     world.agents["agent-1"].reachable = False
     world.start(world.core.ledger.service)
-    assert not replies(world.step(ev.RestartPod("db-1", id="c"), after=0.1))
+    assert not replies(world.step(od.RestartPod("db-1", id="c"), after=0.1))
     world.lose(1)
     assert world.replied["c"].outcome is Outcome.CONFLICT
     assert not world.killed
@@ -197,7 +198,7 @@ def test_a_task_that_became_ready_by_a_clock_that_was_ahead_is_not_awaited_for_l
     assert mended.proving == 1000.0
 
 
-@pytest.mark.parametrize("command", [ev.RestartPod, ev.ReplacePod])
+@pytest.mark.parametrize("command", [od.RestartPod, od.ReplacePod])
 def test_a_command_is_refused_while_the_master_is_away(command):
     world = World(version("old", 0), 4).settle(20)
     world.core.step([ev.Disconnected("cut off"), command("db-1", id="c")], world.now)
@@ -224,7 +225,7 @@ def test_no_agent_is_given_to_maintenance_before_a_new_master_has_told_of_the_ot
 
 
 def answers_to_a_restart(stepper):
-    effects = stepper.tell([ev.RestartPod("node-0", service=situations.NAME, id="c")])
+    effects = stepper.tell([od.RestartPod("node-0", service=situations.NAME, id="c")])
     for _ in range(int(WAIT_SECONDS) + 1):
         stepper.now += 1.0
         effects += stepper.tell([ev.Tick()])

@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
 from holdfast.core.errors import Outcome
 from holdfast.core.framework import scheduler
@@ -66,7 +67,7 @@ def test_an_update_waits_for_an_echo_that_is_not_old():
 
 def test_a_command_is_judged_by_what_came_before_the_echo():
     world = Stuck()
-    world.step(ev.RestartPod("db-0", id="order"))
+    world.step(od.RestartPod("db-0", id="order"))
     world.lose(world.agent_of("db-1-node").number)
     world.echo()
     assert "db-1" in world.replied["order"].body["message"]
@@ -76,7 +77,7 @@ def test_a_command_is_judged_by_what_came_before_the_echo():
 def test_the_echo_for_an_earlier_question_does_not_let_a_command_pass():
     world = Stuck()
     world.step(ev.EchoWanted())
-    world.step(ev.RestartPod("db-0", id="order"), after=0.01)
+    world.step(od.RestartPod("db-0", id="order"), after=0.01)
     world.echo()
     world.step(answer(world.asked[0]))
     assert world.killed == []
@@ -86,7 +87,7 @@ def test_the_echo_for_an_earlier_question_does_not_let_a_command_pass():
 
 def test_without_an_echo_only_a_forced_command_passes():
     world = Stuck()
-    world.step(ev.RestartPod("db-0", id="order"), ev.RestartPod("db-1", force=True, id="forced"))
+    world.step(od.RestartPod("db-0", id="order"), od.RestartPod("db-1", force=True, id="forced"))
     world.step(after=WAIT_SECONDS)
     assert world.replied["order"].outcome is Outcome.CONFLICT
     assert set(world.killed) == {"db-1-node"}
@@ -94,7 +95,7 @@ def test_without_an_echo_only_a_forced_command_passes():
 
 def test_a_command_that_nobody_waits_for_any_more_is_not_carried_out():
     world = Stuck()
-    world.step(ev.RestartPod("db-0", id="order"))
+    world.step(od.RestartPod("db-0", id="order"))
     world.scheduler._echo._proven = world.now + LATE_SECONDS
     world.step(after=LATE_SECONDS)
     assert "Nothing was changed" in world.replied["order"].body["message"]
@@ -151,7 +152,7 @@ def test_it_proves_nothing_to_a_service_that_has_not_read_what_came_before():
 
 def test_a_failed_question_is_repeated_in_time_for_the_command():
     world = Stuck()
-    (question,) = filter(asks_for_echo, world.step(ev.RestartPod("db-0", id="order")))
+    (question,) = filter(asks_for_echo, world.step(od.RestartPod("db-0", id="order")))
     world.step(ev.CallFailed(question, "reset", sent=False))
     world.step(after=1.0)
     assert len(world.asked) == 2
@@ -173,7 +174,7 @@ def test_echoes_that_are_always_slow_let_an_update_go_on():
 )
 def test_a_command_that_has_waited_is_checked_again(monkeypatch, guard):
     world = Stuck()
-    world.step(ev.RestoreVolume("volume", id="order"))
+    world.step(od.RestoreVolume("volume", id="order"))
     monkeypatch.setattr(f"{scheduler.__name__}.{guard}", lambda *_: "another has taken it")
     world.echo()
     assert world.replied["order"].body["message"] == "another has taken it"

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.conditions.checks import of_checks, still_ready
 from holdfast.core.conditions.instances import of_instances
 from holdfast.core.records.plan import Status
@@ -106,12 +107,12 @@ def test_a_kill_by_the_check_stops_the_update_and_one_can_go_back():
 
 def test_a_restart_counts_as_down_until_the_check_has_passed():
     world = Checked(three())
-    assert world.order(ev.Verb.POD_RESTART, "db-0") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-0") == 200
     world.settle(60)
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 409
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 409
     world.result("db-0", True)
     world.settle(LONG + 2)
-    assert world.order(ev.Verb.POD_RESTART, "db-1") == 200
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
 
 
 def test_an_instance_is_not_shown_as_ready_before_its_check_has_passed():

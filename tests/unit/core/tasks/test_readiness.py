@@ -8,6 +8,7 @@ import pytest
 from holdfast.api.dcos.plans import plan_body
 from holdfast.api.routes.health import health
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ReadinessCheckSpec, ServiceSpec, Strategy
@@ -16,7 +17,7 @@ from tests.unit.core.world import World
 
 pytestmark = pytest.mark.slow
 
-VERB = ev.Verb
+VERB = od.Verb
 LONG = 16
 NODE = task("node", volumes=DATA)
 

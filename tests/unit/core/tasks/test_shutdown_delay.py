@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from holdfast.core import effects as ef
-from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core import orders as od
+from holdfast.core.orders import Verb
 from holdfast.service.model import ServiceSpec
 from tests.unit.core.test_plan_engine import build, deployed, task
 from tests.unit.core.world import World
@@ -33,5 +33,5 @@ def test_a_replaced_instance_is_not_killed_earlier() -> None:
 
 
 def test_without_a_delay_it_is_stopped_at_once() -> None:
-    effects = deployed(service(0)).step(ev.RestartPod("db-0", id="c"))
+    effects = deployed(service(0)).step(od.RestartPod("db-0", id="c"))
     assert any(isinstance(effect, ef.Kill) for effect in effects)

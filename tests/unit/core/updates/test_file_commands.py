@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from holdfast.api.routes.health import health
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.starts import SchedulerStart
@@ -88,7 +88,7 @@ def test_a_stored_command_waits_while_the_tasks_run_on():
     world = MultiWorld()
     yaml = YAML + "    disruption-check: {command: look}\n"
     hosted = Hosted("one", yaml, {"NAME": "one", "MORE": ""}, {})
-    world.step(ev.DefineService("h", hosted, hosted.spec("ours")))  # the earlier release took it
+    world.step(od.DefineService("h", hosted, hosted.spec("ours")))  # the earlier release took it
     world.until(lambda: world.well("one"))
     world.start()
     world.until(lambda: world.well("one"))

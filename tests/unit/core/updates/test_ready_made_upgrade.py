@@ -3,7 +3,7 @@
 import shutil
 
 from holdfast import ready_made
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.effects import Reply
 from holdfast.core.records.starts import SchedulerStart
 from tests.unit.core.updates.test_update import FIRST, OURS, SECOND, THIRD, Service
@@ -39,12 +39,12 @@ def test_an_order_applies_it():
 
 def test_nothing_moves_while_it_waits():
     service = upgraded()
-    for order in (ev.MovePod("db-0", service=FIRST.name), ev.EmptyHost("h", service=FIRST.name)):
+    for order in (od.MovePod("db-0", service=FIRST.name), od.EmptyHost("h", service=FIRST.name)):
         (reply,) = [each for each in service.step(order) if isinstance(each, Reply)]
         assert "definition of an earlier release" in reply.body["message"]
     assert not service.single.ledger.evacuations
     service.order(SECOND)
-    service.step(ev.EmptyHost("h", service=FIRST.name))
+    service.step(od.EmptyHost("h", service=FIRST.name))
     assert list(service.single.ledger.evacuations) == ["h"]
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.service import HostedService
@@ -67,7 +68,7 @@ class Service:
     def order(self, definition: ServiceSpec, seen: str | None = None) -> tuple[int, str]:
         """Somebody types `holdfast update start`."""
         hosted = Hosted(definition.name, "", {}, {})
-        self.told = self.step(ev.DefineService("order", hosted, definition, "ann", seen))
+        self.told = self.step(od.DefineService("order", hosted, definition, "ann", seen))
         (reply,) = [effect for effect in self.told if isinstance(effect, ef.Reply)]
         return status_of(reply), str(reply.body["message"])
 
@@ -284,7 +285,7 @@ def test_the_api_cannot_have_the_scheduler_run_a_command(service: Service) -> No
 
 
 def test_nothing_is_stored_about_an_order_after_the_end(service: Service) -> None:
-    service.step(ev.UninstallService(FIRST.name, id="end", service=FIRST.name))
+    service.step(od.UninstallService(FIRST.name, id="end", service=FIRST.name))
     for _ in range(3):
         service.step(ev.Tick())
     service.step(ev.FrameworkRemoved())

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.volumes.rule import next_size
 from holdfast.mesos.messages import TaskState, TaskStatus

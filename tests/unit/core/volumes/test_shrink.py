@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.shrink import shrink_volumes

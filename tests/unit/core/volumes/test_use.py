@@ -2,7 +2,7 @@
 
 from holdfast.core import events as ev
 from holdfast.core.effects import Revive
-from holdfast.core.events import Verb
+from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service

@@ -16,9 +16,9 @@ from holdfast.core.disruption.leaders.successors import (
 )
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.errors import Conflict, NotFound, Outcome
-from holdfast.core.events import SwitchOver
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
+from holdfast.core.orders import SwitchOver
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod

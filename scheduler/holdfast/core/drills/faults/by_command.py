@@ -1,6 +1,7 @@
 """Faults that a command causes on the scheduler's machine: one of svc.yml, or the playground's."""
 
 from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.drills import kinds
 from holdfast.core.drills.faults.means import Means
 from holdfast.core.drills.rails import only_copies
@@ -144,7 +145,7 @@ class LostDisk(ByCommand):
         absent = [n for n in doubted if type_of(n) == type_of(name)]
         if why := only_copies(view, sorted({name, *absent}), data=True).get(name):
             self._refusal = why
-        elif (reply := scene.order(ev.ReplacePod(name))) is not None:
+        elif (reply := scene.order(od.ReplacePod(name))) is not None:
             self._next, self._refusal = scene.now + REPLACE_AGAIN_SECONDS, reply.body["message"]
             if reply.outcome is Outcome.DONE:
                 self._next = 0.0

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core import events as ev
+from holdfast.core import orders as od
 from holdfast.core.backups import run_orders
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.drills.faults.means import PROOF_SECONDS, Means
@@ -51,7 +51,7 @@ class SchedulerFailover(Means):
 
 
 class _Command(Means):
-    def _give(self, command: ev.Command) -> None:
+    def _give(self, command: od.Command) -> None:
         reply = self.scene.order(command)
         assert reply is not None, f"{command.verb} asks nobody"
         if reply.outcome is Outcome.DONE:
@@ -65,7 +65,7 @@ class VolumeFailover(_Command):
 
     def begin(self) -> None:
         for name in self.scene.run.instances:
-            self._give(ev.FailOverPod(name, force=True))
+            self._give(od.FailOverPod(name, force=True))
 
     def follow(self) -> bool:
         return True
@@ -84,7 +84,7 @@ class Move(_Command):
 
     def begin(self) -> None:
         for name in self.scene.run.instances:
-            self._give(ev.MovePod(name))
+            self._give(od.MovePod(name))
 
     def _moves(self) -> list[MoveRecord]:
         run, known = self.scene.run, self.scene.ledger.moves
@@ -113,7 +113,7 @@ class Move(_Command):
         scene = self.scene
         for move in self._moves():
             if move.phase in (*BEFORE_SWITCH, MovePhase.FAILED):
-                scene.order(ev.CancelMove(move.pod))
+                scene.order(od.CancelMove(move.pod))
                 self.undone(scene.now, f"the move is cancelled: {move.pod} stays where it was")
             elif move.phase is not MovePhase.CANCELLED:
                 self.undone(scene.now, f"{move.pod} has its data on {move.target_host}")
@@ -128,7 +128,7 @@ class TestRestore(_Command):
         if (backup := backup_to_restore(scene.view, scene.run.spec)) is None:
             scene.stop("there is no backup any more")
         else:
-            self._give(ev.StartPlan(trial_plan(backup)))
+            self._give(od.StartPlan(trial_plan(backup)))
 
     def _found(self) -> tuple[RunBook, Run] | None:
         ledger, began = self.scene.ledger, self.scene.run.ordered_at
