@@ -13,8 +13,6 @@ from fastapi.responses import StreamingResponse
 from starlette.exceptions import HTTPException
 from typing_extensions import TypedDict  # pydantic needs this one before Python 3.12
 
-from holdfast.api.lazy_route import LazyRoute
-
 T = TypeVar("T")
 
 MESSAGE_SCHEMA = "#/components/schemas/MessageBody"
@@ -228,9 +226,5 @@ def commanded(description: str, message: str, *errors: int) -> Responses:
 def new_router(*tags: str, prefix: str = "/v1") -> APIRouter:
     """Return a router whose routes also document the answers that every route can give."""
     return APIRouter(
-        prefix=prefix,
-        tags=[*tags],
-        responses=ANYTHING_ELSE,
-        default_response_class=Response,
-        route_class=LazyRoute,
+        prefix=prefix, tags=[*tags], responses=ANYTHING_ELSE, default_response_class=Response
     )

@@ -179,7 +179,7 @@ def _with_routes(subject: str, routers: Iterable[APIRouter], below: str = "") ->
         redoc_url=None,
     )
     app.mount("/v1/page", page.FILES)
-    # `include_router` would build each route again, during the first request after a takeover.
+    # `include_router` would build each route again for each application.
     app.routes.extend(route for router in routers for route in router.routes)
     return app
 
