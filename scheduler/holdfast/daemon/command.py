@@ -21,7 +21,8 @@ from holdfast.core.records.load import decoded_ahead
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon import credentials_dir, gc_tuning
 from holdfast.daemon.exposed import close_memory, refuse_password, warnings
-from holdfast.daemon.leading import Leader
+from holdfast.daemon.leader import Leader
+from holdfast.daemon.leading import lead
 from holdfast.daemon.options import Options, multi_options
 from holdfast.daemon.own_definition import OwnDefinition
 from holdfast.daemon.settings import BadSettings, Settings, ignored, read_settings
@@ -383,7 +384,7 @@ def _run(options: Options) -> None:
         ):
             if lock is not None:
                 lock.sweep()
-            Leader(
+            leader = Leader(
                 options,
                 settings,
                 framework,
@@ -400,7 +401,8 @@ def _run(options: Options) -> None:
                 sender,
                 monitor,
                 storage,
-            ).run()
+            )
+            lead(leader)
     except Uninstalled as error:
         ending(Fatal(str(error), EXIT_UNINSTALLING))
     except LeadershipLost as error:
