@@ -29,7 +29,7 @@ from holdfast.core.conditions.summary import Verdict, of_service, verdict
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.drills.checker import figures
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.progress.moves import copied

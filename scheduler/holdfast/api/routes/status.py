@@ -39,7 +39,7 @@ from holdfast.core.backups.faults import last_made
 from holdfast.core.conditions.checks import still_ready
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.summary import Verdict, of_service
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.pods import Volume

@@ -14,7 +14,7 @@ from holdfast.api.routes.volume_bodies import InodesBody, inodes_body, used_as_o
 from holdfast.api.server.paging import (
     Instances,
 )
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.view import View
 from holdfast.mesos.agents import Usage

@@ -40,7 +40,7 @@ from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import orders as od
 from holdfast.core.commands.restore import gives_up
 from holdfast.core.instances.encryption import EncryptionState, state_of
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.contents import label_of

@@ -5,7 +5,7 @@ from dataclasses import replace
 from enum import StrEnum
 
 from holdfast.core.effects import KeepKey
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.encryption import Encryption, Keys
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Volume

@@ -5,22 +5,20 @@ from typing import Protocol
 
 from holdfast.agent.ceph.rules.state import FILES_PER_MB
 from holdfast.core.evidence.known import Evidence
+from holdfast.core.instances.volumes import AnyVolume, KnowsVolumes, volumes_of
 from holdfast.core.records.moves import Move
-from holdfast.core.records.pods import Pod, Volume
-from holdfast.core.records.replicated import Replicas, ReplicatedVolume
-from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.service.model import ServiceSpec, VolumeKind
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.sizes import OrderedSize, ordered_size
+from holdfast.service.model import PodSpec, ServiceSpec
 
 
-class Known(Protocol):
+class Known(KnowsVolumes, Protocol):
     """What both the ledger and a view know."""
 
     @property
     def service(self) -> ServiceSpec: ...
     @property
     def pods(self) -> Mapping[str, Pod]: ...
-    @property
-    def replicas(self) -> Replicas: ...
     @property
     def evidence(self) -> Evidence: ...
     @property
@@ -29,16 +27,10 @@ class Known(Protocol):
     def moves(self) -> Mapping[str, Move]: ...
 
 
-def volumes_of(known: Known, pod: Pod) -> list[Volume | ReplicatedVolume]:
-    """Return the local and the replicated volumes that the instance uses."""
-    local = pod.reservation.volumes if pod.reservation is not None else ()
-    return [*local, *filter(None, map(known.replicas.volumes.get, pod.replicated))]
-
-
-def files_of(known: Known, volume: Volume | ReplicatedVolume) -> int:
+def files_of(known: Known, volume: AnyVolume) -> int:
     """Return the number of its files. It is 0 unless the volume has a file system of its own."""
     measured = known.evidence.volumes.get(volume.id)
-    if measured is None or (isinstance(volume, Volume) and volume.kind is not VolumeKind.MOUNT):
+    if measured is None or not volume.has_own_file_system:
         return 0
     return measured.inodes - measured.inodes_free
 
@@ -53,19 +45,17 @@ def shortfalls(known: Known, name: str, copied: bool = False) -> Iterator[str]:
     spec = next((each for each in known.service.pods if pod and each.type == pod.type), None)
     if pod is None or spec is None:
         return
-    replicated = {each.path: each.size_mb for each in spec.replicated_volumes}
-    sizes = {each.path: each.size_mb for each in spec.volumes} | replicated
+    sizes = {each.path: each.size_mb for each in spec.all_volumes}
     converts = copied and name in known.moves and bool(known.moves[name].storage)
     for volume in volumes_of(known, pod):
         if volume.path not in sizes:
             continue
         subject = f"The new volume {volume.path} of {name}"
-        orders = (known.sizes.get(size_key(of, volume.path)) for of in (name, pod.type))
-        size = max(sizes[volume.path], next((order.size_mb for order in orders if order), 0))
+        size = max(sizes[volume.path], ordered_size(known.sizes, name, volume.path))
         encrypted = spec.encryptions[volume.path] is not None
         if volume.encryption is not None and not encrypted:
             yield f"{subject} is NOT encrypted, because svc.yml no longer asks for that"
-        if not converts and _keeps_size(volume, volume.path in replicated):
+        if not converts and _keeps_size(volume, spec):
             size = max(size, int(volume.size_mb))
         elif size < int(volume.size_mb):
             yield (
@@ -73,18 +63,16 @@ def shortfalls(known: Known, name: str, copied: bool = False) -> Iterator[str]:
                 f" only {size} MB are asked for"
             )
         files, most = files_of(known, volume), size * FILES_PER_MB
-        if encrypted and volume.path in replicated and files > most and not copied:
+        if encrypted and spec.data_outlives_agent and files > most and not copied:
             yield (
                 f"{subject} has inodes for only {most} files, and the present one has {files}"
                 " files. A larger `size` in svc.yml gives it more inodes"
             )
 
 
-def _keeps_size(volume: Volume | ReplicatedVolume, becomes_replicated: bool) -> bool:
+def _keeps_size(volume: AnyVolume, spec: PodSpec) -> bool:
     """Return whether its successor inherits its size, which a conversion never does."""
-    if isinstance(volume, ReplicatedVolume):
-        return becomes_replicated
-    return volume.kind is not VolumeKind.MOUNT
+    return spec.data_outlives_agent if volume.outlives_agent else volume.can_grow
 
 
 def warnings(known: Known, name: str, copied: bool = False) -> str:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from holdfast.agent.ceph.rules.state import FILES_PER_MB, OVERHEAD, OVERHEAD_MB
 from holdfast.core.errors import Conflict
 from holdfast.core.instances import new_volumes
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves.target import SPARE, target_spec
 from holdfast.core.records.causes import HALF_COPY
 from holdfast.core.records.kept_kind import has_other_kind, has_storages, with_kept_kind
@@ -174,7 +175,7 @@ def kept_words(left: Retired) -> str:
 def _needs(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) -> float:
     """Return the MB for the files at that path; without a measurement, the size of the volume."""
     sizes = [0.0]
-    for volume in new_volumes.volumes_of(ledger, pod):
+    for volume in volumes_of(ledger, pod):
         if volume.path == path:
             use = ledger.used.get(volume.id)
             sizes.append(use.used * SPARE if use is not None else volume.size_mb)

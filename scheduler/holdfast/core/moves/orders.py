@@ -8,6 +8,7 @@ from holdfast.core.disruption.cordon import closed, refuse_bad_hostname
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances import new_volumes
 from holdfast.core.instances.replace import known_pod
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves import conversion
 from holdfast.core.moves.obstacles import lacks_key, obstacle, source_full, source_lost
 from holdfast.core.offers.guardrails import forbidden_target
@@ -255,7 +256,7 @@ def _new_volumes(ledger: Ledger, pod: Pod) -> str:
     if ledger.moves[pod.name].reattaches(pod):
         return ""
     text = ""
-    for volume in new_volumes.volumes_of(ledger, pod):
+    for volume in volumes_of(ledger, pod):
         if volume.encryption is None and ledger.service.encryption_of(pod.type, volume.path):
             text += (
                 f". Volume {volume.path} of {pod.name} gets encrypted. The plain one is kept until"

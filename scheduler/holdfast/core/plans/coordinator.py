@@ -20,8 +20,8 @@ from holdfast.core.disruption.cordon import deactivated, rest_reason
 from holdfast.core.disruption.gate import Action, Gate, StopRequest, blocked_by
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait, unproven_secret
-from holdfast.core.instances.new_volumes import volumes_of
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.pacing import Alarms

@@ -9,7 +9,7 @@ from functools import cache, partial
 from typing import NamedTuple
 
 from holdfast.core.instances.copies import has_copy, only_copy
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.placement.owner import RESOURCE_ID, SERVICE
 from holdfast.core.records.causes import KEPT, LEFT_TO_PEERS, SHARED, Cause, CauseCode
 from holdfast.core.records.contents import has_only_a_part, is_disposable

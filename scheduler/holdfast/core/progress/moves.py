@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from holdfast.core.instances.availability import is_recent
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.new_volumes import volumes_of
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.progress.item import Unit, WorkItem, size
 from holdfast.core.progress.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
 from holdfast.core.records.causes import CauseCode

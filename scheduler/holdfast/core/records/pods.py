@@ -7,7 +7,7 @@ before the call that acts on it is sent.
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Annotated, Any
+from typing import Annotated, Any, ClassVar
 
 from immutables import Map
 
@@ -71,6 +71,24 @@ class Volume:
     fault: tuple[str, float] | None = None
     encryption: Encryption | None = None
     new_key: bool = False
+
+    # `instances/volumes.py` lists what both kinds of volume answer.
+    storage: ClassVar[str] = ""
+    created: ClassVar[bool] = True  # by the call that follows its record
+    outlives_agent: ClassVar[bool] = False
+    grows_in_use: ClassVar[bool] = False
+
+    @property
+    def has_own_file_system(self) -> bool:
+        return self.kind is VolumeKind.MOUNT
+
+    @property
+    def can_grow(self) -> bool:
+        return self.kind is not VolumeKind.MOUNT
+
+    @property
+    def can_shrink(self) -> bool:
+        return self.can_grow
 
     @property
     def kind(self) -> VolumeKind:
@@ -414,6 +432,20 @@ class Pod:
     @property
     def executor_id(self) -> str | None:
         return self.executor["executor_id"]["value"] if self.executor else None
+
+    @property
+    def local_volumes(self) -> tuple[Volume, ...]:
+        return self.reservation.volumes if self.reservation is not None else ()
+
+    @property
+    def volume_ids(self) -> tuple[str, ...]:
+        """The ids of the volumes that it uses, of either kind."""
+        return (*(volume.id for volume in self.local_volumes), *self.replicated)
+
+    @property
+    def data_outlives_agent(self) -> bool:
+        """Whether it has volumes that another agent can attach, without a copy."""
+        return bool(self.replicated)
 
     @property
     def mounted(self) -> Collection[str]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Annotated, Any
+from typing import Annotated, Any, ClassVar
 
 from immutables import Map
 
@@ -78,6 +78,14 @@ class ReplicatedVolume:
     drop: tuple[str, ...] = ()
     scheduled: float = 0.0
     encryption: Annotated[Encryption | None, OMIT_NONE] = None
+
+    # `instances/volumes.py` lists what both kinds of volume answer.
+    vanished: ClassVar[None] = None  # a missing image is seen in the storage, and is not stored
+    outlives_agent: ClassVar[bool] = True
+    has_own_file_system: ClassVar[bool] = True
+    can_grow: ClassVar[bool] = True
+    grows_in_use: ClassVar[bool] = True
+    can_shrink: ClassVar[bool] = False
 
     @property
     def is_found(self) -> bool:

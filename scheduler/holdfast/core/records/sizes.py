@@ -29,6 +29,17 @@ def size_key(owner: str, path: str) -> str:
     return f"{owner}/{path}"
 
 
+def order_of(sizes: Mapping[str, OrderedSize], name: str, path: str) -> OrderedSize | None:
+    """Return the order for the volume of an instance, or else that for all of its type."""
+    return sizes.get(size_key(name, path)) or sizes.get(size_key(type_of(name), path))
+
+
+def ordered_size(sizes: Mapping[str, OrderedSize], name: str, path: str) -> int:
+    """Return the size of that order in MB, or 0 without an order."""
+    order = order_of(sizes, name, path)
+    return order.size_mb if order else 0
+
+
 def as_all_are(spec: PodSpec, sizes: Mapping[str, OrderedSize]) -> PodSpec:
     """Return the pod with the least sizes that were ordered for all of its instances.
 

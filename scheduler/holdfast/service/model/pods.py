@@ -295,10 +295,19 @@ class PodSpec:
         return tuple(found.values())
 
     @cached_property
+    def all_volumes(self) -> tuple[VolumeSpec | ReplicatedVolumeSpec, ...]:
+        """Return the pod's own volumes, local or replicated."""
+        return (*self.volumes, *self.replicated_volumes)
+
+    @cached_property
     def volume_paths(self) -> tuple[str, ...]:
-        """Return the paths of the pod's own volumes, local or replicated."""
-        local = (volume.path for volume in self.volumes)
-        return (*local, *(volume.path for volume in self.replicated_volumes))
+        """Return the paths of `all_volumes`."""
+        return tuple(volume.path for volume in self.all_volumes)
+
+    @property
+    def data_outlives_agent(self) -> bool:
+        """Return True if it asks for volumes that any agent can attach."""
+        return bool(self.replicated_volumes)
 
     @cached_property
     def volumes_with_settings(self) -> tuple[VolumeSpec, ...]:
@@ -364,8 +373,7 @@ class PodSpec:
     @cached_property
     def encryptions(self) -> Mapping[str, EncryptionSpec | None]:
         """How new volumes of either kind are encrypted, by their paths."""
-        local = {volume.path: volume.encryption for volume in self.volumes}
-        return local | {volume.path: volume.encryption for volume in self.replicated_volumes}
+        return {volume.path: volume.encryption for volume in self.all_volumes}
 
     def with_volumes(self, change: Callable[[VolumeSpec], VolumeSpec]) -> "PodSpec":
         """Return the pod with each volume as `change` returns it."""
