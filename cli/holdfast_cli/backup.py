@@ -10,6 +10,7 @@ from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Failure, Refused, Trouble
 from holdfast_cli.plans import order
 from holdfast_cli.restore import show_times
+from holdfast_cli.watch import Watched
 
 
 @click.group(
@@ -19,7 +20,7 @@ def backup() -> None:
     """Make, list, verify and delete backups."""
 
 
-def _plan(api: Connection, name: str | None) -> watched.Watched:
+def _plan(api: Connection, name: str | None) -> Watched:
     return watch_runs(api, [f"backup-{name or _only_name(api)}"])
 
 
@@ -44,7 +45,7 @@ def back_up(api: Connection, name: str | None) -> Reply:
     return order(api, f"backup-{name or _only_name(api)}", "start")
 
 
-def _trial(api: Connection, id: str | None) -> watched.Watched:
+def _trial(api: Connection, id: str | None) -> Watched:
     """Watch all restores on trial. It is an error if one fails."""
     names = [listed_backup(api, id)["name"]] if id else _names(api)
     return watch_runs(api, [f"verify-{name}" for name in names], id)

@@ -10,6 +10,7 @@ from holdfast_cli import output, watched
 from holdfast_cli.connection import Connection
 from holdfast_cli.errors import NotFound
 from holdfast_cli.output import Shown
+from holdfast_cli.watch import Plan, Watched, Work
 
 _GOOD = ("made", "verified")
 
@@ -22,7 +23,7 @@ def list_runs(api: Connection) -> Shown:
     return api.get("backup-runs"), lambda found: _table(found, watched.work_of(api))
 
 
-def _table(found: dict[str, Any], work: watched.Work) -> None:
+def _table(found: dict[str, Any], work: Work) -> None:
     progress = {(each["plan"], each["instance"]): each["text"].partition(": ")[2] for each in work}
     if found["runs"]:
         output.show_table(
@@ -55,7 +56,7 @@ def _details(result: Mapping[str, Any], progress: str) -> str:
     return message
 
 
-def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None) -> watched.Watched:
+def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None) -> Watched:
     """Watch the runs of the plans that were just ordered; `backup` is the one that is verified.
 
     A scheduler before 0.4.0 has no runs, so its plans are watched.
@@ -63,7 +64,7 @@ def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None)
     shown = {name: watched.plan(api, name) for name in plans}
     numbers: dict[str, int | None] = {}
 
-    def read_one(name: str) -> watched.Plan:
+    def read_one(name: str) -> Plan:
         if name not in numbers:
             numbers[name] = _ordered_run(api, name, backup)
         plan = shown[name].read()
@@ -72,7 +73,7 @@ def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None)
             return {**plan, "errors": plan["notes"]} if untested else plan
         return _as_of_run(plan, api.get("backup-runs", name, str(numbers[name])).data)
 
-    def read() -> watched.Plan:
+    def read() -> Plan:
         found = [read_one(name) for name in plans]
         unfinished = [each for each in found if each["status"] != watched.COMPLETE]
         going = [each for each in unfinished if not each["errors"]]
@@ -83,14 +84,14 @@ def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None)
             "results": [result for each in found for result in each.get("results", ())],
         }
 
-    def hints(plan: watched.Plan) -> Iterator[str]:
+    def hints(plan: Plan) -> Iterator[str]:
         yield from shown[plans[0]].hints(plan)
         if plan["status"] == watched.COMPLETE or plan["errors"]:
             for each in plan.get("results", ()):
                 if each["result"] == "made" or each.get("warnings"):
                     yield f"{each['instance']}: {each['message']}"
 
-    def work() -> watched.Work:
+    def work() -> Work:
         return [each for each in watched.work_of(api) if each["plan"] in plans]
 
     return replace(
@@ -113,7 +114,7 @@ def _ordered_run(api: Connection, plan: str, backup: str | None) -> int | None:
     return max((run["run"] for run in ordered or alike), default=None)
 
 
-def _as_of_run(plan: watched.Plan, run: Mapping[str, Any]) -> watched.Plan:
+def _as_of_run(plan: Plan, run: Mapping[str, Any]) -> Plan:
     """Return the plan, which may show a later run, with what has come of this one."""
     results = {each["instance"]: each for each in run["instances"]}
 

@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from holdfast_cli.connection import DEFAULT_URL, Connection, access_for
+from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure
 
 VARIABLE = "_HOLDFAST_COMPLETE"
@@ -102,7 +103,7 @@ def _asked(context: click.Context, *path: str, **query: str) -> Any:
 def _connection(given: Mapping[str, Any]) -> Connection:
     url = given.get("url") or DEFAULT_URL
     access = access_for(url, given.get("token"), given.get("user"), given.get("ca"), os.environ)
-    return Connection(
+    return AnyRelease(
         url, access if access.headers else replace(access, token_file=given.get("token_file"))
     )
 

@@ -284,10 +284,8 @@ class Connection:
             return reply
 
     def _substitute(self, method: str, path: tuple[str, ...]) -> Reply | None:
-        """Return the answer to a request that a scheduler of an earlier release does not know."""
-        from holdfast_cli.earlier_releases.schedulers import substitute
-
-        return substitute(self, method, path)
+        """Return another answer to a request that the scheduler does not know, if there is one."""
+        return None
 
     @contextmanager
     def _exchange(

@@ -20,6 +20,7 @@ from holdfast_cli import cosmos, dcos_cluster, dcos_commons
 from holdfast_cli.connection import DEFAULT_URL, Access, Connection, open_session, sendable
 from holdfast_cli.cosmos import Cosmos
 from holdfast_cli.earlier_releases.names import use_exact_keys
+from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure, Unreachable
 from holdfast_cli.exchanges import show_exchanges
 from holdfast_cli.main import DOCTOR, PLAYGROUND
@@ -147,7 +148,7 @@ class _Detached(Connection):
         raise Unreachable("No cluster is attached: run `dcos cluster setup` or `attach`.")
 
 
-class _Attached(Connection):
+class _Attached(AnyRelease):
     """A service behind Admin Router. Suggests a similar name when there is no such service."""
 
     def __init__(self, cluster: str, name: str, access: Access) -> None:

@@ -5,6 +5,7 @@ from typing import Any
 
 from holdfast_cli import watched
 from holdfast_cli.connection import Connection
+from holdfast_cli.watch import Plan, Watched
 
 Volume = Mapping[str, Any]
 
@@ -25,11 +26,11 @@ def in_use(api: Connection, name: str, path: str | None) -> list[Volume]:
     ]
 
 
-def growth(api: Connection, before: list[Volume], size: int) -> watched.Watched:
+def growth(api: Connection, before: list[Volume], size: int) -> Watched:
     """Watch until each image has that size, and a measurement shows a larger file system than
     `before` the order."""
 
-    def read() -> watched.Plan:
+    def read() -> Plan:
         now = {each["id"]: each for each in api.get("volumes").data}
         steps = [_step(old, now.get(old["id"]), size) for old in before]
         done = all(step["status"] == watched.COMPLETE for step in steps)
@@ -39,7 +40,7 @@ def growth(api: Connection, before: list[Volume], size: int) -> watched.Watched:
         phase = {"name": "growth", **head, "status": status, "steps": steps}
         return {**head, "status": status, "errors": errors, "phases": [phase]}
 
-    return watched.Watched("growth", read, "`holdfast volumes list`", lambda _plan: ())
+    return Watched("growth", read, "`holdfast volumes list`", lambda _plan: ())
 
 
 def _step(old: Volume, new: Volume | None, size: int) -> dict[str, str]:

@@ -12,6 +12,7 @@ from holdfast_cli.earlier_releases.schedulers import require_later_release
 from holdfast_cli.errors import Refused
 from holdfast_cli.output import Shown
 from holdfast_cli.restore import with_results
+from holdfast_cli.watch import Watched
 
 
 @click.group()
@@ -54,7 +55,7 @@ def _deploy(
     options: dict[str, str],
     source: str | None,
     **_others: object,
-) -> watched.Watched:
+) -> Watched:
     name = definition.given(api, svc_yml, env_file, options).name
     deploy = watched.plan(api, "deploy", "service", definition.in_path(name))
     return with_results(api.of_service(definition.in_path(name)), deploy) if source else deploy

@@ -7,6 +7,7 @@ import click
 from click.core import ParameterSource
 
 from holdfast_cli.connection import DEFAULT_URL, Access, Connection, access_for
+from holdfast_cli.earlier_releases.schedulers import AnyRelease
 
 
 def connection_of(context: click.Context) -> Connection:
@@ -23,14 +24,14 @@ def connection_of(context: click.Context) -> Connection:
         access = Access(verify=ca, login=login, token_file=file)
         if Path(file).is_fifo():  # it can be read only once
             access = Access(headers=access.credentials(), verify=ca)
-        return Connection(url, access)
+        return AnyRelease(url, access)
     if given == ["user"]:
         token = None  # the one of HOLDFAST_TOKEN is somebody else's
     if not (token or user) and url != DEFAULT_URL:
         from holdfast import local_clusters
 
         token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
-    return Connection(url, access_for(url, token, user, ca, os.environ))
+    return AnyRelease(url, access_for(url, token, user, ca, os.environ))
 
 
 def _is_typed(context: click.Context, option: str) -> bool:

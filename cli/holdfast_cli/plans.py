@@ -13,6 +13,7 @@ from holdfast_cli.output import Shown
 from holdfast_cli.preview import preview
 from holdfast_cli.service import HEALTH_STATUSES
 from holdfast_cli.trees import PLAN_STATUSES, hints, line, show_statuses, tree
+from holdfast_cli.watch import Watched
 
 ORDER_STATUSES = (200, 208)
 """The command was carried out, or there was nothing to do."""
@@ -100,11 +101,11 @@ def _parameters(
     return parameters
 
 
-def _plan_of(api: Connection, plan: str, **_more: object) -> watched.Watched:
+def _plan_of(api: Connection, plan: str, **_more: object) -> Watched:
     return watched.plan(api, plan)
 
 
-def _with_due_run(api: Connection, plan: str, **_more: object) -> watched.Watched:
+def _with_due_run(api: Connection, plan: str, **_more: object) -> Watched:
     return watched.plan(api, plan, with_due=True)
 
 

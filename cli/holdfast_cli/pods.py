@@ -11,6 +11,7 @@ from holdfast_cli.connection import Connection, Query, Reply, reply_of
 from holdfast_cli.earlier_releases.names import has_exact_keys, pod_status
 from holdfast_cli.errors import ManyServices
 from holdfast_cli.output import Shown
+from holdfast_cli.watch import Watched
 
 
 @click.group()
@@ -237,7 +238,7 @@ def order(
     return reply_of({key: value for key, value in reply.data.items() if key != "message"})
 
 
-def _instance(api: Connection, pod: str, **_options: object) -> watched.Watched:
+def _instance(api: Connection, pod: str, **_options: object) -> Watched:
     return watched.instance(api, pod)
 
 

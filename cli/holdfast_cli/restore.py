@@ -12,6 +12,7 @@ from holdfast_cli import clock, output, watched
 from holdfast_cli.backup_list import backup_in, listed_backup, own_id
 from holdfast_cli.connection import READ_SECONDS, Connection, Reply
 from holdfast_cli.errors import Failure, Refused
+from holdfast_cli.watch import Plan, Watched
 
 PATIENCE_SECONDS = 360.0
 """For so long the command is repeated while the scheduler checks. A check ends after 300 s."""
@@ -278,10 +279,10 @@ def _volume_ids(instance: Json) -> set[str]:
     return {each["id"] for each in instance.get("volumes", ())}
 
 
-def _until_it_fails(api: Connection, work: watched.Watched, ours: _Ours | None) -> watched.Watched:
+def _until_it_fails(api: Connection, work: Watched, ours: _Ours | None) -> Watched:
     """Make it an error that the restore of an instance fails, has no effect, or is replaced."""
 
-    def read() -> watched.Plan:
+    def read() -> Plan:
         plan = work.read()
         instances = _instances(api)
         for name in ours.names if ours else instances:
@@ -299,10 +300,10 @@ def _until_it_fails(api: Connection, work: watched.Watched, ours: _Ours | None) 
     return replace(work, read=read)
 
 
-def with_results(api: Connection, deploy: watched.Watched) -> watched.Watched:
+def with_results(api: Connection, deploy: Watched) -> Watched:
     """Add the results and failures of the restores with which a new service begins."""
 
-    def hints(plan: watched.Plan) -> list[str]:
+    def hints(plan: Plan) -> list[str]:
         done = _instances(api).values() if plan["status"] == watched.COMPLETE else ()
         results = (f"{each['restored']['text']}." for each in done if "restored" in each)
         return [*results, *deploy.hints(plan)]

@@ -15,6 +15,7 @@ from holdfast.inputs.units import SECONDS
 from holdfast.ready_made import SUMMARIES, SvcYml
 from holdfast_cli import definition, output, setting_options, watched
 from holdfast_cli.connection import Connection, access_for
+from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused, Unreachable
 from holdfast_cli.storage import CONF_ENDPOINT
 
@@ -148,7 +149,7 @@ def _framework(api: Connection, has_url: bool) -> tuple[Connection, Path | None]
     except playground.PlaygroundError as error:
         raise Failure(str(error)) from error
     token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
-    return Connection(url, access_for(url, token, None, None, os.environ)), folder
+    return AnyRelease(url, access_for(url, token, None, None, os.environ)), folder
 
 
 def playground_module(name: str) -> ModuleType:

@@ -9,10 +9,11 @@ from holdfast_cli import watched
 from holdfast_cli.connection import Connection
 from holdfast_cli.errors import EXIT_TROUBLE, Failure, NotFound, Unreachable
 from holdfast_cli.trees import PLAN_STATUSES
+from holdfast_cli.watch import Plan, Watched
 
 SILENT_SECONDS = 60.0
 """For so long a scheduler may be away, for a restart or for a standby to take over."""
-EMPTY: watched.Plan = {"strategy": "parallel", "errors": [], "interrupted": False, "phases": []}
+EMPTY: Plan = {"strategy": "parallel", "errors": [], "interrupted": False, "phases": []}
 
 STORAGE = "storage "
 """A forgotten volume that is replicated has this and its class in place of an agent."""
@@ -39,7 +40,7 @@ def follow(api: Connection, name: str, timeout: float | None, as_json: bool) -> 
     """Show the uninstall of the service at `api` until it is over. Raises Failure."""
     progress = _Progress(api, name)
     look = "`holdfast plan show deploy`"
-    it = watched.Watched("uninstall", progress.read, look, lambda _plan: ())
+    it = Watched("uninstall", progress.read, look, lambda _plan: ())
     watched.follow(it, timeout, as_json, ordered=True)
     report = progress.report
     assert report is not None, "only a report completes the plan"
@@ -78,7 +79,7 @@ class _Progress:
         self.among_many = api.of_scheduler() is not api
         self.report: dict[str, Any] | None = None
 
-    def read(self) -> watched.Plan:
+    def read(self) -> Plan:
         """Raises Unreachable while it is worth another try, and Failure when it is not."""
         if self.report is None:  # afterwards the scheduler may be stopped at any time
             try:
@@ -136,6 +137,6 @@ class _Progress:
         )
 
 
-def _complete(phase: watched.Plan) -> watched.Plan:
+def _complete(phase: Plan) -> Plan:
     steps = [{**step, "status": watched.COMPLETE, "message": ""} for step in phase["steps"]]
     return {**phase, "status": watched.COMPLETE, "steps": steps}

@@ -10,6 +10,7 @@ from holdfast_cli import definition, output, plans, preview, setting_options, wa
 from holdfast_cli.completion import completes_phase, completes_step
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Invalid, NotFound, Trouble
+from holdfast_cli.watch import Plan, Watched
 
 DEPLOY = "deploy"
 
@@ -19,17 +20,17 @@ def update() -> None:
     """Update the service. `holdfast plan preview` shows beforehand what an update does."""
 
 
-def _deploy(api: Connection, **_arguments: object) -> watched.Watched:
+def _deploy(api: Connection, **_arguments: object) -> Watched:
     return watched.plan(api, DEPLOY)
 
 
 def _started(
     api: Connection, svc_yml: Path, env_file: Path | None, options: dict[str, str], **_flags: bool
-) -> watched.Watched:
+) -> Watched:
     below = preview.look_ahead(api, svc_yml, env_file, options).below
     deploy, target = watched.plan(api, DEPLOY, *below), _target(api, below)
 
-    def read() -> watched.Plan:
+    def read() -> Plan:
         found = deploy.read()
         if _target(api, below) != target:
             raise Trouble(

@@ -14,6 +14,7 @@ from holdfast_cli.errors import Refused
 from holdfast_cli.orphans import refuse_others
 from holdfast_cli.output import Shown
 from holdfast_cli.top import FULL, short_inodes
+from holdfast_cli.watch import Watched
 
 if TYPE_CHECKING:
     from rich.text import Text
@@ -22,7 +23,7 @@ LITTLE = 0.05
 """Up to this part a file system has so little left that its free space is red."""
 
 
-def _instance(api: Connection, id: str, **_options: object) -> watched.Watched:
+def _instance(api: Connection, id: str, **_options: object) -> Watched:
     """Return the pod instance of the volume."""
     return watched.instance(api, snapshots.volume_and_snapshot(api, id)[0]["pod"] or id)
 

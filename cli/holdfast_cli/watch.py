@@ -3,7 +3,7 @@
 import json
 import re
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -23,10 +23,13 @@ from holdfast_cli.errors import (
     Unreachable,
 )
 from holdfast_cli.outage import Outage, reading
-from holdfast_cli.watched import Plan, Watched, Work
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
+
+Plan = Mapping[str, Any]
+Work = Sequence[Mapping[str, Any]]
+"""Items of `/v1/work`."""
 
 EVERY_SECONDS = 1.0
 WORK_SECONDS, LONGEST_WORK_SECONDS = 5.0, 60.0
@@ -46,6 +49,20 @@ NOT_KNOWN: Plan = {
     "phases": [],
 }
 """A plan until the scheduler answers."""
+
+
+@dataclass(frozen=True, slots=True)
+class Watched:
+    """Something to watch: `read` returns its progress, `look` names the commands that say more.
+
+    `hints` returns what waits for an operator, and `work` the bytes, rate and time left.
+    """
+
+    name: str
+    read: Callable[[], Plan]
+    look: str
+    hints: Callable[[Plan], Iterable[str]]
+    work: Callable[[], Work] = tuple
 
 
 def steps_of(plan: Plan) -> dict[tuple[str, str], str]:

@@ -2,23 +2,20 @@
 
 import functools
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Concatenate, ParamSpec
 
 import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
-from holdfast_cli import output
+from holdfast_cli import output, watch
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import NotFound
 from holdfast_cli.trees import PLAN_STATUSES, hints, tree
+from holdfast_cli.watch import Plan, Watched, Work
 
 P = ParamSpec("P")
-Plan = Mapping[str, Any]
-Work = Sequence[Mapping[str, Any]]
-"""Items of `/v1/work`."""
 
 RECOVERY = "recovery"
 COMPLETE = "COMPLETE"
@@ -41,20 +38,6 @@ timeout_option = click.option(
     metavar="SECONDS",
     help="With --watch: stop watching after this time.",
 )
-
-
-@dataclass(frozen=True, slots=True)
-class Watched:
-    """Something to watch: `read` returns its progress, `look` names the commands that say more.
-
-    `hints` returns what waits for an operator, and `work` the bytes, rate and time left.
-    """
-
-    name: str
-    read: Callable[[], Plan]
-    look: str
-    hints: Callable[[Plan], Iterable[str]]
-    work: Callable[[], Work] = tuple
 
 
 def work_of(api: Connection, *below: str) -> Work:
@@ -200,8 +183,6 @@ def follow(
     watched: Watched, timeout: float | None, as_json: bool, *, ordered: bool = False
 ) -> None:
     """Show the progress until it is complete; of an order also if the scheduler restarts now."""
-    from holdfast_cli import watch
-
     watch.watch(watched, lambda body: tree(watched.name, body), timeout, as_json, ordered)
 
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
-from holdfast_playground import leftovers, processes, storage
+from holdfast_playground import leftovers, processes, storage_class
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.mesos_command import PATH, basic_environment
@@ -162,7 +162,7 @@ class Ceph:
     def add_class(self, cluster: Cluster, name: str = "ceph") -> Path:
         """Make its pool a storage class of the cluster. Return the file for `--storage`."""
         lines = self.conf.read_text().splitlines()[:3]
-        storage.add_class(cluster, name, "\n".join([*lines, ""]), f"--keyring={self.keyring}")
+        storage_class.add_class(cluster, name, "\n".join([*lines, ""]), f"--keyring={self.keyring}")
         return cluster.layout.storage_classes
 
     def down(self) -> None:

@@ -13,7 +13,7 @@ from typing import Final
 import click
 import requests
 
-from holdfast_playground import access, commands, notifications, processes, storage
+from holdfast_playground import access, commands, notifications, processes, storage_class
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
@@ -127,7 +127,7 @@ def for_many_services(directory: Path) -> tuple[str, Path]:
 
 def add_ceph(directory: Path, name: str, conf: str, secret: Path) -> None:
     """Make the ready-made service `ceph` a storage class. Raises PlaygroundError."""
-    storage.add_class(Cluster.open(directory), name, conf, f"--secret={secret}")
+    storage_class.add_class(Cluster.open(directory), name, conf, f"--secret={secret}")
 
 
 def how_to_log_in(directory: Path) -> str:

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from holdfast_playground.dcos.root import PYTHON
+from holdfast_playground.dcos.paths import PYTHON
 from tests.cluster.playground.minimal_framework import ROLE, Framework
 from tests.cluster.running_service import wait_until
 

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast_playground import leftovers
 from holdfast_playground.cluster import ClusterSpec
-from holdfast_playground.dcos import root
+from holdfast_playground.dcos.paths import PYTHON
 from tests import runtimes
 from tests.cluster.image_archive import write_image
 from tests.cluster.playground import traces
@@ -20,7 +20,7 @@ id -un; echo $PATH; getconf GNU_LIBC_VERSION; cat fetched
 command -v python3 python rsync restic etcd java; getent passwd postgres
 for one in bash curl tar gzip gunzip xz grep sed awk find ps flock; do $one --version >/dev/null || echo no $one; done
 unzip -v >/dev/null || echo no unzip
-{root.PYTHON} -c 'import http.client, ssl, subprocess; print("tool")'
+{PYTHON} -c 'import http.client, ssl, subprocess; print("tool")'
 grep Seccomp: /proc/self/status
 cat /sys/fs/cgroup/cpu$(sed -n 's/.*:cpu[,:][^/]*//p' /proc/self/cgroup)/cpu.cfs_quota_us
 touch /tmp/mine data/mine $SHARED/ours; echo end

@@ -18,7 +18,7 @@ from holdfast.state.zookeeper import service_root
 from holdfast_playground.checker.etcd import EtcdStore
 from holdfast_playground.checker.load import PREFIX, Load
 from holdfast_playground.cluster import Cluster, ClusterSpec
-from holdfast_playground.dcos.root import AUTHORITIES
+from holdfast_playground.dcos.paths import AUTHORITIES
 from tests import collecting
 from tests.cluster.running_service import wait_until
 from tests.cluster.test_api_access import certify

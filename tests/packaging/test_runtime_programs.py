@@ -10,12 +10,13 @@ import pytest
 from holdfast_package.runtimes import archive, lock
 from holdfast_package.tools import sha256
 from holdfast_playground.dcos import programs, root
+from holdfast_playground.dcos.paths import TOOLS
 from tests import runtimes
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 
 ENTER = f"""ip link set lo up
-mount --bind "$1" "$0{root.TOOLS}"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"
+mount --bind "$1" "$0{TOOLS}"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"
 exec chroot --userspec=65534:65534 "$0" /bin/env -i PATH=/mnt/bin:/bin HOME=/var/tmp bash -exc "$2"
 """
 PRELUDE = """cd; export TMPDIR=$HOME
@@ -64,7 +65,7 @@ def machine(tmp_path):
     if os.geteuid():
         pytest.skip("chroot needs root")
     root._install(tmp_path / "root", programs.provide(), "127.0.0.1")
-    for name in (root.TOOLS[1:], "proc", "dev"):
+    for name in (TOOLS[1:], "proc", "dev"):
         (tmp_path / "root" / name).mkdir(parents=True, exist_ok=True)
     yield tmp_path / "root"
     shutil.rmtree(tmp_path / "root")

@@ -9,7 +9,7 @@ import click
 from click.core import ParameterSource
 
 from holdfast_cli.connection import Connection, Query, Reply, access_for
-from holdfast_cli.earlier_releases.schedulers import require_drills
+from holdfast_cli.earlier_releases.schedulers import AnyRelease, require_drills
 from holdfast_cli.errors import Failure, ManyServices, Refused, Unreachable
 from holdfast_cli.run import playground_module
 
@@ -104,4 +104,4 @@ def _of_playground() -> Connection | None:
     if url is None:
         return None
     token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
-    return Connection(url, access_for(url, token, None, None, os.environ))
+    return AnyRelease(url, access_for(url, token, None, None, os.environ))

@@ -15,7 +15,7 @@ from holdfast_cli.drills.client import UNCHANGED, Body, Choice, Drills, drills_a
 from holdfast_cli.errors import EXIT_TROUBLE, Failure, NotFound, Refused
 
 if TYPE_CHECKING:
-    from holdfast_cli.drills.report import Forms
+    from holdfast_cli.drills.forms import Forms
     from holdfast_cli.drills.series import Series
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -133,7 +133,7 @@ def run(
     Exits with 0 if drills have passed and none has failed, 6 if one has failed, 5 if none could
     run or one has waited in vain, and 1 if it was stopped.
     """
-    from holdfast_cli.drills.report import Forms
+    from holdfast_cli.drills.forms import Forms
     from holdfast_cli.drills.series import Series
 
     if every == bool(names):
@@ -242,7 +242,8 @@ def report(
     The scheduler keeps 30 runs. Exits with 6 if one in the report has failed.
     """
     from holdfast_cli.drills import terminal
-    from holdfast_cli.drills.report import Forms, report_of
+    from holdfast_cli.drills.forms import Forms
+    from holdfast_cli.drills.report import report_of
 
     forms = Forms(as_json, junit, html)
     forms.check_files()

@@ -1,19 +1,12 @@
 """The report on one or many runs: the document of --json, from which all other forms are made."""
 
-import json
-import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from pathlib import Path
-
-import click
 
 from holdfast import __version__
 from holdfast_cli import clock
 from holdfast_cli.drills import words
 from holdfast_cli.drills.client import Body
-from holdfast_cli.errors import Failure
 
 RESULTS = ("passed", "failed", "stopped", "running")
 
@@ -97,41 +90,3 @@ def _worst(runs: Sequence[Body], figure: str) -> Body:
         return is_never, -1.0 if seconds is None else seconds
 
     return max(runs, key=badness)
-
-
-@dataclass(frozen=True)
-class Forms:
-    """The forms in which the operator wants the report."""
-
-    as_json: bool
-    junit: Path | None
-    html: Path | None
-
-    def check_files(self) -> None:
-        """Raise click.UsageError now, not after hours of drills."""
-        if self.junit and self.html and self.junit.resolve() == self.html.resolve():
-            raise click.UsageError("--junit and --html need a file each")
-        for file in filter(None, (self.junit, self.html)):
-            if not file.exists() and not (file.parent.is_dir() and os.access(file.parent, os.W_OK)):
-                raise click.UsageError(f"cannot write {file}: its folder is missing or read-only")
-
-    def write(self, report: Body) -> None:
-        """Print the JSON and write the files. Raises Failure after it has tried all."""
-        from holdfast_cli.drills.junit import as_junit
-        from holdfast_cli.drills.page import as_page
-
-        if self.as_json:
-            click.echo(json.dumps(report, indent=2, ensure_ascii=False))
-        failures = []
-        for file, form in ((self.junit, as_junit), (self.html, as_page)):
-            if file is None:
-                continue
-            try:
-                file.write_text(form(report), encoding="utf-8")
-            except OSError as error:
-                failures.append(f"Cannot write {file}: {error.strerror}.")
-            else:
-                click.echo(f"Wrote {file}.", err=True)
-        if failures:
-            again = "The scheduler keeps its last runs: `holdfast drill report` writes them again."
-            raise Failure(" ".join([*failures, again]))

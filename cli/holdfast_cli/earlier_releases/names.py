@@ -14,6 +14,7 @@ from holdfast_cli import definition, watched
 from holdfast_cli.connection import Connection, Reply, reply_of
 from holdfast_cli.earlier_releases.schedulers import TooOld
 from holdfast_cli.errors import NotFound, Refused
+from holdfast_cli.watch import Watched
 
 _EXACT = f"{__name__}.exact_keys"
 
@@ -55,7 +56,7 @@ def _given(api: Connection, svc_yml: Path, env_file: Path | None) -> definition.
     return definition.given(api, svc_yml, env_file or Path(os.devnull))
 
 
-def _deploy(api: Connection, svc_yml: Path, env_file: Path | None) -> watched.Watched:
+def _deploy(api: Connection, svc_yml: Path, env_file: Path | None) -> Watched:
     name = _given(api, svc_yml, env_file).name
     return watched.plan(api, "deploy", "service", definition.in_path(name))
 

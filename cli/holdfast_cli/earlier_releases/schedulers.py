@@ -49,32 +49,38 @@ def require_later_release(api: Connection, what: str) -> None:
         raise TooOld(api, what)
 
 
-def substitute(api: Connection, method: str, path: Sequence[str]) -> Reply | None:
-    """Return the answer to a request that got a 404 or 405 because the scheduler runs 0.1.0.
+class AnyRelease(Connection):
+    """A connection to a scheduler that may be of an earlier release."""
 
-    Returns None if it had another cause. Raises TooOld if there is no substitute.
-    """
-    below, rest = (path[:2], path[2:]) if path[0] == "service" else ((), path)
-    if _OF_REPLICATED.fullmatch(f"{method} {'/'.join(rest)}"):
-        _require(api, _REPLICATED_FORMAT, "0.11.0", "replicated volumes")
-    if tuple(rest) == ("leaders", "switchovers"):
-        _require(api, _SWITCHOVER_FORMAT, "0.12.0", "switchovers")
-    if tuple(rest[:1]) == ("drills",):
-        require_drills(api)
-    if not _ADDED.fullmatch(f"{method} {'/'.join(rest)}") or not is_first_release(api):
-        return None
-    match method, *rest:
-        case ["GET", "instances"]:
-            return api.get(*below, "pod", "status")
-        case ["GET", "instances", pod]:
-            return api.get(*below, "pod", pod, "status")
-        case ["GET", "definitions", id]:
-            return api.get(*below, "configurations", id)
-        case ["GET", "pod", pod, "replace"]:
-            return reply_of(_loss(api.get(*below, "pod", pod, "status").data))
-        case ["GET", "configurations", "variables"]:
-            return reply_of({})
-    raise TooOld(api)
+    def at(self, url: str) -> Connection:
+        return AnyRelease(url, self._access)
+
+    def _substitute(self, method: str, path: Sequence[str]) -> Reply | None:
+        """Return the answer to a request that got a 404 or 405 because the scheduler runs 0.1.0.
+
+        Returns None if it had another cause. Raises TooOld if there is no substitute.
+        """
+        below, rest = (path[:2], path[2:]) if path[0] == "service" else ((), path)
+        if _OF_REPLICATED.fullmatch(f"{method} {'/'.join(rest)}"):
+            _require(self, _REPLICATED_FORMAT, "0.11.0", "replicated volumes")
+        if tuple(rest) == ("leaders", "switchovers"):
+            _require(self, _SWITCHOVER_FORMAT, "0.12.0", "switchovers")
+        if tuple(rest[:1]) == ("drills",):
+            require_drills(self)
+        if not _ADDED.fullmatch(f"{method} {'/'.join(rest)}") or not is_first_release(self):
+            return None
+        match method, *rest:
+            case ["GET", "instances"]:
+                return self.get(*below, "pod", "status")
+            case ["GET", "instances", pod]:
+                return self.get(*below, "pod", pod, "status")
+            case ["GET", "definitions", id]:
+                return self.get(*below, "configurations", id)
+            case ["GET", "pod", pod, "replace"]:
+                return reply_of(_loss(self.get(*below, "pod", pod, "status").data))
+            case ["GET", "configurations", "variables"]:
+                return reply_of({})
+        raise TooOld(self)
 
 
 def _format_of(api: Connection) -> int:

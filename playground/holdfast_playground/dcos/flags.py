@@ -9,6 +9,7 @@ from typing import Final
 
 from holdfast_playground.dcos import root
 from holdfast_playground.dcos.launch import AGENT_MOUNTS, AGENT_ROOT
+from holdfast_playground.dcos.paths import SYSROOT
 from holdfast_playground.layout import Layout
 from holdfast_playground.leftovers import CGROUP_HIERARCHIES
 
@@ -72,7 +73,7 @@ def agent(layout: Layout, number: int) -> dict[str, str]:
 
 def write_seccomp_profile(layout: Layout) -> None:
     """Allow the system calls that DC/OS allows: nearly all of CentOS 7, and four later ones."""
-    header = (layout.stock_programs / root.SYSROOT / "usr/include/asm/unistd_64.h").read_text()
+    header = (layout.stock_programs / SYSROOT / "usr/include/asm/unistd_64.h").read_text()
     names = set(re.findall(r"__NR_(\w+)", header)) - set(REFUSED_CALLS.split()) | LATER_CALLS
     allowed = {"names": sorted(names), "action": "SCMP_ACT_ALLOW"}
     profile = {

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from holdfast.conda import cache, packages, relocate
-from holdfast_playground.dcos.root import AUTHORITIES, SYSROOT, TOOLS
+from holdfast_playground.dcos.paths import AUTHORITIES, SYSROOT, TOOLS
 from holdfast_playground.errors import PlaygroundError
 
 LOCK: Final = Path(__file__).with_name("programs.lock.json")

@@ -12,15 +12,11 @@ from pathlib import Path
 from typing import Final
 
 from holdfast_playground import certificates
+from holdfast_playground.dcos.paths import AUTHORITIES, SYSROOT, TOOLS
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
 
 USER: Final = "nobody"
-TOOLS: Final = "/opt/mesosphere"
-PYTHON: Final = f"{TOOLS}/bin/python3"
-"""For stand-ins of the programs of Mesos. As on DC/OS, it is not in the PATH of tasks."""
-SYSROOT: Final = "x86_64-conda-linux-gnu/sysroot"
-AUTHORITIES: Final = "etc/pki/tls/certs/ca-bundle.crt"
 
 
 def prepare_cluster(layout: Layout) -> None:

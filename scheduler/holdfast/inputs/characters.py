@@ -3,8 +3,8 @@
 import re
 import unicodedata
 
-from holdfast.inputs.text import BYTE_ORDER_MARK, SAVE_AS_UTF_8
-
+BYTE_ORDER_MARK = "\ufeff"
+SAVE_AS_UTF_8 = "save the file as UTF-8"
 _INVISIBLE = re.compile(
     "[\0-\x08\x0b-\x1f\x7f-\xa0\xad\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff\ufffe\uffff]"
 )

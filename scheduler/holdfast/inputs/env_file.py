@@ -7,10 +7,16 @@ read some lines differently. Those get a warning, and keep their value: it may b
 import re
 from pathlib import Path
 
-from holdfast.inputs.characters import TYPOGRAPHIC_QUOTES, damage_in, invisible_in
+from holdfast.inputs.characters import (
+    BYTE_ORDER_MARK,
+    SAVE_AS_UTF_8,
+    TYPOGRAPHIC_QUOTES,
+    damage_in,
+    invisible_in,
+)
 from holdfast.inputs.limits import VARIABLES
 from holdfast.inputs.problems import MOST_PROBLEMS, InputError, Kind, Problem, Warn
-from holdfast.inputs.text import BYTE_ORDER_MARK, SAVE_AS_UTF_8, read_text
+from holdfast.inputs.text import read_text
 
 _EXPORT = re.compile(r"\Aexport\s+(?=[^=\s])")
 _QUOTES = ("'", '"')

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import structlog
 
+from holdfast.inputs.characters import BYTE_ORDER_MARK
 from holdfast.inputs.limits import PASSWORD
-from holdfast.inputs.text import BYTE_ORDER_MARK, encoding_of, read_bytes, text_of
+from holdfast.inputs.text import encoding_of, read_bytes, text_of
 
 log = structlog.get_logger("holdfast")
 

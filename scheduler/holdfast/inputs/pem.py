@@ -4,9 +4,10 @@ import codecs
 import re
 from pathlib import Path
 
+from holdfast.inputs.characters import SAVE_AS_UTF_8
 from holdfast.inputs.limits import PEM
 from holdfast.inputs.problems import InputError
-from holdfast.inputs.text import SAVE_AS_UTF_8, decode, encoding_of, read_bytes, too_long
+from holdfast.inputs.text import decode, encoding_of, read_bytes, too_long
 
 _DER = (b"\x30\x81", b"\x30\x82")
 

@@ -6,11 +6,9 @@ import stat
 from pathlib import Path
 from typing import IO
 
+from holdfast.inputs.characters import BYTE_ORDER_MARK, SAVE_AS_UTF_8
 from holdfast.inputs.limits import Limit
 from holdfast.inputs.problems import InputError
-
-BYTE_ORDER_MARK = "\ufeff"
-SAVE_AS_UTF_8 = "save the file as UTF-8"
 
 _BYTES_PER_CHARACTER = 4
 _REMEDIES = {

@@ -1,22 +1,28 @@
 """Converts the master's events to callbacks of a `Scheduler`."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from holdfast.mesos.messages import Json, MasterInfo
 from holdfast.pymesos.callbacks import Callbacks
 from holdfast.pymesos.data import shown
-
-if TYPE_CHECKING:
-    from holdfast.pymesos.scheduler import MesosSchedulerDriver
+from holdfast.pymesos.interface import Scheduler
 
 _log = logging.getLogger("pymesos")
+
+
+class _Driver(Protocol):
+    sched: Scheduler
+    framework_id: Any
+    implicit_acknowledgements: bool
+
+    def on_event(self, event: Json) -> None: ...
+    def acknowledgeStatusUpdate(self, status: Any) -> None: ...
+    def acknowledgeOperationStatusUpdate(self, status: Any) -> None: ...
 
 
 class Events:
@@ -28,7 +34,7 @@ class Events:
 
     def __init__(
         self,
-        driver: MesosSchedulerDriver,
+        driver: _Driver,
         callbacks: Callbacks,
         message: Callable[[Json], Any],
         patience: float,

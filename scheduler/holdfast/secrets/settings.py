@@ -12,10 +12,10 @@ import structlog
 
 from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
 from holdfast.inputs.arguments import Amount
+from holdfast.inputs.characters import BYTE_ORDER_MARK
 from holdfast.inputs.passwords import read_keys
 from holdfast.inputs.pem import check_no_passphrase, read_pem
 from holdfast.inputs.problems import InputError
-from holdfast.inputs.text import BYTE_ORDER_MARK
 from holdfast.inputs.units import DAYS
 from holdfast.secrets.delivery import Delivery, RepositoryAccess
 from holdfast.secrets.errors import AuthorityError

@@ -5,10 +5,10 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from holdfast.inputs.characters import BYTE_ORDER_MARK
 from holdfast.inputs.document import MapNode, Null, Scalar
 from holdfast.inputs.problems import InputError
 from holdfast.inputs.section import Entry, Section, open_section
-from holdfast.inputs.text import BYTE_ORDER_MARK
 from holdfast.inputs.units import MEGABYTES, SECONDS
 from holdfast.service import vocabulary
 from holdfast.service.container_section import read_secrets

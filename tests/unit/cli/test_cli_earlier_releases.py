@@ -75,7 +75,7 @@ def test_json_has_the_keys_of_both_releases(run, url):
 def test_the_dcos_plugin_prints_only_the_keys_of_dcos_commons(
     source, url, words, request_, monkeypatch, capsys
 ):
-    monkeypatch.setattr(dcos, "connection", lambda *_: dcos.Connection(url))
+    monkeypatch.setattr(dcos, "connection", lambda *_: dcos.AnyRelease(url))
     monkeypatch.setattr(dcos.dcos_cluster, "settings", lambda *_: {})
     dcos.command("holdfast", {}).main(words.split(), standalone_mode=False)
     method, path = request_.split()

@@ -12,6 +12,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast_cli import many, restore, status, watch, watched
 from holdfast_cli.connection import Reply
 from holdfast_cli.main import main
+from holdfast_cli.watch import Watched
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import client_of
 from tests.unit.core.backups.saved import restore_backup, saved
@@ -259,7 +260,7 @@ def test_the_question_has_the_time_in_utc():
 def test_a_new_service_shows_what_was_restored_and_fails_on_nothing(monkeypatch, warnings):
     scheduler, result = Scheduler(), {"text": "db-0 has some rows", "warnings": warnings}
     scheduler.of_service = lambda name: scheduler
-    done = watched.Watched("deploy", lambda: {"status": "COMPLETE", "errors": []}, "", lambda _: ())
+    done = Watched("deploy", lambda: {"status": "COMPLETE", "errors": []}, "", lambda _: ())
     monkeypatch.setattr(watched, "plan", lambda *_: done)
     monkeypatch.setattr(many.definition, "given", lambda *_: SimpleNamespace(name="db"))
     monkeypatch.setattr(restore, "_instances", lambda _: {"db-0": {"restored": result}})

@@ -21,8 +21,8 @@ from holdfast_cli import update, watch
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import NotFound, Trouble, Unreachable
 from holdfast_cli.trees import tree
-from holdfast_cli.watched import Plan as ShownPlan
-from holdfast_cli.watched import Watched
+from holdfast_cli.watch import Plan as ShownPlan
+from holdfast_cli.watch import Watched
 from tests.unit.api.pictures import (
     NOW,
     Source,

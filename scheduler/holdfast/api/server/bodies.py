@@ -10,8 +10,9 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from holdfast.inputs.characters import BYTE_ORDER_MARK
 from holdfast.inputs.problems import InputError
-from holdfast.inputs.text import BYTE_ORDER_MARK, decode
+from holdfast.inputs.text import decode
 
 BODY_BYTES = 1024 * 1024
 """Maximum bytes of a definition, which is stored as one record. Other requests need less."""
