@@ -12,6 +12,7 @@ from benchmarks.catalog import BENCHMARKS
 from benchmarks.ending import Failed, end_with_signals
 from benchmarks.report import machine
 from benchmarks.runner import PRESENT, Options, measure
+from holdfast import __version__
 
 Outcome = tuple[str, Sequence[str]]
 """What to print about a benchmark, and the rows that missed their limit."""
@@ -39,6 +40,7 @@ def _arguments(_: click.Context, __: click.Parameter, given: Sequence[str]) -> d
     help="Give the benchmark's `report` an argument, such as rounds=1 or sizes=[10,100].",
 )
 @click.option("--no-wait", is_flag=True, help="Do not wait for an idle machine.")
+@click.option("--no-baseline", is_flag=True, help="Leave out the ratios to the earlier release.")
 def main(
     *,
     names: Sequence[str],
@@ -48,19 +50,21 @@ def main(
     tiny: bool,
     arguments: Mapping[str, object],
     no_wait: bool,
+    no_baseline: bool,
 ) -> None:
     """Run these benchmarks, or all. Exits with 1 if one fails or misses a limit."""
-    if records and (tiny or commit):
-        raise click.UsageError("--record goes with neither --tiny nor --against")
+    if records and (tiny or commit or no_baseline):
+        raise click.UsageError("--record does not go with --tiny, --against or --no-baseline")
     end_with_signals()
-    options = Options(tiny, arguments, waits=not (tiny or no_wait))
-    where, load = machine(), round(os.getloadavg()[0], 1)
-    click.echo(f"{where}, load {load}\n")
+    options = Options(
+        tiny, arguments, waits=not (tiny or no_wait), with_baseline=not (commit or no_baseline)
+    )
+    click.echo(f"Holdfast {__version__}, {machine()}, load {os.getloadavg()[0]:.1f}\n")
 
     def alone(name: str) -> Outcome:
         report = measure(name, options)
         if records:
-            record.record(PRESENT.source, name, record.Result(report, where, load))
+            record.record(PRESENT.source, name, record.Result(report, __version__, machine()))
         return report.text(), [row.label for row in report.rows if row.missed and not tiny]
 
     run = _comparison(commit, options, turns) if commit else alone

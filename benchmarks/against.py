@@ -2,7 +2,7 @@
 
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from statistics import median
@@ -11,6 +11,7 @@ from benchmarks.catalog import BENCHMARKS
 from benchmarks.ending import Failed
 from benchmarks.report import Report, Row, shown, table
 from benchmarks.runner import PRESENT, Checkout, Options, measure
+from benchmarks.turns import in_turns
 
 _SECONDS = {"s": 1.0, "ms": 1e-3, "µs": 1e-6}
 
@@ -24,7 +25,10 @@ def checkout_of(commit: str) -> Checkout:
     programs = Path(done.stdout.strip())
     found = Checkout(programs.parents[1] / "source", programs / "python")
     # Else its first start would pay for compiling.
-    folders = [programs.parent / "lib", *(found.source / each for each in ("scheduler", "cli"))]
+    folders = [
+        programs.parent / "lib",
+        *(found.source / each for each in ("scheduler", "cli", "executor")),
+    ]
     subprocess.run([found.python, "-m", "compileall", "-q", *folders], check=True)
     return found
 
@@ -38,22 +42,11 @@ def compare(name: str, options: Options, commit: str, other: Checkout, turns: in
         except Failed as failure:
             raise Failed(f"{commit} cannot be measured: {failure.message}") from failure
 
-    there, here = in_turns(theirs, lambda: measure(name, options), turns)
+    there, here = in_turns([theirs, lambda: measure(name, options)], turns)
     how = f"This checkout's benchmark measured both: {here[0].about}."
     if not BENCHMARKS[name].from_outside:
         how = f"Each ran its own benchmark. Here: {here[0].about}. {commit}: {there[0].about}."
     return f"{how}\n\n{ratios(here, there, commit)}"
-
-
-def in_turns(
-    first: Callable[[], Report], second: Callable[[], Report], turns: int
-) -> tuple[list[Report], list[Report]]:
-    """Return the reports of both. The order changes with each turn, which cancels a drift."""
-    found: tuple[list[Report], list[Report]] = [], []
-    for turn in range(turns):
-        for side in (1, 0) if turn % 2 else (0, 1):
-            found[side].append((first, second)[side]())
-    return found
 
 
 def ratios(here: Sequence[Report], there: Sequence[Report], commit: str) -> str:

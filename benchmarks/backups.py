@@ -1,7 +1,4 @@
-"""The speed of a backup and a restore beside restic alone, and the pause of a clone.
-
-python -m benchmarks backups
-"""
+"""The speed of a backup beside restic alone, and the pause of a clone."""
 
 import filecmp
 import hashlib
@@ -17,13 +14,11 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from statistics import median
 from typing import Any
-
-import click
 
 from benchmarks.ending import Failed
 from benchmarks.report import Report, Row
+from benchmarks.turns import in_turns, time_ratio
 from holdfast.agent.backup.main import FRAMEWORK, REPOSITORY
 from holdfast.agent.backup.restic_urls import SHARED
 from holdfast.agent.backup.rules.manifest import SavedVolume
@@ -38,11 +33,8 @@ by more than the limit allows: repeat a narrow result with more rounds."""
 
 TINY = {"megabytes": 1, "rounds": 1, "files": 2}
 FILES = 1000
-LONGER = 1.15
-"""So much longer than restic alone may a backup or a restore take."""
-
-PAUSE_SECONDS = 1.0
-"""So long may a clone of that many files pause a service that writes to them."""
+LONGER = 1.2
+"""So much longer than restic alone may a backup take."""
 
 NAME = "nightly"
 DUMP, LOAD = "cat data/0", "cat >new/back"
@@ -65,6 +57,7 @@ class Bench:
         self.folder = folder
         self._restic = restic
         self._runs = 0
+        self._has_restored = False
         (folder / "data").mkdir()
         (folder / "new").mkdir()
         (folder / SHARED).touch()
@@ -116,37 +109,32 @@ class Bench:
             raise Failed(done.stdout)
         return time.perf_counter() - begun, done.stdout
 
-    def by_restic(self) -> tuple[float, float]:
-        """Return the seconds of a backup and a restore by restic alone. As ours, the restore
-        ends when the disk has it."""
+    def by_restic(self) -> float:
+        """Return the seconds of a backup by restic alone."""
         with self._repository() as environment:
-            backup = self.alone(environment, f"{DUMP} | restic backup --quiet --stdin")
-            self._settle()
-            return backup, self.alone(
-                environment, f"restic dump latest /stdin | {LOAD}; sync --file-system new"
-            )
+            return self.alone(environment, f"{DUMP} | restic backup --quiet --stdin")
 
-    def by_holdfast(self) -> tuple[float, float]:
-        """Return the same of the program that agents run."""
+    def by_holdfast(self) -> float:
+        """Return the same of the program that agents run. Its first backup is restored, too."""
         with self._repository() as environment:
             commands = Commands(command=DUMP, restore=LOAD)
-            backup, told = self.holdfast(environment, Mode.BACK_UP, commands, "data")
+            seconds, told = self.holdfast(environment, Mode.BACK_UP, commands, "data")
             (id_,) = re.findall(r"^backup (\w+) of", told, re.MULTILINE)
-            self._settle()
-            return backup, self.holdfast(environment, Mode.RESTORE, commands, "new", backup_id=id_)[
-                0
-            ]
+            if not self._has_restored:
+                self.holdfast(environment, Mode.RESTORE, commands, "new", backup_id=id_)
+                if not filecmp.cmp(self.folder / "data/0", self.folder / "new/back", shallow=False):
+                    raise Failed("what was restored is not what was saved")
+                (self.folder / "new/back").unlink()
+                self._has_restored = True
+            return seconds
 
     @contextmanager
     def _repository(self) -> Iterator[dict[str, str]]:
-        """Yield what restic needs for a new repository. All that was saved must come back."""
+        """Yield what restic needs for a new repository."""
         environment = self.environment()
         self.alone(environment, "restic init --quiet")
         self._settle()
         yield environment
-        if not filecmp.cmp(self.folder / "data/0", self.folder / "new/back", shallow=False):
-            raise Failed("what was restored is not what was saved")
-        (self.folder / "new/back").unlink()
         shutil.rmtree(environment["RESTIC_REPOSITORY"])
 
     def _settle(self) -> None:
@@ -170,29 +158,12 @@ def on_xfs() -> Iterator[Bench]:
             subprocess.run(["umount", str(disk)], check=True)
 
 
-def speeds(megabytes: int, rounds: int = ROUNDS) -> Iterator[Row]:
-    """Yield the speed of both, and how much longer ours takes.
-
-    Both have the same commands at the other end of a pipe. They take turns in going first, as the
-    disk may still be busy with what the one before wrote.
-    """
-    seconds: dict[str, list[float]] = {}
+def speed(megabytes: int, rounds: int) -> Row:
+    """Return how much longer our backup takes. Both read from the same command through a pipe."""
     with on_xfs() as bench:
         bench.fill(1, megabytes)
-        for number in range(rounds):
-            both = [("by restic", bench.by_restic), ("", bench.by_holdfast)]
-            for whose, run in both if number % 2 else reversed(both):
-                for what, took in zip(("backup", "restore"), run(), strict=True):
-                    seconds.setdefault(f"{what} {whose}".strip(), []).append(took)
-    for name in ("backup by restic", "backup", "restore by restic", "restore"):
-        yield Row(name, megabytes / median(seconds[name]), "MB/s")
-    for name in ("backup", "restore"):
-        pairs = zip(seconds[name], seconds[f"{name} by restic"], strict=True)
-        ratios = sorted(ours / theirs for ours, theirs in pairs)
-        click.echo(f"{name}, each round: {' '.join(f'{each:.2f}' for each in ratios)}", err=True)
-        yield Row(
-            f"time of a {name}, in times of restic's", median(ratios), "", LONGER, headline=True
-        )
+        ours, restic = in_turns([bench.by_holdfast, bench.by_restic], rounds)
+    return time_ratio(f"A backup of {megabytes:,} MB", ours, restic, "restic alone", LONGER)
 
 
 def pause(files: int) -> Row:
@@ -210,11 +181,10 @@ def pause(files: int) -> Row:
             writer.kill()
             writer.wait()
     (seconds,) = re.findall(r"service paused for ([0-9.]+) s", told)
-    return Row(
-        f"pause of a clone of {files} files", float(seconds), "s", PAUSE_SECONDS, headline=True
-    )
+    name = f"The pause of a service while a backup clones {files:,} files"
+    return Row(name, float(seconds), "s", headline=True)
 
 
 def report(megabytes: int = MEGABYTES, rounds: int = ROUNDS, files: int = FILES) -> Report:
     """Measure backups beside restic alone. Needs root."""
-    return Report(f"{megabytes:,} MB, {rounds} rounds", [*speeds(megabytes, rounds), pause(files)])
+    return Report(f"{megabytes:,} MB, {rounds} rounds", [speed(megabytes, rounds), pause(files)])

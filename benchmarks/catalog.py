@@ -6,6 +6,9 @@ from dataclasses import dataclass
 OTHER_PYTHON = "BENCHMARK_PYTHON"
 """The variable that sets `rig.PRODUCT_PYTHON`."""
 
+NO_BASELINE = "BENCHMARK_NO_BASELINE"
+"""If this variable is set, no benchmark measures `baseline.RELEASE`."""
+
 
 @dataclass(frozen=True, slots=True)
 class Benchmark:
@@ -17,12 +20,13 @@ class Benchmark:
 
 
 BENCHMARKS: Mapping[str, Benchmark] = {
-    "scale": Benchmark(30, from_outside=True),
-    "kubernetes": Benchmark(30, from_outside=True),
-    "matching": Benchmark(10),
     "deploy": Benchmark(20),
     "recovery": Benchmark(10),
     "takeover": Benchmark(15),
+    "kubernetes": Benchmark(15, from_outside=True),
+    "matching": Benchmark(10),
+    "scale": Benchmark(40, from_outside=True),
+    "many_services": Benchmark(20, from_outside=True),
     "restart": Benchmark(10),
     "backups": Benchmark(30),
     "downtime": Benchmark(20, from_outside=True),

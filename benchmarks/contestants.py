@@ -6,10 +6,10 @@ import http.server
 import json
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,6 @@ import orjson
 import psutil
 
 from benchmarks import workload
-from benchmarks.cpu import Usage, usage
 from benchmarks.master_events import MasterEvents
 from benchmarks.rig import (
     DEADLINE_SECONDS,
@@ -25,8 +24,6 @@ from benchmarks.rig import (
     SCHEDULER_COMMAND,
     Failed,
     cluster_of,
-    cpu_of,
-    last_transaction,
     process_of,
     record_node,
     tail,
@@ -43,106 +40,50 @@ from holdfast.mesos.messages import MasterInfo
 from holdfast.mesos.parse import parse_offer
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
-from holdfast.state.zookeeper import service_root
 from holdfast_executor import archive
 from holdfast_playground.cluster import Cluster, ClusterSpec
 
 BLIND = Path(__file__).with_name("blind.py")
-BARE_EXECUTOR = Path(__file__).with_name("bare_executor.py")
 
 
-@dataclass(frozen=True, slots=True)
-class Load:
-    """What is deployed: so many pods of one task and one volume, on so many agents."""
-
-    pods: int
-    agents: int
-
-
-@dataclass(frozen=True, slots=True)
-class Deployment:
-    """How Holdfast did: CPU in seconds, memory in MB. `total` is with Mesos and the executors.
-
-    `seconds` go from the subscription to the moment the last RUNNING was stored, and so does what
-    has no `startup` in its name. ZooKeeper counts no reads and heartbeats as transactions.
-    """
-
-    seconds: float
-    total: Usage
-    startup_seconds: float
-    cpu: float
-    startup_cpu: float
-    memory: float
-    transactions: int
-    startup_transactions: int
-    commits: int
-
-
-@dataclass(frozen=True, slots=True)
-class BlindDeployment:
-    """How the blind launcher did, from its subscription to the last RUNNING it was told of."""
-
-    seconds: float
-    total: Usage
-
-
-def holdfast(folder: Path, load: Load) -> Deployment:
-    """Deploy with the scheduler as users run it, against real ZooKeeper. Raises Failed."""
-    with cluster_of(folder, ClusterSpec(agents=load.agents)) as cluster:
-        host = cluster.zookeeper_address.partition(":")[0]
-        svc_yml = workload.write(folder / "svc.yml", load.pods, cluster.zookeeper_address)
+def holdfast(pods: int, agents: int) -> float:
+    """Return the seconds from the subscription until the last RUNNING is stored. Raises Failed."""
+    with _new_cluster(agents) as (folder, cluster):
+        address, log = cluster.zookeeper_address, folder / "scheduler.log"
+        svc_yml, host = workload.write(folder / "svc.yml", pods, address), address.partition(":")[0]
         seen = MasterEvents(cluster.leader().removeprefix("http://"), "bench")
-        with zookeeper_client(cluster.zookeeper_address) as records:
-            at_start = last_transaction(cluster.zookeeper_address)
-            before = _usage(cluster)
-            started = time.time()
-            command = [*SCHEDULER_COMMAND, str(svc_yml), "--host", host, "--port", str(PORT)]
-            with process_of(command, folder / "scheduler.log") as process:
-                alive = functools.partial(_check_alive, process, folder / "scheduler.log", seen)
-                wait(lambda: seen.came is not None, "the scheduler subscribed", alive)
-                startup_cpu = cpu_of(process)
-                subscribed = last_transaction(cluster.zookeeper_address)
-                wait(lambda: len(seen.running) == load.pods, "every task ran", alive)
-                ended = wait(lambda: _stored(records, load.pods), "RUNNING was stored", alive)
-                cpu = cpu_of(process)
-                total = _usage(cluster).since(before).without(startup_cpu)
-                memory = process.memory_info().rss / 2**20
-                last = last_transaction(cluster.zookeeper_address)
-                epoch = json.loads(records.get(f"{service_root('bench')}/epoch")[0])
-    assert seen.came is not None
-    return Deployment(
-        seconds=ended - seen.came,
-        total=total,
-        startup_seconds=seen.came - started,
-        cpu=cpu - startup_cpu,
-        startup_cpu=startup_cpu,
-        memory=memory,
-        transactions=last - subscribed,
-        startup_transactions=subscribed - at_start,
-        commits=epoch["commit"],
-    )
+        command = [*SCHEDULER_COMMAND, str(svc_yml), "--host", host, "--port", str(PORT)]
+        with zookeeper_client(address) as records, process_of(command, log) as process:
+            alive = functools.partial(_check_alive, process, log, seen)
+            began = wait(lambda: seen.came, "the scheduler subscribed", alive)
+            wait(lambda: len(seen.running) == pods, "every task ran", alive)
+            return wait(lambda: _stored(records, pods), "RUNNING was stored", alive) - began
 
 
-def blindly(folder: Path, load: Load, *, bare: bool = False) -> BlindDeployment:
-    """The same by the blind launcher; `bare` with an executor that does nothing. Raises Failed."""
-    with cluster_of(folder, ClusterSpec(agents=load.agents)) as cluster:
+def blindly(pods: int, agents: int) -> float:
+    """Return the same for the blind launcher, until it receives the last RUNNING. Raises Failed."""
+    with _new_cluster(agents) as (folder, cluster):
         host = cluster.zookeeper_address.partition(":")[0]
-        service = workload.service(load.pods)
+        service = workload.service(pods)
         artifact = archive.build(folder / "artifacts")
         uri = f"http://{host}:{PORT}/{artifact.name}"
         operations = operations_of_one(service, uri, archive.digest(artifact), host)
         master = cluster.leader().removeprefix("http://")
-        orders = orders_of_blind(
-            service, master, _bare(operations) if bare else operations, load.pods, load.agents
-        )
         seen = MasterEvents(master, "blind")
         with serving(artifact.parent, host):
-            before = _usage(cluster)
-            _, ended = launch_blindly(orders)
-            total = _usage(cluster).since(before)
+            _, ended = launch_blindly(orders_of_blind(service, master, operations, pods, agents))
     if seen.came is None:
         raise Failed(f"the master did not tell of the blind launcher, but of {seen.bad}")
-    return BlindDeployment(ended - seen.came, total)
+    return ended - seen.came
+
+
+@contextlib.contextmanager
+def _new_cluster(agents: int) -> Iterator[tuple[Path, Cluster]]:
+    with (
+        tempfile.TemporaryDirectory(prefix="holdfast-bench-") as folder,
+        cluster_of(Path(folder), ClusterSpec(agents=agents)) as cluster,
+    ):
+        yield Path(folder), cluster
 
 
 def orders_of_blind(
@@ -213,17 +154,6 @@ def _offer_for_one(service: ServiceSpec) -> dict[str, Any]:
     }
 
 
-def _bare(operations: list[Any]) -> list[Any]:
-    """The same with an executor that is not fetched and does nothing."""
-    changed: list[Any] = orjson.loads(orjson.dumps(operations))
-    for operation in changed:
-        for info in operation.get("launch", {}).get("task_infos", ()):
-            command = info["executor"]["command"]
-            command["uris"] = []
-            command["value"] = f"exec python3 -SE {BARE_EXECUTOR}"
-    return changed
-
-
 # -- around a run
 
 
@@ -254,10 +184,6 @@ def _stored(records: Any, pods: int) -> float | None:
             return None
         last = max(last, stat.mtime / 1000)
     return last
-
-
-def _usage(cluster: Cluster) -> Usage:
-    return usage(record.pid for record in cluster.state.processes.values())
 
 
 def _check_alive(process: psutil.Popen, log: Path, seen: MasterEvents) -> None:

@@ -7,7 +7,6 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import IO
 
 import psutil
 
@@ -19,13 +18,9 @@ CLEANUP_SECONDS = 60.0
 
 
 def run(
-    command: Sequence[str],
-    seconds: float,
-    folder: Path,
-    environment: Mapping[str, str],
-    output: IO[bytes] | None = None,
+    command: Sequence[str], seconds: float, folder: Path, environment: Mapping[str, str]
 ) -> int:
-    """Return the exit code, or raise Failed at the deadline. Output goes to stderr by default.
+    """Return the exit code, or raise Failed at the deadline. Output goes to stderr.
 
     This process adopts the command's orphans, so it finds daemons too. It ends all of its
     descendants, so it must have no other children.
@@ -37,7 +32,7 @@ def run(
         cwd=folder,
         env=environment,
         stdin=subprocess.DEVNULL,
-        stdout=output or sys.stderr,
+        stdout=sys.stderr,
         start_new_session=True,
     )
     try:

@@ -1,7 +1,4 @@
-"""A restore and a restart on agents that enforce `cpus`, as those of DC/OS do. It needs root.
-
-python -m benchmarks downtime
-"""
+"""A restore and a restart on agents that enforce `cpus`, as those of DC/OS do. It needs root."""
 
 import filecmp
 import json
@@ -12,14 +9,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from statistics import median
 from typing import Any
 
 import requests
 
 from benchmarks import rig
-from benchmarks.report import Report, Row
+from benchmarks.report import Report
 from benchmarks.rig import Failed
+from benchmarks.turns import in_turns, time_ratio
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.mesos_command import cluster_cgroup
 from tests import runtimes
@@ -28,8 +25,6 @@ TINY = {"megabytes": 1, "restores": 1, "restarts": 1}
 RESTORE_LIMIT, RESTART_LIMIT = 1.3, 1.2
 PODS = ("own", "shipped")
 """Each has an agent. That of `shipped` has no Python."""
-REVIVE_SECONDS = 5
-"""The scheduler asks for offers only so often. Quicker restarts would measure that wait."""
 QUOTA = 100_000
 """One CPU: the server has 0.8, the backup and the executor 0.1 each."""
 SERVER = "echo $(date +%s.%N) $(readlink /proc/$PPID/exe) >>{}/$POD_INSTANCE; exec sleep 1000000"
@@ -46,7 +41,7 @@ class Bench:
         self._restic = str(runtimes.folder() / "restic/bin/restic")
 
     def restart(self, pod: str) -> float:
-        time.sleep(REVIVE_SECONDS)
+        time.sleep(rig.REVIVE_SECONDS)
         seconds, python = self._until_started(pod, f"pod/{pod}-0/restart")
         if python.startswith("/usr/bin/python") != (pod == "own"):
             raise Failed(f"the executor of {pod} runs on {python}")
@@ -161,31 +156,17 @@ def bench_in(folder: Path, megabytes: int) -> Iterator[Bench]:
             yield Bench(folder, cluster, f"http://{host}:{rig.PORT}", alive)
 
 
-def _compared(both: dict[str, Callable[[], float]], turns: int, limit: float) -> list[Row]:
-    """Return the median of each, and of their ratios. They take turns in going first."""
-    seconds: dict[str, list[float]] = {name: [] for name in both}
-    for turn in range(turns):
-        for name in list(both)[:: -1 if turn % 2 else 1]:
-            seconds[name].append(both[name]())
-    ratio = median(one / other for one, other in zip(*seconds.values(), strict=True))
-    rows = [Row(name, median(each), "s") for name, each in seconds.items()]
-    return [*rows, Row(" / ".join(both), ratio, "", limit, headline=True)]
-
-
 def report(megabytes: int = 2000, restores: int = 2, restarts: int = 8) -> Report:
     """Measure so many restores and restarts of each kind."""
     with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder), megabytes) as bench:
-        both: dict[str, Callable[[], float]] = {
-            "a restart with the shipped Python": partial(bench.restart, "shipped"),
-            "one with the agent's": partial(bench.restart, "own"),
-        }
-        rows = _compared(both, restarts, RESTART_LIMIT)
+        own, shipped = in_turns([partial(bench.restart, pod) for pod in PODS], restarts)
         backup = bench.back_up(megabytes)
-        both = {
-            "a whole restore": partial(bench.restore, backup),
-            "restic alone with the instance's CPUs": partial(bench.restic_alone, backup),
-        }
-        rows += _compared(both, restores, RESTORE_LIMIT)
-    return Report(
-        f"enforced CPUs; {restarts} restarts, {restores} restores of {megabytes:,} MB", rows
-    )
+        both = partial(bench.restore, backup), partial(bench.restic_alone, backup)
+        ours, restic = in_turns(both, restores)
+    restore = f"A restore of {megabytes:,} MB with one CPU, until the server starts"
+    restart = "Restarting an instance on an agent without Python"
+    rows = [
+        time_ratio(restore, ours, restic, "restic alone", RESTORE_LIMIT),
+        time_ratio(restart, shipped, own, "with Python", RESTART_LIMIT),
+    ]
+    return Report(f"enforced CPUs; {restarts} restarts, {restores} restores", rows)

@@ -1,22 +1,20 @@
-"""The throughput of an encrypted volume beside a plain one on the same disk. It needs root.
-
-python -m benchmarks encryption
-"""
+"""The throughput of an encrypted volume beside a plain one on the same disk. It needs root."""
 
 import os
 import re
 import shutil
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
-from statistics import harmonic_mean, mean
+from statistics import mean
 
 from benchmarks.cpu import wait_for_calm
 from benchmarks.ending import Failed
-from benchmarks.report import Report, Row, shown, table
+from benchmarks.report import Report, Row, shown
+from benchmarks.turns import in_turns
 from holdfast_executor.contract.encryption import KEY_BYTES
 from holdfast_executor.volumes import fscrypt
 
@@ -26,9 +24,8 @@ SECONDS = 3
 """Of pgbench, in each turn."""
 TINY = {"turns": 1, "seconds": 1, "scale": 1}
 SCALE, CLIENTS = 10, 4
-BLOCK = 4 << 20
-BLOCKS, DISK_BYTES = 64, 3 << 30
-"""Of the sequential file and of the disk at `SCALE`. Both grow with the scale."""
+DISK_BYTES = 3 << 30
+"""The size of the disk at `SCALE`. It grows with the scale."""
 USER = "postgres"
 
 
@@ -46,31 +43,15 @@ def report(turns: int = TURNS, seconds: int = SECONDS, scale: int = SCALE) -> Re
             shutil.chown(volume, USER)
         _encrypt(volumes[1])
         wait_for_calm()
-        blocks = BLOCKS * scale // SCALE
-        writes = _in_turns(volumes, turns, lambda at: _write(at, blocks))
-        reads = _in_turns(volumes, turns, lambda at: _read(at, blocks))
         for volume in volumes:
             stack.enter_context(_server(programs[-1].parent, volume, scale))
-        commits = _in_turns(volumes, turns, lambda at: _pgbench(programs[-1], at, seconds))
-    # A turn has a fixed time or a fixed size. Either way this is all work by all time.
-    found = {
-        "PostgreSQL, transactions a second": [mean(each) for each in commits],
-        "sequential write, MB/s": [harmonic_mean(each) for each in writes],
-        "sequential read, MB/s": [harmonic_mean(each) for each in reads],
-    }
-    rows = [
-        Row(
-            f"{what.partition(',')[0]}: encrypted / plain",
-            encrypted / plain,
-            "",
-            LEAST,
-            at_least=True,
-            headline=True,
-        )
-        for what, (plain, encrypted) in found.items()
-    ]
-    speeds = table(("what", "plain", "encrypted"), [(k, *map(shown, v)) for k, v in found.items()])
-    return Report(f"an encrypted volume beside a plain one, {turns} turns", rows, speeds)
+        sides = [partial(_pgbench, programs[-1], volume, seconds) for volume in volumes]
+        in_turns(sides, 1)  # warms both up
+        plain, encrypted = map(mean, in_turns(sides, turns))
+    what, unit = "PostgreSQL on an encrypted volume", "times the rate on a plain volume"
+    note = f"{shown(encrypted)} transactions a second"
+    row = Row(what, encrypted / plain, unit, LEAST, at_least=True, headline=True, note=note)
+    return Report(f"{turns} turns", [row])
 
 
 @contextmanager
@@ -103,42 +84,6 @@ def _encrypt(volume: Path) -> None:
         os.close(folder)
 
 
-def _in_turns(
-    volumes: Sequence[Path], turns: int, measure: Callable[[Path], float]
-) -> list[list[float]]:
-    """Their order changes with each turn. One more turn comes first, and does not count."""
-    found: dict[Path, list[float]] = {volume: [] for volume in volumes}
-    for number in range(turns + 1):
-        for volume in volumes[:: -1 if number % 2 else 1]:
-            _run("sync", "-f", volume)
-            found[volume].append(measure(volume))
-    return [each[1:] for each in found.values()]
-
-
-def _write(volume: Path, blocks: int) -> float:
-    """Return the MB a second. O_DIRECT would not compare: encrypted files use the cache anyway."""
-    block = os.urandom(BLOCK)
-    with open(os.open(volume / "large", os.O_WRONLY | os.O_CREAT), "wb", 0) as file:
-        began = time.monotonic()
-        done = sum(file.write(block) for _ in range(blocks))
-        os.fsync(file.fileno())
-        return _rate(done, blocks, began)
-
-
-def _read(volume: Path, blocks: int) -> float:
-    block = bytearray(BLOCK)
-    with open(volume / "large", "rb", 0) as file:
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        began = time.monotonic()
-        return _rate(sum(file.readinto(block) for _ in range(blocks)), blocks, began)
-
-
-def _rate(done: int, blocks: int, began: float) -> float:
-    if done != BLOCK * blocks:
-        raise Failed(f"only {done} of {BLOCK * blocks} bytes")
-    return done / 1e6 / (time.monotonic() - began)
-
-
 @contextmanager
 def _server(programs: Path, volume: Path, scale: int) -> Iterator[None]:
     """Run PostgreSQL with its default settings and pgbench's tables, on a socket in the volume."""
@@ -155,6 +100,7 @@ def _server(programs: Path, volume: Path, scale: int) -> Iterator[None]:
 
 
 def _pgbench(program: Path, volume: Path, seconds: int) -> float:
+    _run("sync", "-f", volume)
     told = _run(program, "-h", volume, "-n", "-c", CLIENTS, "-T", seconds, user=USER)
     found = re.search(r"tps = ([\d.]+)", told)
     if not found:

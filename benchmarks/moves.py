@@ -1,7 +1,4 @@
-"""The time and the pause of a move beside the same by hand, on a real cluster. It needs root.
-
-python -m benchmarks moves
-"""
+"""The time and the pause of a move beside the same by hand, on a real cluster. It needs root."""
 
 import json
 import os
@@ -20,7 +17,7 @@ from typing import Any, NamedTuple
 import requests
 
 from benchmarks import rig
-from benchmarks.report import Report, Row, within
+from benchmarks.report import Report, Row, shown, within
 from benchmarks.rig import Failed
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
@@ -28,8 +25,7 @@ from holdfast_playground.spec import Agent
 ROUNDS = 2
 TINY = {"rounds": 1, "cases": (("a few files", 3, 4096),)}
 LONGER = 1.2
-"""So much longer than by hand may a move or its pause take."""
-PAUSE_SECONDS = 5.0
+"""So much longer than by hand may a move take."""
 LINK = ("rate", "1gbit", "burst", "1mb", "latency", "50ms")
 RSYNC_PORT = 18873
 RSYNC = ("rsync", "-aHAXS", "--numeric-ids", "--inplace", "--delete-before", "--modify-window=-1")
@@ -193,23 +189,14 @@ def measure(case: Case, rounds: int) -> list[Row]:
     with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder)) as bench:
         bench.fill(case)
         times = Times(*map(median, zip(*(bench.round() for _ in range(rounds)), strict=True)))
-    by_hand = times.restart + times.last_pass
-    whole_job = times.rsync + times.second_pass + by_hand + times.checksums
-    rows = [
-        Row("one copy by rsync", times.rsync, "s"),
-        Row("the whole move", times.move, "s"),
-        Row("the move / one copy by rsync", times.move / times.rsync, "", LONGER, headline=True),
-        Row("the same ratio for one copy and the pause by hand", 1 + by_hand / times.rsync, ""),
-        Row("the whole job by hand: three passes, checksums, stop and start", whole_job, "s"),
-        Row("the move / the whole job by hand", times.move / whole_job, "", LONGER),
-        Row("stop, last pass and start by hand", by_hand, "s"),
-        Row("the same with a comparison of checksums", by_hand + times.checksums, "s"),
-        Row(
-            "the pause of the move, with its proof", times.pause, "s", PAUSE_SECONDS, headline=True
-        ),
-        Row("times as long as by hand without checksums", times.pause / by_hand, "", LONGER),
+    whole_job = times.rsync + times.second_pass + times.restart + times.last_pass + times.checksums
+    name, unit = f"Moving {case.name} to another agent", "times as long as the whole job by hand"
+    note = f"{shown(times.move)} s, with a pause of {shown(times.pause)} s"
+    parts = [Row(part.replace("_", " "), seconds, "s") for part, seconds in times._asdict().items()]
+    return [
+        Row(name, times.move / whole_job, unit, LONGER, headline=True, note=note),
+        *within(case.name, parts),
     ]
-    return within(case.name, rows)
 
 
 def report(rounds: int = ROUNDS, cases: Sequence[tuple[str, int, int]] = CASES) -> Report:

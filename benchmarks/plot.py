@@ -1,6 +1,5 @@
-"""Draws cost against size as SVG: a panel for each benchmark, with logarithmic axes."""
+"""Draws cost against size as SVG, with logarithmic axes."""
 
-import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -9,7 +8,7 @@ from html import escape
 Curve = Sequence[tuple[int, float]]
 """Sizes, each with its cost in times of the first one's."""
 
-WIDTH, LEFT, RIGHT, PANEL, LINE = 860, 60, 400, 140, 16
+WIDTH, LEFT, RIGHT, PANEL, LINE = 640, 60, 400, 140, 16
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
 """Okabe and Ito's, which colour-blind readers can tell apart."""
 
@@ -29,23 +28,17 @@ class Axes:
         return round(PANEL * (self.costs[-1] - math.log2(cost)) / (len(self.costs) - 1), 1)
 
 
-def svg(panels: Mapping[str, Mapping[str, Curve]]) -> str:
-    """Return the picture of these curves, by benchmark and name."""
-    every = (curve for curves in panels.values() for curve in curves.values())
-    sizes = [math.log10(size) for curve in every for size, _ in curve]
-    parts, top = [_text(10, 20, "Cost in times of that at the smallest size, by size")], 60
-    for name, curves in panels.items():
-        costs = [math.log2(cost) for curve in curves.values() for _, cost in curve]
-        axes = Axes(_covering(sizes), _covering([-1, 1, *costs]))
-        title = f'<text x="{LEFT}" y="-10" font-weight="bold">{escape(name)}</text>'
-        parts += [f'<g transform="translate(0 {top})">', title]
-        parts += [*_grid(axes), *_lines(axes, curves), "</g>"]
-        top += max(PANEL, LINE * len(curves)) + 60
+def svg(curves: Mapping[str, Curve]) -> str:
+    """Return the picture of these curves, with their names."""
+    points = [point for curve in curves.values() for point in curve]
+    sizes = _covering([2, 4, *(math.log10(size) for size, _ in points)])
+    axes = Axes(sizes, _covering([-1, 1, *(math.log2(cost) for _, cost in points)]))
     return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top - 25}"'
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {PANEL + 70}"'
         ' font-family="sans-serif" font-size="12">',
         '<rect width="100%" height="100%" fill="white"/>',
-        *parts,
+        _text(10, 20, "Time for each instance by the number of agents; 1 is that with the fewest"),
+        '<g transform="translate(0 40)">', *_grid(axes), *_lines(axes, curves), "</g>",
         "</svg>\n",
     ])  # fmt: skip
 
@@ -65,15 +58,14 @@ def _grid(axes: Axes) -> Iterator[str]:
 
 
 def _lines(axes: Axes, curves: Mapping[str, Curve]) -> Iterator[str]:
-    styles = itertools.cycle(itertools.product(("none", "6 3", "2 2"), COLOURS))
     for number, (name, curve) in enumerate(curves.items()):
-        (dashes, colour), y = next(styles), LINE * number + 6
-        style = f'fill="none" stroke="{colour}" stroke-width="2" stroke-dasharray="{dashes}"'
+        colour, y = COLOURS[number % len(COLOURS)], LINE * number + 6
+        style = f'fill="none" stroke="{colour}" stroke-width="2"'
         points = [(axes.x(size), axes.y(cost)) for size, cost in curve]
         yield f'<polyline points="{" ".join(f"{x},{y}" for x, y in points)}" {style}/>'
         yield from (f'<circle cx="{x}" cy="{y}" r="3" fill="{colour}"/>' for x, y in points)
         yield f'<path d="M{RIGHT + 30} {y}h24" {style}/>'
-        yield _text(RIGHT + 60, y + 4, name.replace("`", ""))
+        yield _text(RIGHT + 60, y + 4, name)
 
 
 def _text(x: float, y: float, text: str, anchor: str = "start") -> str:

@@ -5,15 +5,14 @@
 
 import dataclasses
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from string import ascii_uppercase
 
 from benchmarks import plot
 from benchmarks.catalog import BENCHMARKS
 from benchmarks.ending import Failed
-from benchmarks.report import Report, Row, shown, table
+from benchmarks.report import HEADINGS, Report, Row
 from benchmarks.runner import PRESENT
 
 RESULTS, PAGE, PLOT = "benchmarks/results.json", "docs/benchmarks.md", "docs/benchmarks.svg"
@@ -22,16 +21,16 @@ BEGIN, END = "<!-- written by `python -m benchmarks --record` -->", "<!-- end of
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """A report, the version and machine it is from, and the machine's load before the run."""
+    """A report, and the release and the machine on which it was measured."""
 
     report: Report
+    release: str
     machine: str
-    load: float
 
 
 def record(root: Path, name: str, result: Result) -> None:
-    """Replace the rows of one benchmark. Its headlines are kept, and all that missed a limit."""
-    rows = [row for row in result.report.rows if row.headline or row.missed]
+    """Replace the rows of one benchmark. Keep those that the table or the plot shows."""
+    rows = [row for row in result.report.rows if row.headline or row.missed or row.size]
     kept = dataclasses.replace(result, report=Report(result.report.about, rows))
     write(root, read(root) | {name: kept})
 
@@ -45,7 +44,7 @@ def write(root: Path, results: Mapping[str, Result]) -> None:
 def read(root: Path) -> dict[str, Result]:
     """Return the recorded results by benchmark."""
     return {
-        name: Result(Report.from_json(each["report"]), each["machine"], each["load"])
+        name: Result(Report.from_json(each["report"]), each["release"], each["machine"])
         for name, each in json.loads((root / RESULTS).read_text()).items()
     }
 
@@ -57,59 +56,37 @@ def files(root: Path, results: Mapping[str, Result]) -> dict[str, str]:
     if not end:
         raise Failed(f"{PAGE} lacks the line {BEGIN} or {END}; nothing was recorded")
     lines = (f'"{name}": {json.dumps(dataclasses.asdict(each))}' for name, each in results.items())
-    curves = {name: _curves(each.report.rows) for name, each in results.items()}
     return {
         RESULTS: "{\n" + ",\n".join(lines) + "\n}\n",
         PAGE: f"{before}{BEGIN}\n\n{_table(results)}\n\n{END}{after}",
-        PLOT: plot.svg({name: found for name, found in curves.items() if found}),
+        PLOT: plot.svg(_curves(row for each in results.values() for row in each.report.rows)),
     }
 
 
 def _table(results: Mapping[str, Result]) -> str:
-    machines = dict.fromkeys(each.machine for each in results.values())
-    letters = dict(zip(machines, ascii_uppercase, strict=False))
-    lines = []
+    lines = [(*HEADINGS, "benchmark", "release"), ("---",) * 5]
+    machines: dict[str, list[str]] = {}
     for name, result in results.items():
-        lines.append((f"**{name}**: {result.report.about}", "", "", letters[result.machine]))
-        lines += [(*cells, letters[result.machine]) for cells in _cells(result.report.rows)]
-    parts = [table(("what", "measured", "limit", "on"), lines), ""]
-    for machine, letter in letters.items():
-        load = max(each.load for each in results.values() if each.machine == machine)
-        parts.append(f"- **{letter}**: {machine}; load at most {load:.1f} before the run.")
-    if missing := [f"`{name}`" for name in BENCHMARKS if name not in results]:
-        parts.append(f"- Not recorded: {', '.join(missing)}.")
-    return "\n".join(parts)
+        rows = (row for row in result.report.rows if row.headline or row.missed)
+        lines += [(*row.cells(), f"`{name}`", result.release) for row in rows]
+        machines.setdefault(result.machine, []).append(f"`{name}`")
+    parts = ["\n".join(f"| {' | '.join(line)} |" for line in lines)]
+    for machine, names in machines.items():
+        parts.append(f"{', '.join(names) if len(machines) > 1 else 'All'} ran on {machine}.")
+    return "\n\n".join(parts)
 
 
-def _cells(rows: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
-    """Yield one line for each name, with all of its sizes."""
-    for name, same in _by_name(rows).items():
-        sizes = " / ".join(f"{row.size:,}" for row in same if row.size is not None)
-        values = " / ".join(shown(row.value) for row in same)
-        limits = " / ".join(dict.fromkeys(row.bound for row in same if row.bound))
-        missed = ": **missed**" if any(row.missed for row in same) else ""
-        label = f"{name}, at {sizes}" if sizes else name
-        yield label, f"{values} {same[0].unit}".strip(), limits + missed
-
-
-def _curves(rows: Sequence[Row]) -> dict[str, plot.Curve]:
-    """Return for each name the cost at each size, in times of that at the smallest."""
-    sized = (row for row in rows if row.headline and row.size and row.value > 0)
-    curves: dict[str, plot.Curve] = {}
-    for name, same in _by_name(list(sized)).items():
-        costs = sorted(
-            (r.size or 0, 1 / r.value if r.unit.endswith("/s") else r.value) for r in same
-        )
-        if len(costs) > 1:
-            curves[name] = [(size, cost / costs[0][1]) for size, cost in costs]
-    return curves
-
-
-def _by_name(rows: Sequence[Row]) -> dict[str, list[Row]]:
-    found: dict[str, list[Row]] = {}
+def _curves(rows: Iterable[Row]) -> dict[str, plot.Curve]:
+    """Return for each rate the time of an instance at each size, in times of that at the first."""
+    rates: dict[str, list[tuple[int, float]]] = {}
     for row in rows:
-        found.setdefault(row.name, []).append(row)
-    return found
+        if row.size and row.unit == "/s":
+            rates.setdefault(row.name, []).append((row.size, row.value))
+    return {
+        name: [(size, points[0][1] / rate) for size, rate in points]
+        for name, points in rates.items()
+        if len(points) > 1
+    }
 
 
 if __name__ == "__main__":

@@ -8,8 +8,6 @@ from typing import Any
 
 import psutil
 
-from holdfast import __version__
-
 
 @dataclass(frozen=True, slots=True)
 class Row:
@@ -26,8 +24,9 @@ class Row:
     headline: bool = False
     """Whether docs/benchmarks.md has it. Then its name must be clear without the other rows."""
     size: int | None = None
-    """The number of pods or agents, if the same name is measured at several. Headlines with a
-    size are plotted: give them a unit of time, or "/s" for a rate."""
+    """The number of agents, if the same name is measured at several. Such rates are plotted."""
+    note: str = ""
+    """The figures behind a ratio, with which users plan."""
 
     @property
     def label(self) -> str:
@@ -47,23 +46,22 @@ class Row:
     def bound(self) -> str:
         if self.limit is None:
             return ""
-        return f"{'at least ' if self.at_least else ''}{self.limit:g} {self.unit}".strip()
+        return f"at {'least' if self.at_least else 'most'} {self.limit:.3g}"
 
     def cells(self) -> tuple[str, ...]:
-        verdict = "" if self.limit is None else "MISSED" if self.missed else "ok"
-        return self.label, self.measured, self.bound, verdict
+        measured = f"{self.measured} ({self.note})" if self.note else self.measured
+        return self.label, measured, self.bound + (": **missed**" if self.missed else "")
 
 
-HEADINGS = ("what", "measured", "limit", "")
+HEADINGS = ("what", "measured", "target")
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The result of a benchmark. `about` gives its sizes in a few words; `details` is Markdown."""
+    """The result of a benchmark. `about` gives its sizes in a few words."""
 
     about: str
     rows: Sequence[Row]
-    details: str = ""
 
     def __post_init__(self) -> None:
         labels = [row.label for row in self.rows]
@@ -72,11 +70,11 @@ class Report:
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any]) -> "Report":
-        return cls(found["about"], [Row(**row) for row in found["rows"]], found.get("details", ""))
+        return cls(found["about"], [Row(**row) for row in found["rows"]])
 
     def text(self) -> str:
         rows = table(HEADINGS, [row.cells() for row in self.rows])
-        return f"{self.about}\n\n{rows}\n\n{self.details}".rstrip()
+        return f"{self.about}\n\n{rows}"
 
 
 def within(case: str, rows: Sequence[Row]) -> list[Row]:
@@ -106,10 +104,10 @@ def table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
 
 def machine() -> str:
-    """Return the version of Holdfast, the hardware, the kernel and Python."""
+    """Return the hardware, the kernel and Python."""
     memory = psutil.virtual_memory().total / 2**30
     return (
-        f"Holdfast {__version__}, {os.cpu_count()} cores ({_processor()}), {memory:.0f} GB of"
+        f"{os.cpu_count()} cores ({_processor()}), {memory:.0f} GB of"
         f" memory, Linux {platform.release()}, Python {platform.python_version()}"
     )
 

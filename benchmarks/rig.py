@@ -34,6 +34,8 @@ PORT = 8080
 _CLAIM_PORT = 18079
 DEADLINE_SECONDS = 120.0
 POLL_SECONDS = 0.02
+REVIVE_SECONDS = 5
+"""The scheduler asks for offers only so often. Quicker restarts would measure that wait."""
 
 T = TypeVar("T")
 
@@ -109,24 +111,6 @@ def zookeeper_client(address: str) -> Iterator[Any]:
     finally:
         client.stop()
         client.close()
-
-
-def last_transaction(zookeeper: str) -> int:
-    """The number of ZooKeeper's last transaction, which reads and heartbeats do not raise."""
-    return int(_statistics(zookeeper)["Zxid"], 16)
-
-
-def slowest_request(zookeeper: str) -> float:
-    """The most seconds that ZooKeeper has taken for a request, by its own count."""
-    return float(_statistics(zookeeper)["Latency min/avg/max"].rpartition("/")[2]) / 1000
-
-
-def _statistics(zookeeper: str) -> dict[str, str]:
-    host, _, port = zookeeper.partition(":")
-    with socket.create_connection((host, int(port)), timeout=10) as connection:
-        connection.sendall(b"srvr")
-        text = b"".join(iter(lambda: connection.recv(4096), b"")).decode()
-    return dict(line.partition(": ")[::2] for line in text.splitlines())
 
 
 def task_of(cluster: Cluster, pod: str) -> psutil.Process:

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from benchmarks import deadline, printed
-from benchmarks.catalog import BENCHMARKS, OTHER_PYTHON
+from benchmarks import deadline
+from benchmarks.catalog import BENCHMARKS, NO_BASELINE, OTHER_PYTHON
 from benchmarks.cpu import NO_WAIT
 from benchmarks.ending import Failed
 from benchmarks.report import Report
@@ -35,6 +35,7 @@ class Options:
     tiny: bool
     arguments: Mapping[str, object]
     waits: bool
+    with_baseline: bool
 
 
 def measure(name: str, options: Options, product: Checkout = PRESENT) -> Report:
@@ -43,37 +44,18 @@ def measure(name: str, options: Options, product: Checkout = PRESENT) -> Report:
     folder = owner.source / "benchmarks"
     if not (folder / f"{name}.py").exists() and not (folder / name / "__init__.py").exists():
         raise Failed("the commit lacks this benchmark, and that of another commit cannot run it")
+    if not (folder / "child.py").exists():
+        raise Failed("the benchmarks of 0.15.0 and earlier write no report that can be compared")
     seconds = 60 * (TINY_MINUTES if options.tiny else BENCHMARKS[name].minutes)
     environment = {**os.environ, OTHER_PYTHON: str(product.python)}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)  # or every start would compile
     if not options.waits:
         environment[NO_WAIT] = "1"
-    if not (folder / "child.py").exists():
-        if options.tiny:
-            raise Failed("the commit's own benchmark has no tiny size")
-        return _from_tables(name, options.arguments, owner, seconds, environment)
+    if not options.with_baseline:
+        environment[NO_BASELINE] = "1"
     with tempfile.NamedTemporaryFile(prefix="holdfast-bench-") as result:
         words = [name, "tiny" if options.tiny else "full", json.dumps(options.arguments)]
         command = [str(owner.python), "-m", "benchmarks.child", *words, result.name]
         if code := deadline.run(command, seconds, owner.source, environment):
             raise Failed(f"it ended with exit code {code}; its output is above")
         return Report.from_json(json.load(result))
-
-
-def _from_tables(
-    name: str,
-    arguments: Mapping[str, object],
-    owner: Checkout,
-    seconds: float,
-    environment: Mapping[str, str],
-) -> Report:
-    """Run a benchmark of 0.15.0 or earlier. Its exit code is 1 for a missed limit, too."""
-    options = [f"--{key}={value}" for key, value in arguments.items()]
-    command = [str(owner.python), "-m", f"benchmarks.{name}", *options]
-    with tempfile.TemporaryFile() as output:
-        code = deadline.run(command, seconds, owner.source, environment, output)
-        output.seek(0)
-        report = printed.read(output.read().decode())
-    if not report.rows:
-        raise Failed(f"it ended with exit code {code} and no table; its output is above")
-    return report

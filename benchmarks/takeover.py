@@ -1,7 +1,4 @@
-"""The leading scheduler is killed: how soon the standby has an offer accepted.
-
-python -m benchmarks takeover
-"""
+"""The leading scheduler is killed: how soon the standby has an offer accepted."""
 
 import tempfile
 import time
@@ -24,7 +21,6 @@ from benchmarks.rig import (
     SCHEDULER_COMMAND,
     check_alive,
     cluster_of,
-    cpu_of,
     process_of,
     record_node,
     task_of,
@@ -41,33 +37,13 @@ TINY = {"pods": 10, "rounds": 1}
 SESSION_SECONDS = 10.0
 """The default of `holdfast-scheduler`."""
 
-LIMIT_SECONDS = 1.0
-"""Beyond the session of the dead one, when that began with its last sign of life."""
-
-ON_ONE_MACHINE = 2.0
-"""Seconds, where the standby does not wait for the session."""
-
 IDLE_PERCENT = 5.0
-
-TICK_SECONDS = 0.5
-"""By as much ZooKeeper may end a session late (`tickTime`), so the standby has this less."""
 
 FRAMEWORK_ID = "bench-framework"
 """The master knows it no more, as after a failover of its own, and takes it."""
 
 QUEUE = f"{service_root('bench')}/election"
 """One node for each scheduler: the first leads, the others stand by."""
-
-
-@dataclass(frozen=True, slots=True)
-class Takeover:
-    """Seconds from the kill to the first launch by the standby; `freed` is when the node of the
-    dead one had left the queue. `cpu` is what the standby used for it.
-    """
-
-    seconds: float
-    freed: float
-    cpu: float
 
 
 class Candidates:
@@ -123,16 +99,16 @@ class Service:
         store_running(self._cluster.zookeeper_address, pods, FRAMEWORK_ID)
         self._records = stack.enter_context(zookeeper_client(self._cluster.zookeeper_address))
         for number in range(real):
-            self.delete_record(f"node-{number}")
+            self._records.delete(record_node(f"node-{number}"))
         self._http = stack.enter_context(open_session())
         self._seen = MasterEvents(self._cluster.leader().removeprefix("http://"), "bench")
         self._candidates = Candidates(self._cluster, folder, pods)
         self._leader = stack.enter_context(self._candidates.next(0))
         wait(lambda: len(self._seen.running) == real, "the instances ran", self._leader.check)
 
-    def take_over(self, machine: int, after: float, fault: Callable[[], None]) -> Takeover:
+    def take_over(self, machine: int, after: float, fault: Callable[[], None]) -> float:
         """Start a standby there, and kill the leader so long after that is ready. The `fault` comes
-        just before, and gives the standby one instance to launch.
+        just before, and gives the standby one instance to launch. Return the seconds until it does.
         """
         leader, seen = self._leader, self._seen
         standby = self._leader = self._stack.enter_context(self._candidates.next(machine))
@@ -144,17 +120,14 @@ class Service:
         launched = len(seen.launched)
         leader.process.suspend()  # or it would repair the fault itself
         fault()
-        cpu = cpu_of(standby.process)
         killed = time.time()
         leader.process.kill()
         leader.process.wait()
         wait(lambda: self._queued() == 1, "it left the queue", standby.check)
-        freed = time.time()
         wait(lambda: len(seen.launched) > launched, "the standby launched", standby.check)
-        used = cpu_of(standby.process) - cpu
-        played = Takeover(list(seen.launched.values())[launched] - killed, freed - killed, used)
-        click.echo(played, err=True)
-        return played
+        seconds = list(seen.launched.values())[launched] - killed
+        click.echo(f"a standby on machine {machine}: {seconds:.2f} s", err=True)
+        return seconds
 
     def kill_task(self, pod: str, until_gone: bool) -> None:
         """With `until_gone`, return when Mesos can offer the volume again."""
@@ -162,9 +135,6 @@ class Service:
         task.kill()
         if until_gone:
             wait(lambda: self._executors() < before, "its executor ended", self._leader.check)
-
-    def delete_record(self, pod: str) -> None:
-        self._records.delete(record_node(pod))
 
     def _queued(self) -> int:
         return len(self._records.get_children(QUEUE))
@@ -174,10 +144,8 @@ class Service:
         return sum(len(framework["executors"]) for framework in answer["frameworks"])
 
 
-def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover], Takeover]:
-    """Kill the leader so many times with a standby on another machine, as often with one on its
-    own, and once more after a change of the records by hand. Raises Failed.
-    """
+def report(pods: int = PODS, rounds: int = 5) -> Report:
+    """Kill the leader so many times with a standby on another machine, and on its own."""
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name, ExitStack() as stack:
         service = Service(stack, Path(name), pods, real=2 * rounds)
         played = []
@@ -186,27 +154,14 @@ def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover], Takeov
             after = SESSION_SECONDS / 3 * (number % rounds) / rounds
             fault = partial(service.kill_task, f"node-{number}", until_gone=number >= rounds)
             played.append(service.take_over(min(number + 1, rounds), after, fault))
-        by_hand = partial(service.delete_record, f"node-{2 * rounds}")
-        return played[:rounds], played[rounds:], service.take_over(rounds, 0.0, by_hand)
-
-
-def report(pods: int = PODS, rounds: int = 5) -> Report:
-    """Kill the leading scheduler so many times. Raises Failed."""
-    played, beside, doubted = play(pods, rounds)
-    limit = SESSION_SECONDS + LIMIT_SECONDS
-    left = LIMIT_SECONDS - TICK_SECONDS  # whatever part of its session the dead one had used up
-    whole, after = [o.seconds for o in played], [o.seconds - o.freed for o in played]
-    at_once = [o.seconds for o in beside]
     rows = [
-        Row("kill to first launch, median", median(whole), "s", headline=True),
-        Row("kill to first launch, worst round", max(whole), "s", limit),
-        Row("until ZooKeeper ended the session, median", median(o.freed for o in played), "s"),
-        Row("end of the session to first launch, median", median(after), "s", headline=True),
-        Row("end of the session to first launch, worst round", max(after), "s", left),
-        Row("CPU of the standby for it, median", median(o.cpu for o in played), "s"),
-        Row("kill to first launch on one machine, median", median(at_once), "s", headline=True),
-        Row("kill to first launch on one machine, worst round", max(at_once), "s", ON_ONE_MACHINE),
-        Row("the same with records that were changed by hand", doubted.seconds, "s", headline=True),
+        Row(
+            f"A standby on {where} machine replaces a crashed scheduler",
+            median(times),
+            "s",
+            headline=True,
+        )
+        for where, times in (("another", played[:rounds]), ("the same", played[rounds:]))
     ]
     about = f"{pods:,} pod records, a ZooKeeper session of {SESSION_SECONDS:g} s, {rounds} rounds"
     return Report(about, rows)

@@ -6,6 +6,8 @@ from pathlib import Path
 from holdfast.service.load import load
 from holdfast.service.model import ServiceSpec
 
+UNIQUE = '[["hostname", "UNIQUE"]]'
+
 SVC_YML = """\
 name: bench
 scheduler:
@@ -18,7 +20,7 @@ pods:
     tasks:
       server:
         goal: RUNNING
-        cmd: {command}
+        cmd: exec sleep 1000000
         cpus: 0.1
         memory: 32
         volume: {{path: data, type: ROOT, size: 25}}
@@ -30,15 +32,9 @@ plans:
 """
 
 
-def write(
-    path: Path,
-    pods: int,
-    zookeeper: str = "localhost:2181",
-    placement: str = "[]",
-    command: str = "exec sleep 1000000",
-) -> Path:
+def write(path: Path, pods: int, zookeeper: str = "localhost:2181", placement: str = "[]") -> Path:
     """The svc.yml of so many pods, written to `path`. `placement` is Marathon's, as JSON."""
-    text = SVC_YML.format(pods=pods, zookeeper=zookeeper, placement=placement, command=command)
+    text = SVC_YML.format(pods=pods, zookeeper=zookeeper, placement=placement)
     path.write_text(text)
     return path
 

@@ -1,8 +1,8 @@
-"""Places a job with kube-scheduler. The nodes are objects without a kubelet."""
+"""Places pods with kube-scheduler. The nodes are objects without a kubelet."""
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -10,32 +10,33 @@ import orjson
 
 from benchmarks.cpu import wait_for_calm
 from benchmarks.kubernetes.control_plane import ControlPlane, control_plane
-from benchmarks.kubernetes.jobs import HOST_LABEL, LABELS, ZONE_LABEL, ZONES, Job, Placed
-from benchmarks.rig import DEADLINE_SECONDS, Failed, cpu_of
+from benchmarks.rig import DEADLINE_SECONDS, Failed
 from benchmarks.scale.agents import TOTAL
 
 PODS = "/api/v1/namespaces/default/pods"
+HOST_LABEL = "kubernetes.io/hostname"
+LABELS = {"app": "bench"}
 WATCH_SECONDS = "20"
 _ONLY_METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 """Spares the API server's time, which is part of what is measured."""
 
 
-def place(programs: Path, job: Job, machines: int, scores_fewest: bool) -> Placed:
-    """Time it from the first stored binding to the last. All pods exist before the scheduler."""
+def place(programs: Path, machines: int) -> tuple[float, Mapping[str, int]]:
+    """Return the seconds from the first stored binding to the last, and the pods by node."""
     with control_plane(programs) as plane:
         plane.create("/api/v1/nodes", [_node(number) for number in range(machines)])
-        plane.create(PODS, [_pod(number, job) for number in range(machines)])
+        plane.create(PODS, [_pod(number) for number in range(machines)])
         version = plane.get(f"{PODS}?limit=1")["metadata"]["resourceVersion"]
         wait_for_calm()
-        with plane.scheduler(scores_fewest) as (process, check):
+        with plane.scheduler() as (_, check):
             names = _bindings(plane, version, check)
             bound = {next(names)}
-            began, before = time.monotonic(), cpu_of(process)
+            began = time.monotonic()
             while len(bound) < machines:
                 bound.add(next(names))
-            seconds, cpu = time.monotonic() - began, cpu_of(process) - before
+            seconds = time.monotonic() - began
         pods = plane.get(PODS)["items"]
-    return Placed(seconds, cpu, Counter(pod["spec"]["nodeName"] for pod in pods))
+    return seconds, Counter(pod["spec"]["nodeName"] for pod in pods)
 
 
 def _bindings(plane: ControlPlane, version: str, check: Callable[[], None]) -> Iterator[str]:
@@ -57,18 +58,20 @@ def _bindings(plane: ControlPlane, version: str, check: Callable[[], None]) -> I
 def _node(number: int) -> dict[str, Any]:
     """Return the twin of an agent of the played master."""
     room = {"cpu": f"{TOTAL['cpus']:g}", "memory": f"{TOTAL['mem']:g}Mi", "pods": "110"}
-    labels = {HOST_LABEL: f"host-{number}", ZONE_LABEL: f"zone-{number % ZONES}"}
+    labels = {HOST_LABEL: f"host-{number}"}
     return {
         "metadata": {"name": f"host-{number}", "labels": labels},
         "status": {"capacity": room, "allocatable": room},
     }
 
 
-def _pod(number: int, job: Job) -> dict[str, Any]:
+def _pod(number: int) -> dict[str, Any]:
     """Return the twin of an instance of `workload`, without its volume."""
     resources = {"requests": {"cpu": "100m", "memory": "32Mi"}}
     container = {"name": "server", "image": "server", "resources": resources}
+    others = {"labelSelector": {"matchLabels": LABELS}, "topologyKey": HOST_LABEL}
+    apart = {"requiredDuringSchedulingIgnoredDuringExecution": [others]}
     return {
         "metadata": {"name": f"node-{number}", "labels": LABELS},
-        "spec": {"containers": [container], **job.pod_spec},
+        "spec": {"containers": [container], "affinity": {"podAntiAffinity": apart}},
     }

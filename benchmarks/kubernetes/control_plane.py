@@ -91,8 +91,8 @@ class ControlPlane:
             yield running
 
     @contextmanager
-    def scheduler(self, scores_fewest: bool) -> Iterator[Running]:
-        """By default it scores about a quarter of 3,000 nodes. The fewest are 100."""
+    def scheduler(self) -> Iterator[Running]:
+        """By default it scores about a quarter of 3,000 nodes. Tuned like this, it scores 100."""
         cluster = {"server": self._url, "certificate-authority": str(self._certificate)}
         access = {
             "apiVersion": "v1",
@@ -105,7 +105,7 @@ class ControlPlane:
         settings = {
             "apiVersion": "kubescheduler.config.k8s.io/v1",
             "kind": "KubeSchedulerConfiguration",
-            "percentageOfNodesToScore": 1 if scores_fewest else 0,
+            "percentageOfNodesToScore": 1,
             "leaderElection": {"leaderElect": False},
             "clientConnection": {
                 "kubeconfig": self._file("kubeconfig", json.dumps(access)),

@@ -1,4 +1,4 @@
-"""The life of one large service: deploy, lose a zone, update all, take over, restart."""
+"""The life of one large service: deploy, lose a zone, update all, take over."""
 
 import threading
 import time
@@ -12,7 +12,7 @@ import requests
 
 from benchmarks import rig
 from benchmarks.rig import Failed, cpu_of, peak_mb, wait, zookeeper_client
-from benchmarks.scale.stage import Scheduler, Stage, Step, stage
+from benchmarks.scale.stage import Scheduler, Stage, stage
 from holdfast.http_session import open_session
 from holdfast.state.zookeeper import service_root
 
@@ -55,8 +55,7 @@ def svc_yml(name: str, count: int, version: int = 1) -> str:
 class Phase:
     """What one phase took: `seconds` by the clock, and `cpu` seconds of the scheduler.
 
-    `commands` are the seconds until a command was answered. `zookeeper` and `master` are those of
-    their slowest answers so far.
+    `commands` are the seconds until a command was answered.
     """
 
     name: str
@@ -64,9 +63,6 @@ class Phase:
     seconds: float = 0.0
     cpu: float = 0.0
     megabytes: float = 0.0
-    zookeeper: float = 0.0
-    master: float = 0.0
-    steps: list[Step] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)
 
     @property
@@ -74,23 +70,10 @@ class Phase:
         """Instances a second."""
         return self.instances / self.seconds
 
-    @property
-    def longest(self) -> Step:
-        """The most of each measure among its steps."""
-        return Step(
-            max((each.seconds for each in self.steps), default=0.0),
-            max((each.cpu for each in self.steps), default=0.0),
-            max((each.own for each in self.steps), default=0.0),
-        )
-
     def __str__(self) -> str:
-        slow = sum(each.seconds > 0.1 for each in self.steps)
         return (
             f"{self.name} of {self.instances}: {self.seconds:.2f} s, {self.cpu:.2f} s of CPU,"
-            f" {self.megabytes:.0f} MB; {slow} of {len(self.steps)} steps over 100 ms, the longest"
-            f" {self.longest.seconds * 1000:.0f} ms ({self.longest.cpu * 1000:.0f} of CPU);"
-            " the slowest command"
-            f" {max(self.commands, default=0) * 1000:.0f} ms"
+            f" {self.megabytes:.0f} MB; the slowest command {max(self.commands) * 1000:.0f} ms"
         )
 
 
@@ -106,8 +89,6 @@ def measured(phase: Phase, scheduler: Scheduler, api: str = "/v1") -> Iterator[P
         stop.set()
         operator.join()
     phase.cpu, phase.megabytes = cpu_of(scheduler.process) - cpu, peak_mb(scheduler.process)
-    phase.steps, phase.zookeeper = scheduler.steps(), rig.slowest_request(scheduler.zookeeper)
-    phase.master = scheduler.slowest_answer
     if not phase.commands:
         raise Failed(f"{phase.name}: the scheduler answered no command\n{rig.tail(scheduler.log)}")
     click.echo(phase, err=True)
@@ -130,24 +111,20 @@ def _operate(api: str, took: list[float], stop: threading.Event) -> None:
             stop.wait(PROBE_SECONDS)
 
 
-def live(agents: int) -> list[Phase]:
-    """Play all phases, with as many instances as agents. Raises Failed."""
-    with stage(agents) as here, ExitStack() as stack:
+def live(agents: int, only_takeover: bool = False, python: str = rig.PRODUCT_PYTHON) -> list[Phase]:
+    """Deploy one instance on each agent, and play the phases. The takeover is the last one."""
+    with stage(agents, python=python) as here, ExitStack() as stack:
         file = here.folder / "svc.yml"
         file.write_text(svc_yml("bench", agents))
         first = stack.enter_context(here.scheduler(file))
-        phases = [_deploy(here, first, agents), *lose_zone(here, first)]
-        phases.append(_update(here, first, file, agents))
+        phases = [_deploy(here, first, agents)]
+        if not only_takeover:
+            phases += [*lose_zone(here, first), _update(here, first, file, agents)]
         second = stack.enter_context(here.scheduler(file, port=rig.PORT + 1))
         _await_standby(here, second)
         with measured(Phase("takeover", agents), second) as takeover:
             replace_leader(here, first, second, takeover)
-        second.process.terminate()
-        second.process.wait()
-        third = stack.enter_context(here.scheduler(file))
-        with measured(Phase("restart", agents), third) as restart:
-            replace_leader(here, None, third, restart)
-        return [*phases, takeover, restart]
+        return [*phases, takeover]
 
 
 def _deploy(here: Stage, scheduler: Scheduler, count: int) -> Phase:

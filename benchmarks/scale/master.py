@@ -10,11 +10,8 @@ import asyncio
 import base64
 import itertools
 import time
-from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-
-import psutil
 
 from benchmarks.scale.agents import Agent, Executor, Invalid, Json, Task
 from holdfast_executor.contract import report
@@ -33,12 +30,10 @@ class Tally:
     """What has happened since the last `Master.begin`. Times are those of `time.monotonic`.
 
     `started` counts tasks whose TASK_RUNNING was acknowledged, and so is stored. `ping` is when the
-    last ping was acknowledged. A time is 0 until that has happened. `cpu_to_subscribe` are the
-    seconds that the watched process had used when it subscribed.
+    last ping was acknowledged. A time is 0 until that has happened.
     """
 
     subscribed: float = 0.0
-    cpu_to_subscribe: float = 0.0
     first_offer: float = 0.0
     first_launch: float = 0.0
     last_launch: float = 0.0
@@ -65,7 +60,6 @@ class Master:
         self._wanting: dict[str, None] = {}
         self._numbers = itertools.count()
         self._pinged = ""
-        self._watched: psutil.Process | None = None
         self._offers_agents = self._starts_tasks = True
         self._allocates_soon = False
         self._loop = asyncio.get_running_loop()
@@ -79,8 +73,6 @@ class Master:
         self.disconnect()
         self.send = send
         self.tally.subscribed = time.monotonic()
-        if self._watched is not None:
-            self.tally.cpu_to_subscribe = sum(self._watched.cpu_times()[:2])
         domain = {"fault_domain": {"region": {"name": "here"}, "zone": {"name": "zone-0"}}}
         info = {"id": "master", "ip": 0, "port": 5050, "version": "1.11.0", "domain": domain}
         subscribed: Json = {"framework_id": FRAMEWORK_ID, "master_info": info}
@@ -298,10 +290,6 @@ class Master:
         """Count from nothing."""
         self.tally = Tally(faults=self.tally.faults)
 
-    def watch(self, pid: int) -> None:
-        """That process is the next one to subscribe."""
-        self._watched = psutil.Process(pid)
-
     def adopt(self, tasks: dict[str, str]) -> None:
         """These tasks run, in the place of those adopted before; the values are their agents' ids.
         They use nothing of what is offered, and only answer questions.
@@ -357,12 +345,9 @@ class Master:
             self._update(self._tasks[id_], "TASK_GONE")
 
     def places(self) -> Json:
-        """Return how many executors run, by hostname and by zone."""
-        zones: Counter[str] = Counter()
-        for agent in self.agents.values():
-            zones[agent.zone] += len(agent.executors)
+        """Return how many executors run, by hostname."""
         hosts = {agent.hostname: len(agent.executors) for agent in self.agents.values()}
-        return {"hosts": hosts, "zones": zones}
+        return {"hosts": hosts}
 
 
 def _status(task_id: str, agent_id: str | None, state: str) -> Json:

@@ -7,7 +7,6 @@ A launch is stored before it is sent, so `tally.last_launch - tally.first_offer`
 waiting to stored.
 """
 
-import re
 import socket
 import sys
 import tempfile
@@ -17,7 +16,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import psutil
 import requests
@@ -30,17 +29,6 @@ from holdfast.http_session import open_session
 MASTER_PORT = 5050
 DEADLINE_SECONDS = 900.0
 POLL_SECONDS = 0.1
-_STEP = re.compile(r"(?: cpu_ms=([0-9.]+) events=\d+)? ms=([0-9.]+)(?: wait_ms=([0-9.]+))?")
-_SLOW_MASTER = re.compile(r" answer_ms=(\d+)")
-
-
-class Step(NamedTuple):
-    """Seconds by the clock, those in which the engine has computed, and those in which it has not
-    waited for ZooKeeper or the master."""
-
-    seconds: float
-    cpu: float
-    own: float
 
 
 @dataclass(slots=True)
@@ -50,35 +38,18 @@ class Scheduler:
     process: psutil.Popen
     log: Path
     url: str
-    zookeeper: str
-    slowest_answer: float = 0.0
-    """The most seconds that the calls of a step have taken, of those that `steps` has seen."""
-    _read: int = 0
 
     def check(self) -> None:
         """Raises Failed if it has ended."""
         check_alive(self.process, self.log)
 
-    def steps(self) -> list[Step]:
-        """Return the steps that it has logged since the last call: all that were slow, or have
-        stored or sent anything. Earlier releases do not log their CPU time and waits."""
-        with self.log.open(errors="replace") as lines:
-            lines.seek(self._read)
-            text = lines.read()
-            self._read = lines.tell()
-        answers = [int(ms) / 1000 for ms in _SLOW_MASTER.findall(text)]
-        self.slowest_answer = max([self.slowest_answer, *answers])
-        return [
-            Step(float(ms) / 1000, float(cpu or ms) / 1000, (float(ms) - float(waited or 0)) / 1000)
-            for cpu, ms, waited in _STEP.findall(text)
-        ]
-
 
 class Stage:
-    """ZooKeeper and the played master, on a loopback address of their own."""
+    """ZooKeeper and the played master, on a loopback address of their own. `python` runs the
+    schedulers."""
 
-    def __init__(self, folder: Path, zookeeper: str) -> None:
-        self.folder, self.zookeeper = folder, zookeeper
+    def __init__(self, folder: Path, zookeeper: str, python: str) -> None:
+        self.folder, self.zookeeper, self.python = folder, zookeeper, python
         self.host = zookeeper.partition(":")[0]
         self.master = f"{self.host}:{MASTER_PORT}"
         self.session = open_session()
@@ -89,10 +60,11 @@ class Stage:
         """Start a scheduler, with its svc.yml or `--multi NAME` as arguments."""
         self._schedulers += 1
         log = self.folder / f"scheduler-{self._schedulers}.log"
-        command = [*rig.SCHEDULER_COMMAND, *map(str, arguments), "--master", self.master]
+        command = [self.python, *rig.SCHEDULER_COMMAND[1:], *map(str, arguments)]
+        command += ["--master", self.master]
         command += ["--zookeeper", self.zookeeper, "--host", self.host, "--port", str(port)]
         with process_of(command, log) as process:
-            yield Scheduler(process, log, f"http://{self.host}:{port}", self.zookeeper)
+            yield Scheduler(process, log, f"http://{self.host}:{port}")
 
     def play(self, name: str, **arguments: Any) -> tuple[float, Any]:
         """Call a method of `Master`; return when it began, and its result."""
@@ -125,10 +97,10 @@ class Stage:
 
 
 @contextmanager
-def stage(agents: int, zones: int = 3) -> Iterator[Stage]:
+def stage(agents: int, zones: int = 3, python: str = rig.PRODUCT_PYTHON) -> Iterator[Stage]:
     """Agent N has the hostname `host-N`, and is in `zone-` N modulo `zones`. Raises Failed."""
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name, ExitStack() as stack:
-        here = Stage(Path(name), stack.enter_context(zookeeper_alone(Path(name))))
+        here = Stage(Path(name), stack.enter_context(zookeeper_alone(Path(name))), python)
         stack.enter_context(here.session)
         command = [sys.executable, "-m", "benchmarks.scale.server", here.host]
         command += [str(MASTER_PORT), str(agents), str(zones)]

@@ -2,15 +2,18 @@
 
 import time
 
+from benchmarks.report import Report, Row, shown
 from benchmarks.rig import Failed
+from benchmarks.scale import MOST_MB
 from benchmarks.scale.life import TASKS, Phase, lose_zone, measured, replace_leader, svc_yml
 from benchmarks.scale.stage import Scheduler, Stage, stage
 
+TINY = {"services": 2, "agents": 6}
 _FRAMEWORK = ("--multi", "bench")
 _FIRST = "/v1/service/service-0"
 
 
-def live(services: int, agents: int) -> list[Phase]:
+def report(services: int = 500, agents: int = 10_000) -> Report:
     """The services have as many instances together as there are agents. Raises Failed."""
     each = agents // services
     count = each * services
@@ -31,7 +34,11 @@ def live(services: int, agents: int) -> list[Phase]:
             measured(Phase("restart", count), scheduler, _FIRST) as restart,
         ):
             replace_leader(here, None, scheduler, restart)
-    return [*phases, restart]
+    memory = max(phase.megabytes for phase in (*phases, restart))
+    name = f"The scheduler's memory with {services} services on {agents:,} agents"
+    note = f"it deploys {shown(deploy.rate)} instances a second"
+    row = Row(name, memory, "MB", MOST_MB, headline=True, note=note)
+    return Report(f"{each} instances in each service, {TASKS} tasks each", [row])
 
 
 def _add(here: Stage, scheduler: Scheduler, name: str, count: int) -> None:
