@@ -9,7 +9,7 @@ from math import inf
 from immutables import Map
 
 from holdfast.core.launch.executor_release import release_of
-from holdfast.core.pacing import SLICE, Alarms, take
+from holdfast.core.pacing import Alarms, take
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast_executor.contract.features import EVIDENCE
@@ -26,8 +26,6 @@ class OverdueReports:
         self._ledger = ledger
         self._changed = ledger.follow_reports()
         self._changed.clear()
-        self._unseen = ledger.pod_names()
-        """Those that were not looked at since reports can arrive. None is overdue that soon."""
         self._alarms = Alarms()
         self._overdue: Map[str, float] = Map()
         self._listening: float | None = None
@@ -35,22 +33,18 @@ class OverdueReports:
     def take_over(self, former: "OverdueReports") -> None:
         """Go on where the core of the former definition was."""
         self._changed.update(former._changed)
-        self._unseen, self._alarms = former._unseen, former._alarms
+        self._alarms = former._alarms
         self._overdue, self._listening = former._overdue, former._listening
 
     def instances(self, now: float) -> Map[str, float]:
         """Return these instances, each with when it was last heard of."""
         ledger, listening = self._ledger, self._ledger.evidence.listening
         if listening != self._listening:
-            self._listening, self._unseen = listening, ledger.pod_names()
-            self._alarms, self._overdue = Alarms(), Map()
-        names = take(self._changed, len(self._changed))
-        if listening is None:
-            return self._overdue
-        if self._unseen:
-            early = now < listening + OVERDUE_SECONDS
-            names += take(self._unseen, 2 * SLICE if early else len(self._unseen))
-        for name in (*names, *self._alarms.due(now)):
+            self._changed.update(ledger.pod_names())
+            self._listening, self._alarms, self._overdue = listening, Alarms(), Map()
+        if listening is None or now < listening + OVERDUE_SECONDS:
+            return self._overdue  # no report can be overdue yet
+        for name in (*take(self._changed, len(self._changed)), *self._alarms.due(now)):
             heard = self._last_heard(ledger.pods[name]) if name in ledger.pods else inf
             if now >= heard + OVERDUE_SECONDS:
                 if self._overdue.get(name) != heard:

@@ -22,6 +22,8 @@ def is_down(ledger: Ledger, pod: Pod) -> bool:
     """Return whether a wanted instance that was launched does not serve now."""
     if not pod.tasks:  # `deployed` does not outlast a restart of the plan, or lost records
         return pod.deployed is not None or pod.replaced is not None or pod.hook != CREATE
+    if pod.replaced is None and all(task.running for task in pod.tasks):
+        return False
     if _is_being_filled(ledger, pod) or _has_yet_to_take_over(ledger, pod):
         return True
     planned = any_plan_tasks(ledger.service, pod.type, pod.index)

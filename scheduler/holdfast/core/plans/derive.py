@@ -352,18 +352,13 @@ def _recovery_tasks(situation: PlanInputs, pod: Pod) -> tuple[str, ...]:
 
     After a replace that is all that was deployed in it, until each task has reached its goal again.
     """
-    owed: tuple[str, ...] = ()
+    owed: list[str] = []
     if pod.deployed is not None:
-        deployed = situation.deployed_tasks(pod)
+        done = {task.name for task in pod.tasks if task.reached is not None}.union(pod.spared)
         planned = planned_tasks(situation.service, pod.type, pod.index)
-        lacking = (
-            n
-            for n in planned
-            if n not in pod.spared and ((t := pod.task(n)) is None or t.reached is None)
-        )
-        owed = tuple(name for name in lacking if name in deployed)
+        owed = [n for n in planned if n not in done and n in situation.deployed_tasks(pod)]
     ill: tuple[str, ...] = ()
-    if pod.tasks:
+    if not all(task.available for task in pod.tasks):
         launched = any_plan_tasks(situation.service, pod.type, pod.index)
         ill = unwell(situation.spec_of(pod), pod, launched, _forced_tasks(situation, pod))
     return tuple(dict.fromkeys([*ill, *owed]))

@@ -137,6 +137,9 @@ def pod_after(
     `available_at` tells since when a task that stays ready counts as available.
     """
     before = next(task for task in pod.tasks if task.id == status.task_id)
+    runs_on = status.state is TaskState.RUNNING and before.available and not before.paused
+    if runs_on and (status.container_ip in (None, before.ip) or spec_of(pod).uses_host_ports):
+        return pod  # as for nearly every answer of a reconciliation
     launched = spec_of(pod)
     spec = next((t for t in launched.tasks if t.name == before.name), None)
     if spec is not None and spec.readiness_check is not None and not status.has_check:
