@@ -53,7 +53,7 @@ BARE_SECONDS = 10.0
 """For so long an agent must offer all volumes of an instance without its cpus, memory or ports,
 before these are taken to be given back. Mesos may offer what an executor had in parts."""
 
-MOST_WORK = 60
+MOST_WORK = 120
 """Statuses and operators wait for the end of a step. So it ends with this much work: one for each
 instance that it launches, for each task, for BYTES_AS_ONE of their data, and for TRIES_AS_ONE of
 the instances tried and the agents asked."""

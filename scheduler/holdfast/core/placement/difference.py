@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from operator import is_not
 from typing import Any
 
 from holdfast.core.placement.constraints import Refusal
@@ -275,7 +276,9 @@ def placement(
     if isinstance(volumes, Refusal):
         return volumes
     pool.leave(free)
-    held = replace(wanted, volumes=tuple(volume for volume, _ in volumes), seen=None)
+    held, on_disks = wanted, tuple(volume for volume, _ in volumes)
+    if held.seen is not None or any(map(is_not, on_disks, held.volumes)):
+        held = replace(held, volumes=on_disks, seen=None)
     is_new = not held.confirmed and pool.reserved.keys().isdisjoint(marks)
     return Placement(
         pool=pool.key,

@@ -76,8 +76,9 @@ class PhaseProgress:
     def put(self, index: int, steps: tuple[Step, ...]) -> None:
         """The steps of an instance as they are now."""
         for number in range(len(self._steps.get(index, ()))):
-            self._open.pop(self._position(index, number), None)
-            self._held.discard(self._position(index, number))
+            position = self._position(index, number)
+            self._open.pop(position, None)
+            self._held.discard(position)
         self._steps[index] = steps
         for number, step in enumerate(steps):
             if step.status is not Status.COMPLETE:

@@ -16,7 +16,6 @@ from holdfast.service.model.resources import (
     ResourceSetSpec,
     VolumeKind,
     VolumeSpec,
-    implicit_set_id,
 )
 from holdfast.service.model.tasks import Goal, IpcMode, SecretSpec, TaskSpec
 
@@ -404,15 +403,7 @@ class PodSpec:
     def resources(self, task: TaskSpec) -> ResourceSetSpec:
         """Return the resources of `task`. Raises KeyError if the pod lacks its resource set."""
         if task.resource_set is None:
-            return ResourceSetSpec(
-                id=implicit_set_id(task.name),
-                cpus=task.cpus,
-                gpus=task.gpus,
-                memory_mb=task.memory_mb,
-                ports=task.ports,
-                volumes=task.volumes,
-                limits=task.limits,
-            )
+            return task.own_resources
         for resources in self.resource_sets:
             if resources.id == task.resource_set:
                 return resources

@@ -3,13 +3,16 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import cached_property
 
 from holdfast.service.model.backups import BackupSpec
 from holdfast.service.model.resources import (
     NO_LIMITS,
     LimitsSpec,
     PortSpec,
+    ResourceSetSpec,
     VolumeSpec,
+    implicit_set_id,
 )
 
 
@@ -127,7 +130,7 @@ class SecretSpec:
     file: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)  # without slots, because of its cached property
 class TaskSpec:
     """One task of a pod.
 
@@ -161,6 +164,19 @@ class TaskSpec:
     backup: BackupSpec | None = None
     reruns: bool = False
     secrets: tuple[SecretSpec, ...] = ()
+
+    @cached_property
+    def own_resources(self) -> ResourceSetSpec:
+        """Return the resources of a task that names no `resource_set`."""
+        return ResourceSetSpec(
+            id=implicit_set_id(self.name),
+            cpus=self.cpus,
+            gpus=self.gpus,
+            memory_mb=self.memory_mb,
+            ports=self.ports,
+            volumes=self.volumes,
+            limits=self.limits,
+        )
 
     @property
     def has_own_ipc(self) -> bool:
