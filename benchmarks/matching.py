@@ -10,9 +10,9 @@ from benchmarks.in_memory import NOW, connected, empty, offers
 from benchmarks.report import Report, Row
 from benchmarks.runner import PRESENT, Checkout
 from benchmarks.turns import in_turns
+from holdfast import collector
 from holdfast.core import events as ev
 from holdfast.core.effects import Accept, launched_tasks
-from holdfast.daemon import gc_pauses, gc_tuning
 
 TINY = {"sizes": (10,), "tries": 1}
 LIMIT = 0.5
@@ -26,8 +26,7 @@ def seconds_each(agents: int) -> float:
     spec = workload.service(agents, workload.UNIQUE)
     core = connected(empty(spec))
     events = [ev.OffersReceived(offers(agents, spec.role))]
-    gc_pauses.keep_pauses_short()
-    gc_tuning.settle()  # as the scheduler does once it has started
+    collector.settle()  # as the scheduler does once it has started
     seconds, launched = 0.0, 0
     while events or core.unfinished:
         started = time.process_time()

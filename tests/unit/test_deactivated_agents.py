@@ -6,7 +6,6 @@ from holdfast.engine.deactivated_agents import DeactivatedAgents
 from holdfast.mesos import machines
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory
-from holdfast.pace import Breaks
 from tests.unit.api.test_api_agents import listed
 
 DRAINED = {"drain_info": {"state": "DRAINED"}}
@@ -22,7 +21,7 @@ def test_changes_are_posted_and_an_answer_counts_for_five_minutes(monkeypatch):
         return {"agents": list(map(of_agent, agents))}
 
     monkeypatch.setattr(machines, "ask_operator", answer)
-    ask = partial(machines.ask_deactivated, Access(), "http://master", Breaks().take)
+    ask = partial(machines.ask_deactivated, Access(), "http://master")
     watch = DeactivatedAgents(ask, lambda event: posted.append(event.since), lambda: now)
     for now in (20.0, 40.0):  # noqa: B007 - the clock reads it
         watch.look()

@@ -1,12 +1,11 @@
 """Background work rests in proportion to the CPU time that it took."""
 
-import threading
 from types import SimpleNamespace
 
 import pytest
 
 from holdfast import pace
-from holdfast.pace import Pace, Precedence
+from holdfast.pace import Pace
 
 
 @pytest.mark.parametrize(("cpu", "rest"), [(0.001, 0.05), (0.4, 20.0), (5.0, 30.0)])
@@ -14,15 +13,3 @@ def test_the_rest_follows_from_the_share_up_to_the_longest(monkeypatch, cpu, res
     used = [7.0]
     monkeypatch.setattr(pace, "time", SimpleNamespace(thread_time=lambda: sum(used)))
     assert Pace(0.02, longest=30.0).run(lambda: used.append(cpu)) == pytest.approx(rest)
-
-
-def test_other_work_waits_for_the_end_of_what_takes_precedence():
-    precedence = Precedence()
-    precedence.SHARED_SECONDS, precedence.MOST_WAIT_SECONDS = 0.0, 600.0
-    other = threading.Thread(target=precedence.give_way, daemon=True)
-    with precedence.taken():
-        other.start()
-        other.join(0.05)
-        assert other.is_alive()
-    other.join(30)
-    assert not other.is_alive()

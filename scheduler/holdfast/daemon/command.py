@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import click
 import structlog
 
-from holdfast import __version__, local_clusters
+from holdfast import __version__, collector, local_clusters
 from holdfast.api.auth.credentials_file import BadCredentials
 from holdfast.api.auth.settings import ApiSettings
 from holdfast.api.server.server import ApiServer
@@ -19,7 +19,7 @@ from holdfast.backup.repositories import BadRepositories, read_repositories
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.records.load import decoded_ahead
 from holdfast.core.records.starts import SchedulerStart
-from holdfast.daemon import credentials_dir, gc_tuning
+from holdfast.daemon import credentials_dir
 from holdfast.daemon.exposed import close_memory, refuse_password, warnings
 from holdfast.daemon.leader import Leader
 from holdfast.daemon.leading import lead
@@ -370,7 +370,7 @@ def _run(options: Options) -> None:
     check_images = partial(for_update, peek=store.peek, checker=prepared.images, policy=policy)
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
     monitor.server, monitor.announcer = server, prepared.announcer
-    gc_tuning.settle()
+    collector.settle()
     try:
         if options.roll_back:
             store.start(ending.stop, _tell)

@@ -16,7 +16,7 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.records.handover import why_in_doubt
 from holdfast.core.records.load import BadRecord
-from holdfast.daemon import gc_pauses, gc_tuning, watchers
+from holdfast.daemon import watchers
 from holdfast.daemon.askers import Askers
 from holdfast.daemon.first_start import FirstStart, await_presence
 from holdfast.daemon.leader import Leader, new_id
@@ -42,7 +42,6 @@ log = structlog.get_logger("holdfast")
 
 def lead(leader: Leader) -> None:
     """Run the framework until a signal, an error or the end of an uninstall stops it."""
-    gc_tuning.fill()
     for repository in leader.prepared.backup_store.repositories.repositories:
         if why := repository.reload():  # a password may have been changed while it stood by
             log.warning(f"repository {repository.name}: {why}")
@@ -112,7 +111,7 @@ def _connect(
         suppressed_roles=lambda: core.suppressed_roles,
         pings=True,
         leads=lambda: leader.store.connected,
-        give_way=lambda: engine.precedence.give_way(),
+        in_pieces=True,
         access=leader.access,
     )
     askers = Askers(leader, lambda: connection.master_url, lambda: engine.view)
@@ -172,10 +171,6 @@ def _run(
         watchers.watch_repositories(leader, engine, policy)
     if delivery and delivery.keyring.mirror:
         watchers.watch_keys(leader, delivery.keyring.mirror, policy)
-    gc_tuning.keep()
-    gc_pauses.keep_pauses_short()
-    collect = gc_pauses.collect_now_and_then
-    threading.Thread(target=collect, args=[ending.stop], name="garbage", daemon=True).start()
     try:
         if first is not None:
             await_presence(first, leader.access, leader.detector, ending.stop)
@@ -226,7 +221,6 @@ def _build_api(leader: Leader) -> None:
         text = f"The API cannot be built: {error!r}. Tasks keep running. Install Holdfast again"
         leader.ending(Fatal(text, EXIT_API))
         raise
-    gc_tuning.keep()
 
 
 def _metrics(leader: Leader, engine: Engine) -> Iterator[tuple[str, "MetricsBody"]]:

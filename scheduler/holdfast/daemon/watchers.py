@@ -19,7 +19,6 @@ from holdfast.engine.loop import Engine
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.machines import ask_deactivated
 from holdfast.notify.routes import Routes
-from holdfast.pace import Breaks
 from holdfast.secrets.key_mirror import KeyMirror
 from holdfast.service.hosted import backup_folders
 
@@ -43,7 +42,7 @@ def watch_policy(leader: Leader, engine: Engine, policy: PolicyFile) -> None:
 def watch_agents(leader: Leader, engine: Engine, master: SchedulerConnection) -> None:
     """Tell the core which agents are deactivated."""
     agents = DeactivatedAgents(
-        lambda: ask_deactivated(leader.access, master.master_url, Breaks().take),
+        lambda: ask_deactivated(leader.access, master.master_url),
         engine.post,
         engine.now,
     )

@@ -15,7 +15,6 @@ from typing import Any, Protocol
 
 import structlog
 
-from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import orders as od
@@ -40,7 +39,6 @@ from holdfast.engine.sender import (
 )
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
-from holdfast.pace import Precedence
 from holdfast.secrets.delivery import Delivery
 from holdfast.state.store import Store, StoreUnavailable, Writes
 from holdfast_executor.contract.report import Report
@@ -182,7 +180,6 @@ class Engine:
         self._now = clock()
         self._backlog = Backlog()
         self._unshown_since: float | None = None
-        self.precedence = Precedence()
         self.offers_timer = Timer()
         self.events = EventLog()
         self._events_of: dict[str, EventLog] = {}
@@ -256,9 +253,7 @@ class Engine:
                     self._await_store()
                     self._sender.wait(LAST_CALLS_SECONDS)
                     return
-                with self.precedence.taken():
-                    self.cycle(batch)
-                collector.collect_young()
+                self.cycle(batch)
         finally:
             self._inbox.close()
             self._sender.abandon()

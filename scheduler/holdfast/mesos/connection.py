@@ -95,14 +95,14 @@ class SchedulerConnection:
         access: Access | None = None,
         backoff: Backoff | None = None,
         steady_after: float = 15.0,
-        give_way: Callable[[], object] | None = None,
+        in_pieces: bool = False,
         pings: bool = False,
         leads: Callable[[], bool] = lambda: True,
     ) -> None:
-        """With `give_way`, very many offers reach the listener as an iterator, which calls it every
-        few milliseconds. Only with `pings` does it send calls of its own, or hold any back. It
-        subscribes only while `leads` is true, because a subscription would end a new leader."""
-        self._give_way, self._pings, self._leads = give_way, pings, leads
+        """With `in_pieces`, very many offers reach the listener as an iterator. Only with `pings`
+        does it send calls of its own, or hold any back. It subscribes only while `leads` is true,
+        because a subscription would end a new leader."""
+        self._in_pieces, self._pings, self._leads = in_pieces, pings, leads
         self._info = info
         self._detector = detector
         self._listener = listener
@@ -350,7 +350,7 @@ class SchedulerConnection:
             if self._liveness is not None:
                 self._liveness.heard()
             try:
-                event = parse_event(record, self._give_way)
+                event = parse_event(record, self._in_pieces)
                 deliver = self._understand(event, url, answer)
             except (ParseError, KeyError, TypeError, ValueError) as error:
                 if self._subscription is None:

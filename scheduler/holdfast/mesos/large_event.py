@@ -5,7 +5,7 @@ while it runs, and needs many times the memory of its text.
 """
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import orjson
@@ -16,16 +16,16 @@ _OFFERS = re.compile(rb'\{(?:"type":"OFFERS",)?"offers":\{"offers":\[(\{"\w+":)'
 """The group is how the first offer begins, and likely each one."""
 
 
-def parse_event(text: bytes, give_way: Callable[[], object] | None = None) -> Any:
-    """Return the same as `orjson.loads`. With `give_way`, very many offers are an iterator, which
-    calls it between two pieces. Both raise ValueError."""
+def parse_event(text: bytes, in_pieces: bool = False) -> Any:
+    """Return the same as `orjson.loads`. With `in_pieces`, very many offers are an iterator.
+    Both raise ValueError."""
     found = _OFFERS.match(text, 0, _HEAD_BYTES) if len(text) > PIECE_BYTES else None
-    if found is None or give_way is None:
+    if found is None or not in_pieces:
         return orjson.loads(text)
-    return {"type": "OFFERS", "offers": {"offers": _offers(text, found, give_way)}}
+    return {"type": "OFFERS", "offers": {"offers": _offers(text, found)}}
 
 
-def _offers(text: bytes, head: re.Match[bytes], give_way: Callable[[], object]) -> Iterator[Any]:
+def _offers(text: bytes, head: re.Match[bytes]) -> Iterator[Any]:
     start, between = head.start(1), b"}," + head[1]
     while (end := text.find(between, start + PIECE_BYTES) + 1) > 0:
         try:
@@ -35,5 +35,4 @@ def _offers(text: bytes, head: re.Match[bytes], give_way: Callable[[], object]) 
             break  # the rest is parsed at once, which also reports an error in it
         yield from offers
         start = end + 1
-        give_way()
     yield from orjson.loads(text[: head.start(1)] + text[start:])["offers"]["offers"]

@@ -1,6 +1,6 @@
 """The agents that the master knows, with their state and their free resources (GET_AGENTS)."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -45,14 +45,12 @@ def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
         raise NoInventory(f"cannot parse the answer of {master_url}: {error!r}") from error
 
 
-def ask_deactivated(access: Access, master_url: str | None, rest: Callable[[], None]) -> list[str]:
-    """Return the ids of the deactivated agents; `rest` is called after each agent of the answer.
-    Raises NoInventory."""
+def ask_deactivated(access: Access, master_url: str | None) -> list[str]:
+    """Return the ids of the deactivated agents. Raises NoInventory."""
     if master_url is None:
         raise NoInventory("not connected to a Mesos master at the moment")
 
     def id_if_deactivated(agent: Json) -> str | None:
-        rest()
         is_so = _state(agent) is AgentState.DEACTIVATED
         return agent["agent_info"]["id"]["value"] if is_so else None
 

@@ -4,13 +4,10 @@ import gc
 import re
 import subprocess
 import sys
-import threading
 
 import pytest
 
-from holdfast import collector
 from holdfast.api.dcos.debugging import threads_text
-from holdfast.daemon import gc_tuning
 
 BESIDE_THREADS_THAT_END = """
 import faulthandler, gc, threading, time
@@ -63,26 +60,6 @@ def test_a_stack_has_the_form_of_a_traceback_with_the_innermost_call_last():
     assert re.search(rf"(?s)in pytest_pyfunc_call\n.*{here}.*, in threads_text\n", stack)
 
 
-@pytest.mark.parametrize("on", [True, False])
-def test_the_collector_is_left_as_it_was(on):
-    collector.switch(on)
-    try:
-        threads_text()
-        assert gc.isenabled() == on
-    finally:
-        gc.enable()
-
-
-def test_a_scheduler_that_starts_to_lead_does_not_end_the_pause():
-    threshold = gc.get_threshold()
-    leading = threading.Thread(target=gc_tuning.keep)
-    try:
-        with collector.paused():
-            leading.start()
-            leading.join(0.1)
-            assert not gc.isenabled()
-        leading.join()
-        assert gc.isenabled()
-    finally:
-        gc.unfreeze()
-        gc.set_threshold(*threshold)
+def test_the_collector_is_on_again_afterwards():
+    threads_text()
+    assert gc.isenabled()

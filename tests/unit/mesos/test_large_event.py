@@ -1,6 +1,6 @@
 """An event that is parsed piece by piece has the same offers."""
 
-from unittest.mock import Mock, patch
+from unittest.mock import patch
 
 import orjson
 import pytest
@@ -15,8 +15,8 @@ NESTED = st.lists(st.fixed_dictionaries({"id": TEXTS}), max_size=3)
 OFFERS = st.lists(st.fixed_dictionaries({"id": TEXTS}, optional={"parts": NESTED}), max_size=20)
 
 
-def offers_of(text, give_way=bool):
-    event = parse_event(text, give_way)
+def offers_of(text):
+    event = parse_event(text, in_pieces=True)
     assert event["type"] == "OFFERS"
     return list(event["offers"]["offers"])
 
@@ -33,8 +33,7 @@ def test_no_piece_is_large():
     offers = [{"id": {"value": str(number)}, "hostname": "h" * 1000} for number in range(1000)]
     text = orjson.dumps({"type": "OFFERS", "offers": {"offers": offers}})
     with patch.object(orjson, "loads", wraps=orjson.loads) as loads:
-        assert offers_of(text, give_way := Mock()) == offers
-    assert give_way.call_count == loads.call_count - 1
+        assert offers_of(text) == offers
     assert max(len(call.args[0]) for call in loads.call_args_list) < 2 * large_event.PIECE_BYTES
     with pytest.raises(orjson.JSONDecodeError):
         offers_of(text.replace(b'"500"', b'"500'))
