@@ -16,7 +16,7 @@ from typing import Any
 from holdfast.daemon import leading
 from holdfast.daemon import main as program
 from holdfast.engine import loop as product
-from holdfast.engine.sender import Calls
+from holdfast.engine.sender import Master
 from holdfast.mesos.channel import CallResult
 from holdfast.state.store import Record, Store, Writes
 
@@ -75,14 +75,17 @@ class DyingStore:
 class DyingLink:
     """A connection to the master with a boundary on both sides of each call."""
 
-    def __init__(self, link: Calls, boundary: Countdown) -> None:
+    def __init__(self, link: Master, boundary: Countdown) -> None:
         self._link = link
         self._boundary = boundary
 
-    def call(self, message: Mapping[str, Any]) -> CallResult:
+    def call_all(self, messages):
+        return map(self._call, messages)
+
+    def _call(self, message: Mapping[str, Any]) -> CallResult:
         kind = message["type"]
         self._boundary(f"before {kind}")
-        result = self._link.call(message)
+        (result,) = self._link.call_all([message])
         self._boundary(f"after {kind}")
         return result
 
@@ -92,8 +95,8 @@ class DyingLink:
         self._boundary("after TEARDOWN")
         return result
 
-    def update_framework(self) -> CallResult:
-        return self._link.update_framework()
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._link, name)
 
 
 def main() -> None:
@@ -101,8 +104,7 @@ def main() -> None:
     boundary = Countdown(Path(sys.argv.pop(1)))
 
     class DyingEngine(product.Engine):
-        def __init__(self, core: Any, store: Store, link: Calls, *rest: Any, **more: Any) -> None:
-            del more["call_all"]  # each call is sent by itself, between its boundaries
+        def __init__(self, core: Any, store: Store, link: Master, *rest: Any, **more: Any) -> None:
             super().__init__(
                 core, DyingStore(store, boundary), DyingLink(link, boundary), *rest, **more
             )

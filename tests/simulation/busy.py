@@ -70,7 +70,6 @@ class BusyScheduler(Scheduler):
     def _engine_of(self, core) -> Engine:
         engine = super()._engine_of(core)
         engine._threads = SLOWEST
-        engine._has_unread = self._is_behind
         cycle = engine.cycle
 
         def after_some_answers(events):
@@ -97,7 +96,7 @@ class BusyScheduler(Scheduler):
             unheard |= {i["task_id"]["value"] for each in launches for i in each["task_infos"]}
         return result
 
-    def _is_behind(self):
+    def has_unread(self):
         """Most of the time other things wait too, such as reports of executors."""
         waits = any(isinstance(event, OF_THE_MASTER) for event in self._inbox)
         return waits or self._clock.now - self._last_event < 0.3

@@ -38,6 +38,7 @@ from holdfast.state.store import (
 from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.report import Report
 from tests.commands import status_of
+from tests.made_up_master import MadeUpMaster
 from tests.simulation.agent import REGION
 from tests.simulation.clock import START, Clock
 from tests.simulation.part import stacked
@@ -242,7 +243,7 @@ class TracedFramework(FrameworkScheduler):
         return effects
 
 
-class Scheduler:
+class Scheduler(MadeUpMaster):
     """A process from its start to its end; `alive` in between."""
 
     framework_type = TracedFramework

@@ -3,7 +3,6 @@
 import math
 from collections.abc import Iterable, Iterator
 from concurrent.futures import CancelledError
-from typing import Any
 
 import pytest
 
@@ -13,11 +12,11 @@ from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.view import FrameworkView
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import SENT, CallResult
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import Fenced, Writes
 from holdfast_executor.contract.report import Report
 from holdfast_executor.contract.volume_use import VolumeUse
+from tests.made_up_master import MadeUpMaster
 from tests.unit.api.pictures import framework, well
 
 
@@ -49,20 +48,13 @@ class Slow:
         return iter(())
 
 
-class Link:
-    def call(self, message: Any) -> CallResult:
-        return SENT
-
-    teardown = update_framework = lambda self: SENT
-
-
 class FailingStore(MemoryStore):
     def commit(self, writes: Writes) -> None:
         raise Fenced("another scheduler leads")
 
 
 def engine(store: MemoryStore) -> Engine:
-    return Engine(Slow(), store, Link(), lambda: "order", lambda _: None)
+    return Engine(Slow(), store, MadeUpMaster(), lambda: "order", lambda _: None)
 
 
 def test_an_order_is_answered_when_its_core_has_an_answer() -> None:
@@ -108,7 +100,7 @@ class Noting(Slow):
 
 def test_the_use_of_volumes_is_told_with_the_next_cycle_and_causes_none() -> None:
     core = Noting()
-    running = Engine(core, MemoryStore(), Link(), lambda: "order", lambda _: None)
+    running = Engine(core, MemoryStore(), MadeUpMaster(), lambda: "order", lambda _: None)
     one, two = {"a": VolumeUse(1.0, 3.0, 2.0)}, {"b": VolumeUse(2.0, 3.0, 1.0)}
     running.reported(Report(one))
     running.reported(Report(two))

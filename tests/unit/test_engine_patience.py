@@ -14,9 +14,10 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.loop import TICK_SECONDS, Engine
 from holdfast.engine.sender import RETRY_SECONDS
-from holdfast.mesos.channel import CallOutcome, CallResult, rejected
+from holdfast.mesos.channel import CallResult, rejected
 from holdfast.mesos.messages import MasterInfo
 from holdfast.state.memory import MemoryStore
+from tests.made_up_master import MadeUpMaster
 
 
 class Insists:
@@ -42,7 +43,7 @@ class Insists:
         return ()
 
 
-class OutOfReach:
+class OutOfReach(MadeUpMaster):
     def __init__(self, calls: int) -> None:
         self.times: list[float] = []
         self.calls = calls
@@ -54,12 +55,6 @@ class OutOfReach:
         if len(self.times) == self.calls:
             self.engine.stop()
         return rejected("not sent: No route to host")
-
-    def teardown(self) -> CallResult:
-        raise AssertionError("nothing is torn down here")
-
-    def update_framework(self) -> CallResult:
-        return CallResult(CallOutcome.SENT)
 
 
 def test_a_call_that_fails_again_and_again_is_tried_ever_more_seldom() -> None:

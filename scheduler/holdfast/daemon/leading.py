@@ -119,10 +119,6 @@ def _connect(
         *(core, leader.records, connection, new_id, askers.ask),
         delivery=delivery,
         follower=notifier,
-        call_all=connection.call_all,
-        framework_update=connection.framework_update,
-        silence=connection.silence,
-        has_unread=connection.has_unread,
         seal=lambda: leader.store.seal(core.confirms_records),
     )
     leader.monitor.clock, leader.monitor.behind_since = engine.now, engine.behind_since

@@ -2,10 +2,10 @@
 
 import os
 
-from holdfast.daemon.command import main
-
 # To find its plugins, pydantic would read the metadata of all installed packages.
 os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
+
+from holdfast.daemon.command import main
 
 __all__ = ["main"]
 

@@ -28,15 +28,7 @@ from holdfast.engine.backlog import Backlog
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
-from holdfast.engine.sender import (
-    RETRY_SECONDS,
-    SLOW_SECONDS,
-    CallAll,
-    Calls,
-    Outgoing,
-    Prepared,
-    Sender,
-)
+from holdfast.engine.sender import RETRY_SECONDS, SLOW_SECONDS, Master, Outgoing, Sender
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
 from holdfast.secrets.delivery import Delivery
@@ -131,7 +123,7 @@ class Engine:
         self,
         core: Scheduler,
         store: Store,
-        link: Calls,
+        master: Master,
         new_id: Callable[[], str],
         ask: Callable[[ef.Question], None],
         clock: Callable[[], float] = time.time,
@@ -139,17 +131,11 @@ class Engine:
         steady: Callable[[], float] = time.monotonic,
         delivery: Delivery | None = None,
         follower: Follower | None = None,
-        call_all: CallAll | None = None,
-        has_unread: Callable[[], bool] = bool,
         seal: Callable[[], bool] = bool,
-        framework_update: Callable[[], Prepared] | None = None,
-        silence: Callable[[], float] = float,
     ) -> None:
-        """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
-        what `link.call` does for each message, in less time. `has_unread` tells whether events of
-        the master wait on their connection. `seal` is called between a step and its commit, and
-        tells whether the store needs a commit even without records. `framework_update` returns
-        `link.update_framework` for the roles of that moment. `silence` is that of the master.
+        """`ask` sends a question without waiting; its answer is posted as an event. `seal` is
+        called between a step and its commit, and tells whether the store needs a commit even
+        without records.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -157,7 +143,7 @@ class Engine:
         """
         self._core = core
         self._store = store
-        self._has_unread, self._silence = has_unread, silence
+        self._master = master
         self._seal = seal
         self._threads: Threads | None = None
         self._unstored: _Unstored | None = None
@@ -171,9 +157,7 @@ class Engine:
         self._began = clock() - steady()
         self._pause = pause
         self._inbox = Inbox()
-        self._sender = Sender(
-            link, call_all, framework_update, self._delivery, self.now, self._answered
-        )
+        self._sender = Sender(master, self._delivery, self.now, self._answered)
         self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
@@ -286,12 +270,12 @@ class Engine:
 
     def _delayed_since(self) -> float | None:
         """Return since when events of the master, or calls to it, seem to be waiting."""
-        now, silence = self._now, self._silence()
+        now, silence = self._now, self._master.silence()
         times = (
             self._sender.take_slow(now),
             now - silence if silence >= SLOW_SECONDS else None,
             now - 2 * BACKLOG_SECONDS if self._sender.has_untold_end else None,
-            now if self._inbox.was_full or self._has_unread() else None,
+            now if self._inbox.was_full or self._master.has_unread() else None,
         )
         return min((at for at in times if at is not None), default=None)
 
@@ -377,7 +361,7 @@ class Engine:
             self._carry_out(effect)
 
     def _has_more(self) -> bool:
-        return self._core.unfinished or self._inbox.has_events or self._has_unread()
+        return self._core.unfinished or self._inbox.has_events or self._master.has_unread()
 
     def _await_store(self) -> None:
         if (unstored := self._unstored) is not None:

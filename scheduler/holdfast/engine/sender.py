@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass, field, replace
-from functools import partial
 from itertools import groupby
 from math import inf
 from typing import Any, Protocol
@@ -35,25 +34,34 @@ SLOW_SECONDS = 0.25
 log = structlog.get_logger("holdfast.engine.loop")
 
 Outgoing = ef.Call | ef.Ack
-CallAll = Callable[[Sequence[Mapping[str, Any]]], Iterable[CallResult]]
 Prepared = Callable[[], CallResult]
-"""Sends one call, whose message the link makes."""
+"""Sends one call, whose message the connection makes."""
 _Filled = list[tuple[Outgoing, ef.Worded | ef.Ack | Prepared]]
 """Each call, and what is sent for it. That has secrets: never store or show it."""
 _Results = list[tuple[Outgoing, CallResult]]
 
 
-class Calls(Protocol):
-    """Sends calls to the master."""
+class Master(Protocol):
+    """The Mesos master, as the engine uses it: the `SchedulerConnection`."""
 
-    def call(self, message: Mapping[str, Any]) -> CallResult: ...
+    def call_all(self, messages: Sequence[Mapping[str, Any]]) -> Iterable[CallResult]:
+        """Send the calls in their order, and return a result for each."""
+        ...
 
     def teardown(self) -> CallResult:
         """End the framework. Once this is SENT, the master sends nothing more."""
         ...
 
-    def update_framework(self) -> CallResult:
-        """Send the current roles to the master."""
+    def framework_update(self) -> Prepared:
+        """Return what sends the roles that the framework has at this moment."""
+        ...
+
+    def has_unread(self) -> bool:
+        """Return whether events wait on the connection."""
+        ...
+
+    def silence(self) -> float:
+        """Return for how many seconds the master may have kept news back."""
         ...
 
 
@@ -73,17 +81,13 @@ class Sender:
 
     def __init__(
         self,
-        link: Calls,
-        call_all: CallAll | None,
-        framework_update: Callable[[], Prepared] | None,
+        master: Master,
         delivery: Delivery,
         now: Callable[[], float],
         answered: Callable[[bool], None],
     ) -> None:
         """The other thread calls `answered` after each step, with whether all went well."""
-        self._link, self._delivery, self._now, self._answered = link, delivery, now, answered
-        self._call_all = call_all or partial(map, link.call)
-        self._framework_update = framework_update or (lambda: link.update_framework)
+        self._master, self._delivery, self._now, self._answered = master, delivery, now, answered
         self._ended = self._ends_told = 0
         """How many subscriptions have ended, and of how many the core knows that."""
         self._late: deque[float] = deque()
@@ -199,9 +203,9 @@ class Sender:
             case ef.Accept():
                 return replace(call, operations=self._delivery.filled(call.operations))
             case ef.Teardown():
-                return self._link.teardown
+                return self._master.teardown
             case ef.UpdateFramework():
-                return self._framework_update()  # later the core may have what is not stored yet
+                return self._master.framework_update()  # later roles may not be stored yet
         return call
 
     def _send(self, calls: _Filled, ends_told: int) -> _Results:
@@ -224,7 +228,7 @@ class Sender:
                     sent.append(call)
                     messages.append(message_of(left))
             if messages:
-                yield from zip(sent, self._call_all(messages), strict=True)
+                yield from zip(sent, self._master.call_all(messages), strict=True)
 
     def _note(self, results: _Results) -> None:
         for call, result in results:

@@ -215,15 +215,11 @@ class SchedulerConnection:
             self.stop()
         return result
 
-    def update_framework(self) -> CallResult:
-        """Send the current FrameworkInfo and suppressed roles to the master, if they changed.
-
-        Masters before Mesos 1.9 do not support that: subscribe to them again instead.
-        """
-        return self.framework_update()()
-
     def framework_update(self) -> Callable[[], CallResult]:
-        """Return what does the same later, with what is current now."""
+        """Return what sends the present FrameworkInfo and suppressed roles, if they have changed.
+
+        Masters before Mesos 1.9 do not support that: it subscribes to them again instead.
+        """
         return partial(self._update_framework, self._info(), self._suppressed_roles())
 
     def _update_framework(self, info: Mapping[str, Any], suppressed: Sequence[str]) -> CallResult:

@@ -23,6 +23,7 @@ from holdfast.logs import log_to_stderr
 from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.launch import TaskLaunch
+from tests.made_up_master import MadeUpMaster
 from tests.unit.api.documents import ONE, document_of
 from tests.unit.core.test_plan_engine import sidecar
 from tests.unit.core.world import World
@@ -31,22 +32,16 @@ SECRET = "hunter2-of-the-backup"
 GIVEN = {"DB_PASSWORD": SECRET, "API_TOKEN": SECRET}
 
 
-class Link:
+class Link(MadeUpMaster):
     """Keeps what is sent."""
 
     def __init__(self) -> None:
         self.launched: list[dict[str, Any]] = []
 
-    def update_framework(self) -> CallResult:
-        return CallResult(CallOutcome.SENT)
-
     def call(self, message: Mapping[str, Any]) -> CallResult:
         for operation in message.get("accept", {}).get("operations", ()):
             self.launched += operation.get("launch", {}).get("task_infos", ())
         return CallResult(CallOutcome.SENT)
-
-    def teardown(self) -> CallResult:
-        raise AssertionError("nobody uninstalls")
 
 
 @pytest.fixture

@@ -15,24 +15,13 @@ from holdfast.api.routes.events import STREAMS, DecisionBody, EventsBody
 from holdfast.core import orders as od
 from holdfast.engine.event_log import KEPT, EventLog, Kind
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.state.memory import MemoryStore
 from tests.commands import status_of
+from tests.made_up_master import MadeUpMaster
 from tests.unit.api.pictures import NOW, SERVICE, Source
 from tests.unit.api.serving import app_of, client_of, serving
 from tests.unit.api.test_api_routes import checked
 from tests.unit.core.world import scheduler_of
-
-
-class Sent:
-    def call(self, message: Any) -> CallResult:
-        return CallResult(CallOutcome.SENT, "")
-
-    def teardown(self) -> CallResult:
-        raise AssertionError("nothing is torn down here")
-
-    def update_framework(self) -> CallResult:
-        raise AssertionError("there is one service only")
 
 
 def filled(number: int) -> EventLog:
@@ -116,7 +105,8 @@ def test_the_engine_tells_of_commands_once_they_are_stored_and_of_those_before()
         ids = itertools.count()
         core = scheduler_of(SERVICE, store, NOW)
         return Engine(
-            *(core, store, Sent(), lambda: f"c-{next(ids)}", lambda _: None), clock=lambda: NOW
+            *(core, store, MadeUpMaster(), lambda: f"c-{next(ids)}", lambda _: None),
+            clock=lambda: NOW,
         )
 
     first = engine()

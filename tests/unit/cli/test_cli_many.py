@@ -21,9 +21,9 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.engine.event_log import Kind
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import SENT, CallResult
 from holdfast.state.memory import MemoryStore
 from holdfast_cli.main import main
+from tests.made_up_master import MadeUpMaster
 from tests.unit.api.documents import ONE_OF_MANY, document_of
 from tests.unit.api.serving import multi_app, serving
 
@@ -42,19 +42,6 @@ Run = Callable[..., Result]
 FRAMEWORK = Framework("many", "root", "ours", "zk:2181")
 
 
-class Link:
-    """A master that takes everything."""
-
-    def call(self, message: object) -> CallResult:
-        return SENT
-
-    def teardown(self) -> CallResult:
-        raise AssertionError("nothing is torn down here")
-
-    def update_framework(self) -> CallResult:
-        return SENT
-
-
 @pytest.fixture
 def engine() -> Iterator[Engine]:
     import threading
@@ -66,7 +53,7 @@ def engine() -> Iterator[Engine]:
     def ask(question: ef.Question) -> None:
         raise AssertionError("there are neither agents nor checks")
 
-    engine = Engine(core, MemoryStore(), Link(), lambda: next(ids), ask)
+    engine = Engine(core, MemoryStore(), MadeUpMaster(), lambda: next(ids), ask)
     thread = threading.Thread(target=engine.run)
     thread.start()
     yield engine

@@ -7,19 +7,10 @@ from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.core.tasks.tracker import not_from_the_future
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import SENT
 from holdfast.state.memory import MemoryStore
+from tests.made_up_master import MadeUpMaster
 from tests.unit.core.test_plan_engine import build, deployed, task
 from tests.unit.core.world import CRASHES, scheduler_of
-
-
-class Deaf:
-    """A master that takes every call."""
-
-    def call(self, message: object) -> object:
-        return SENT
-
-    teardown = update_framework = None
 
 
 def engine(clock: Callable[[], float], steady: Callable[[], float]) -> Engine:
@@ -28,7 +19,7 @@ def engine(clock: Callable[[], float], steady: Callable[[], float]) -> Engine:
         *(
             scheduler_of(build(task("node")), store, 0.0),
             store,
-            Deaf(),
+            MadeUpMaster(),
             lambda: "id",
             lambda question: None,
         ),  # type: ignore[arg-type]

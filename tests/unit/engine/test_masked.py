@@ -13,7 +13,8 @@ from holdfast.service.hosted import Hosted
 from holdfast.service.load import loads
 from holdfast.service.redact import SecretVariables
 from holdfast.state.memory import MemoryStore
-from tests.unit.test_engine_orders import Link, Noting
+from tests.made_up_master import MadeUpMaster
+from tests.unit.test_engine_orders import Noting
 
 SERVICE = loads(
     """\
@@ -38,7 +39,9 @@ def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_
     (tmp_path / "password").write_text("MARK-value\n")
     core = Noting()
     delivery = Delivery(SecretStore(tmp_path, {}), None)
-    engine = Engine(core, MemoryStore(), Link(), lambda: "order", lambda _: None, delivery=delivery)
+    engine = Engine(
+        core, MemoryStore(), MadeUpMaster(), lambda: "order", lambda _: None, delivery=delivery
+    )
     engine.view = SimpleNamespace(
         services={"db": SimpleNamespace(configs={"1": SERVICE})}, definitions=object()
     )

@@ -18,6 +18,7 @@ from holdfast.mesos.channel import SENT, unknown
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import Fenced
+from tests.made_up_master import MadeUpMaster
 from tests.simulation.busy import SLOWEST
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World, scheduler_of
@@ -25,7 +26,7 @@ from tests.unit.core.world import World, scheduler_of
 LAUNCH = ef.Accept(("offer",), ({"type": "RESERVE"}, {"type": "LAUNCH"}), 1.0)
 
 
-class Rig:
+class Rig(MadeUpMaster):
     """The core, the store and the master. Step N stores `N`, and kills the task N."""
 
     unfinished = may_lag = True
@@ -162,7 +163,7 @@ def test_so_are_answers_that_came_late_between_two_steps():
 
 def test_a_silent_master_is_a_backlog():
     rig = Rig()
-    rig.engine._silence = lambda: 1.0
+    rig.silence = lambda: 1.0
     rig.engine.cycle([ev.Tick()])
     assert rig.told == [["Backlog", "Tick"]]
 
@@ -205,8 +206,8 @@ def test_the_master_is_told_the_roles_of_that_step_and_not_of_a_later_one():
         step = len(rig.told)
         return lambda: sent.append(step) or SENT
 
-    engine = Engine(rig, rig, rig, str, print, framework_update=framework_update)
-    engine._threads, rig.more = SLOWEST, [ef.UpdateFramework()]
+    engine = rig.engine
+    rig.framework_update, rig.more = framework_update, [ef.UpdateFramework()]
     engine.cycle([ev.Tick()])
     engine.cycle([ev.Tick()])
     engine.finish()

@@ -640,15 +640,15 @@ class TestCalls:
         """Arriving late, it would take back the roles that were told meanwhile."""
         connection = connect()
         until(lambda: connection.connected)
-        assert connection.update_framework().outcome is CallOutcome.SENT
+        assert connection.framework_update()().outcome is CallOutcome.SENT
         assert master.calls.empty(), "the master has them from the subscription"
         connection._info = lambda: INFO | {"roles": ["db-role", "other-role"]}
         master.call = lambda exchange: exchange.close()
-        assert connection.update_framework().outcome is CallOutcome.UNKNOWN
+        assert connection.framework_update()().outcome is CallOutcome.UNKNOWN
         master.call = lambda exchange: exchange.answer(202)
         before = master.calls.qsize()
         for _ in range(2):
-            assert connection.update_framework().outcome is CallOutcome.SENT
+            assert connection.framework_update()().outcome is CallOutcome.SENT
         assert master.calls.qsize() == before + 2
 
     def test_teardown_ends_the_connection(

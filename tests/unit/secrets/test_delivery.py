@@ -23,6 +23,7 @@ from holdfast.service.model import SecretSpec
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract.confidential import Certificate, Secret
 from holdfast_executor.contract.launch import TaskLaunch
+from tests.made_up_master import MadeUpMaster
 from tests.unit.containing import containing
 
 NOW = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
@@ -213,16 +214,13 @@ class SameLaunch:
         return type("View", (), {"definitions": 1, "services": {}, "hosted": {}})()
 
 
-class Link:
+class Link(MadeUpMaster):
     def __init__(self) -> None:
         self.messages: list[Mapping[str, Any]] = []
 
     def call(self, message: Mapping[str, Any]) -> CallResult:
         self.messages.append(message)
         return CallResult(CallOutcome.SENT)
-
-    def teardown(self) -> CallResult:
-        raise AssertionError("nothing is torn down here")
 
     def update_framework(self) -> CallResult:
         raise AssertionError("there is one service only")

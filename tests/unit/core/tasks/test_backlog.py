@@ -18,10 +18,11 @@ from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.state.memory import MemoryStore
+from tests.made_up_master import MadeUpMaster
 from tests.unit.core import situations
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, World
-from tests.unit.test_engine_orders import Link, Noting
+from tests.unit.test_engine_orders import Noting
 
 pytestmark = pytest.mark.slow
 
@@ -70,16 +71,9 @@ def test_an_old_status_does_not_prove_that_a_task_has_stayed_ready():
 
 def test_the_engine_tells_how_long_the_stream_has_had_more():
     core, now, unread = Noting(), 0.0, False
-    engine = Engine(
-        core,
-        MemoryStore(),
-        Link(),
-        str,
-        print,
-        clock=lambda: 0.0,
-        steady=lambda: now,
-        has_unread=lambda: unread,
-    )
+    master = MadeUpMaster()
+    master.has_unread = lambda: unread
+    engine = Engine(core, MemoryStore(), master, str, print, clock=lambda: 0.0, steady=lambda: now)
     for now, unread in enumerate([False, False, True, True, False]):  # noqa: B007 - read above
         engine.cycle([])
     engine._inbox._from_master, now = MOST_FROM_MASTER, 5
@@ -90,16 +84,9 @@ def test_the_engine_tells_how_long_the_stream_has_had_more():
 
 def test_a_gap_in_a_long_backlog_is_not_its_end():
     core, now, unread = Noting(), 0.0, False
-    engine = Engine(
-        core,
-        MemoryStore(),
-        Link(),
-        str,
-        print,
-        clock=lambda: 0.0,
-        steady=lambda: now,
-        has_unread=lambda: unread,
-    )
+    master = MadeUpMaster()
+    master.has_unread = lambda: unread
+    engine = Engine(core, MemoryStore(), master, str, print, clock=lambda: 0.0, steady=lambda: now)
     steps = {1: True, 9: True, 9.1: False, 9.2: True, 9.6: False, 9.8: False}
     for now, unread in steps.items():  # noqa: B007 - read above
         engine.cycle([])
@@ -160,7 +147,7 @@ def test_the_engine_tells_since_when_its_view_is_old():
 
     core = Noting()
     core.step = lambda events, at: [ef.Write("record", {})]
-    engine = Engine(core, Slow(), Link(), str, print, lambda: now, steady=lambda: now)
+    engine = Engine(core, Slow(), MadeUpMaster(), str, print, lambda: now, steady=lambda: now)
     engine.cycle([])
     assert (told, engine.behind_since()) == ([1.0], None)
 
