@@ -187,8 +187,9 @@ def _catch_up_from_nothing(twin: Core, now: float) -> bool:
     parts, ledger = twin._parts, twin.ledger
     gate, down = parts.gate, parts.gate.down
     former = parts.coordinator.queue._changes, down._unnoted
-    ledger._followers[:] = [e for e in ledger._followers if all(e is not old for old in former)]
-    down.serviced, down.by_type, down._unnoted = frozenset(), {}, ledger.follow()
+    followers = ledger.changes._followers
+    followers[:] = [e for e in followers if all(e is not old for old in former)]
+    down.serviced, down.by_type, down._unnoted = frozenset(), {}, ledger.changes.follow()
     gate.failing, gate.reconciled = {}, False
     parts.coordinator.__class__ = ForgetfulAgenda
     parts.coordinator.__init__(
@@ -218,7 +219,7 @@ def _compare_indexes(ledger: Ledger) -> None:
     known = ledger.index
     for part in ("owners", "holders", "volumes", "left", "left_roles"):
         _same(part, getattr(known, part), getattr(fresh, part))
-    _same("names", list(ledger.pod_names()), list(ledger.pods))
+    _same("names", list(ledger.changes.pod_names()), list(ledger.pods))
     _same("kinds", ledger.kinds.samples(), PodKinds(ledger.pods).samples())
     _same("stopping", known.stopping(), fresh.stopping())
     _same("alive", known.alive(), fresh.alive())
@@ -236,7 +237,8 @@ def compare_watchers(core: Core, now: float) -> None:
         pod.name
         for pod in ledger.pods.values()
         for task in pod.tasks
-        if (check := ledger.evidence.failing.get(task.id, {}).get(READINESS)) and check.counts(now)
+        if (check := ledger.observed.evidence.failing.get(task.id, {}).get(READINESS))
+        and check.counts(now)
         if task.running and task.name in ledger.spec_of(pod).vital_tasks
     }
     _same("unready", parts.gate.unready(now), unready)
@@ -253,9 +255,9 @@ def compare_watchers(core: Core, now: float) -> None:
             if task.live and killer.may(task, ledger.shutdown_delay(pod.type), now):
                 assert now - killer._at[task.id] < AGAIN_SECONDS, f"{task.id} is not killed again"
     if parts.schedule._runners and not parts.schedule._changes:
-        results = ledger.restores.results
+        results = ledger.observed.restores.results
         assert not list(note_results(ledger, {*ledger.pods, *results}))
-        _same("restored", dict(results), dict(ledger.restores.results))
+        _same("restored", dict(results), dict(ledger.observed.restores.results))
     if not core.unfinished and not parts.uninstall.begun:
         _compare_decisions(core, now)
 
@@ -339,7 +341,7 @@ def _compare_services(framework: FrameworkScheduler, now: float) -> None:
     _same("suppressed", framework.suppressed_roles, tuple(sorted(chain(*idle))))
     _same("growing", kept.growing, {name for name, each in kept.items() if each.grows})
     _same("going", kept.going, {n for n, each in kept.items() if each.ledger.uninstalling})
-    _same("copying", kept.copying, {n for n, s in kept.items() if s.ledger.restores.under_way})
+    _same("copying", kept.copying, {n for n, s in kept.items() if s.ledger.index.restoring})
     _same("hosted", view.hosted, {name: each.hosted for name, each in kept.items() if each.hosted})
     _same("held", view.held, set(filter(framework._holds, kept)))
     _same("services", list(view.services), list(kept))

@@ -106,7 +106,7 @@ class StandbyWorld(World):
         super().start_scheduler(stranger)
         if len(self.schedulers) > before:
             self.clock.after(0.1, self.records.ask)
-            if self.newest.ledger.unrecorded._proven_until > 0:
+            if self.newest.ledger.observed.unrecorded._proven_until > 0:
                 self.proofs += 1
                 self.wrong += [f"CURRENT: the records lack {id_}" for id_ in self._unrecorded()]
 

@@ -30,7 +30,7 @@ from holdfast.core.placement.pool import AgentPool
 from holdfast.core.plans import actions as moves
 from holdfast.core.plans import claims as jobs
 from holdfast.core.plans import coordinator, derive, progress, start_order, stopping
-from holdfast.core.records import ledger, plan, step_status, writers
+from holdfast.core.records import configs, plan, step_status, writers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import Canary
 from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
@@ -333,7 +333,7 @@ def keeps_a_yes_for_ever(patch: pytest.MonkeyPatch) -> None:
 
 def runs_again_what_has_finished(patch: pytest.MonkeyPatch) -> None:
     """With any change of its pod, as if it ran for ever."""
-    patch.setattr(ledger, "task_changed", lambda old, new, name: pod_changed(old, new))
+    patch.setattr(configs, "task_changed", lambda old, new, name: pod_changed(old, new))
 
 
 def replaces_what_was_drained(patch: pytest.MonkeyPatch) -> None:

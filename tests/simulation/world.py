@@ -28,6 +28,7 @@ from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.volumes.named import held_by
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -758,7 +759,7 @@ class World:
         if self.reports.use:
             self.use(dict.fromkeys(self.reports.use, VolumeUse(0.0, 9000.0, 5000.0)))
         for name in self.pod_names() if ledger.sizes else ():
-            for wanted in self.target.pod(ledger.instance(name)[0]).volumes:
+            for wanted in self.target.pod(type_of(name)).volumes:
                 held = held_by(ledger, name, wanted.path).get(name)
                 size = held.size_mb if held else wanted.size_mb
                 if ledger.ordered_size(name, wanted.path) > size:

@@ -247,9 +247,9 @@ class Core:
                 parts.tasks.disconnected()
                 session.subscribed_at = None
                 parts.news.disconnected()
-                if self.ledger.unrecorded.asks:
-                    self.ledger.unrecorded.ask_anew()
-                self.ledger.evidence = self.ledger.evidence.disconnected()
+                if self.ledger.observed.unrecorded.asks:
+                    self.ledger.observed.unrecorded.ask_anew()
+                self.ledger.observed.evidence = self.ledger.observed.evidence.disconnected()
                 parts.offers.clear()
                 parts.inverse_offers.disconnected()
                 parts.failed_calls.clear()
@@ -339,9 +339,9 @@ class Core:
         ledger = self.ledger
         before, ledger.policy = ledger.policy, policy
         if before.site != policy.site:
-            ledger.policy_changed = now
+            ledger.observed.policy_changed = now
             for name in ledger.instance_names():
-                ledger.look_again(name)
+                ledger.changes.look_again(name)
             self._parts.demand.sweep(now)
 
     def _subscribed(self, event: ev.Subscribed, now: float) -> None:
@@ -350,7 +350,7 @@ class Core:
         parts.news.subscribed()
         session.subscribed_at = session.link_changed = now
         parts.readiness.subscribed(now)
-        self.ledger.evidence = self.ledger.evidence.subscribed(now)
+        self.ledger.observed.evidence = self.ledger.observed.evidence.subscribed(now)
         parts.offers.clear()
         parts.inverse_offers.disconnected()
         parts.failed_calls.clear()
@@ -389,8 +389,8 @@ class Core:
         parts.inverse_offers.failed(event.call)
         if isinstance(event.call, Reconcile):
             parts.reconciler.unsent()
-            if not event.call.tasks and self.ledger.unrecorded.asks:
-                self.ledger.unrecorded.ask_anew()
+            if not event.call.tasks and self.ledger.observed.unrecorded.asks:
+                self.ledger.observed.unrecorded.ask_anew()
                 parts.reconciler.repeat_round(now)
         if isinstance(event.call, Suppress | Revive):
             parts.demand.subscribed(suppressed=False)  # perhaps it has arrived, perhaps not
@@ -409,7 +409,9 @@ class Core:
         soon = parts.countdown.look(parts.offers.values(), now)
         if parts.countdown.keeps_offers:
             parts.news.is_confirmed(now)  # asks now for the echo that the failover will need
-        may_start = self.ledger.unrecorded.settled(now) or not parts.coordinator.starts_instances
+        may_start = (
+            self.ledger.observed.unrecorded.settled(now) or not parts.coordinator.starts_instances
+        )
         if may_start and not (parts.countdown.keeps_offers or parts.relabelling.holds_offers(now)):
             # Those of moves are read after the offers were used: a target may be new by then.
             closing = chain(parts.restores.agents(), parts.move_offers.agents(), soon)
@@ -500,7 +502,7 @@ class Core:
             return
         parts.demand.offered(now)
         self._matching_work = len(offers)
-        may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
+        may_move = bool(self.ledger.moves) and self.ledger.observed.unrecorded.settled(now)
         parts.evaluator.other_work = parts.coordinator.queue.work
         moves = parts.move_offers.use if may_move else None
         region, beside = self._session.home_region, parts.offers.beside

@@ -32,7 +32,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         framework_id=ledger.framework_id,
         connected=session.connected,
         suppressed=parts.demand.suppressed,
-        pods=ledger.snapshot(),
+        pods=ledger.index.snapshot,
         retired=dict(ledger.retired),
         intents=dict(ledger.intents),
         quarantined=dict(parts.evaluator.unexpected.quarantined),
@@ -50,14 +50,14 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         settings=parts.settings,
         signer=parts.gate.shortage.signer,
         former_ids=ledger.framework.former,
-        notes=tuple(ledger.unrecorded.notes),
+        notes=tuple(ledger.observed.unrecorded.notes),
         backups=dict(ledger.backups),
         runs=ledger.runs,
         results=ledger.results,
-        restored=ledger.restores.results,
+        restored=ledger.observed.restores.results,
         progress=parts.reports.latest,
-        used=ledger.used,
-        evidence=ledger.evidence,
+        used=ledger.observed.used,
+        evidence=ledger.observed.evidence,
         sizes=ledger.sizes,
         upkeep=Upkeep(
             dict(ledger.cordons),
@@ -77,14 +77,14 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         moves=dict(ledger.moves),
         barred_moves=barred_moves(ledger),
         move_waits=parts.moves.waits,
-        doubted_moves=frozenset(ledger.doubted),
+        doubted_moves=frozenset(ledger.observed.doubted),
         given_up=ledger.given_up,
         evacuations=dict(ledger.evacuations),
         home_region=session.home_region,
         replicas=ledger.replicas,
         switchovers=ledger.switchovers,
         policy_in_force=ledger.policy,
-        policy_changed=ledger.policy_changed,
+        policy_changed=ledger.observed.policy_changed,
     )
     if parts.uninstall.begun:
         plan, blocked = parts.uninstall.plan(now), parts.uninstall.blocked(now)
@@ -125,10 +125,10 @@ def _link(parts: Parts, session: Session, now: float) -> Link:
     return Link(
         changed=session.link_changed or session.begun or now,
         reconciling=session.reconciling,
-        never_told=ledger.unrecorded.asks,
+        never_told=ledger.observed.unrecorded.asks,
         awaits_master=parts.news.awaits_master,
         silent={n for agent in parts.unreachable.silent for n in ledger.index.on_agent(agent)},
-        unrecorded=tuple(ledger.unrecorded.tasks),
+        unrecorded=tuple(ledger.observed.unrecorded.tasks),
     )
 
 

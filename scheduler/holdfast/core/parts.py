@@ -94,7 +94,7 @@ class Parts:
         self.has_repositories = bool(conduct.repositories)
         self.waits = Waits(ledger, self.demand)
         self.readiness = Readiness(ledger)
-        self.news = News(self.reconciler, ledger.unrecorded, echo, ledger.service.name)
+        self.news = News(self.reconciler, ledger.observed.unrecorded, echo, ledger.service.name)
         checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, self.out, new_id)
         self.inspections = Inspections(self.out)

@@ -29,7 +29,7 @@ def definition_of(task: SeenTask, ledger: Ledger, pod_type: str) -> Definition:
         return Definition.SAME
     if POD_CONFIG not in task.labels:
         return Definition.UNKNOWN
-    same = task.labels[POD_CONFIG] == ledger.pod_identity(ledger.target_id, pod_type)
+    same = task.labels[POD_CONFIG] == ledger.configs.pod_identity(ledger.target_id, pod_type)
     return Definition.SAME if same else Definition.OTHER
 
 

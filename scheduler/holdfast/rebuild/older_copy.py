@@ -4,7 +4,7 @@ from collections import defaultdict
 from dataclasses import replace
 
 from holdfast.core.placement.owner import POD, SERVICE
-from holdfast.core.records.contents import doubt_copies
+from holdfast.core.records.contents import doubt_copies, doubt_peers
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
@@ -41,7 +41,7 @@ def checked_copy(copy: Stored, cluster: Cluster) -> tuple[Stored, list[str]]:
             why = f"{name} of {service.name} has been converted to replicated volumes since"
             raise CannotRebuild(f"{why} this copy was made. To keep that data, {WAY_BACK}")
         for spec in service.pods:
-            ledger.doubt_peers(spec.type)
+            doubt_peers(ledger, spec.type)
         for pod in list(ledger.pods.values()):
             doubt_copies(ledger, pod.name)
             if outdated(ledger, pod) != pod and not _has_no_data(ledger, pod, cluster):

@@ -262,7 +262,7 @@ class FoundService:
         notes = list(_pause_schedules(ledger, now))
         for name, seen in launches.items():
             pod = pod_record(ledger, self.instances[name], self.present[name], seen)
-            deployed = ledger.is_deployed(pod, target)
+            deployed = ledger.configs.is_deployed(pod, target)
             if (source := self._restores.get(name)) is not None:
                 pod = being_restored(pod, source)
                 deployed = deployed or bool(self.present[name].replaces)

@@ -14,6 +14,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from holdfast.core.events import RoleAnswered
+from holdfast.core.records.changes import Changes
 from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.view import View
 from holdfast.discovery import leader_watch
@@ -75,7 +76,7 @@ def watches() -> Iterator[list[LeaderWatch]]:
 
 def watching(watches: list[LeaderWatch], views: Mapping[str, View]) -> LeaderWatch:
     """The answers are decided on at once, as the engine would do."""
-    nothing = {"uninstalling": None, "deployed": None, "switchovers": (), "follow": dict}
+    nothing = {"uninstalling": None, "deployed": None, "switchovers": (), "changes": Changes()}
     ledger = SimpleNamespace(service=views[NAME].service, pods=views[NAME].pods, **nothing)
     leaders, lock = EndpointLeaders(ledger, {}), threading.Lock()
     list(leaders.step(time.monotonic()))

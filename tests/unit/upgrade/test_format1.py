@@ -128,7 +128,7 @@ def test_a_spared_task_stays_done(deployed):
     pod |= {"spared": ["format"], "tasks": pod["tasks"][1:]}
     pod["deployed"] = pod["deployed"] if deployed else None
     ledger = ledger_of(stored)
-    assert ledger.is_deployed(ledger.pods["db-0"], ledger.target_id)
+    assert ledger.configs.is_deployed(ledger.pods["db-0"], ledger.target_id)
 
 
 @pytest.mark.parametrize("instance", ["db-1", "removed-type-1"])

@@ -428,7 +428,7 @@ def instance_body(view: View, name: str) -> InstanceBody:
         body["former_tasks"] = [f"{name}-{task.name}" for task in former.tasks]
     if moving := move_in_words(view, name):
         body["move"] = moving
-    if warnings := list(shortfalls(view, name)):
+    if warnings := list(shortfalls(view, view.evidence, name)):
         body["new_volumes"] = warnings
     if name in view.verdicts:
         body["decision"] = verdict_body(view.verdicts[name])
@@ -512,7 +512,7 @@ def loss_body(view: View, name: str, now: float, down: Collection[str] | None = 
     writers = unreachable_writers(view, name, view.away)
     at_risk = sorted({volume for writer in writers for volume in writer.volumes})
     risk = "".join(f" But {writer.words(name)}." for writer in writers)
-    risk += "".join(f" {sentence}." for sentence in shortfalls(view, name))
+    risk += "".join(f" {sentence}." for sentence in shortfalls(view, view.evidence, name))
     if loss is None:
         spec = _spec(view, name)
         has = spec is not None and spec.external_volumes

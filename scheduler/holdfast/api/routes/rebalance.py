@@ -107,7 +107,7 @@ async def show_rebalance(context: Current, own: OwnAnswer) -> Response:
     for move in body["moves"]:
         if is_replicated(view, move["instance"]):
             move["replicated"] = True
-        elif warnings := list(shortfalls(view, move["instance"], copied=True)):
+        elif warnings := list(shortfalls(view, view.evidence, move["instance"], copied=True)):
             move["new_volumes"] = warnings
     return as_json(body)
 

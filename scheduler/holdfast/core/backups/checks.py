@@ -87,7 +87,7 @@ class BackupChecks:
         self._out = out
         self._new_id = new_id
         self._asked: dict[_Question, _Asked] = {}
-        self._changes = ledger.follow() if ledger.service.backups else {}
+        self._changes = ledger.changes.follow() if ledger.service.backups else {}
 
     def answer(
         self,
@@ -198,7 +198,7 @@ class BackupChecks:
     def _end(self, question: _Question, answer: Answer) -> None:
         ledger, asked, name = self._ledger, self._asked[question], question.name
         asked.answer = answer
-        ledger.look_again(name)
+        ledger.changes.look_again(name)
         if answer.verdict is Verdict.NO and answer.trouble is not Trouble.LEFT_TO_ANOTHER:
             what = "restore" if question.source else "backup"
             self._out.log(f"{name}: the check before the {what} failed: {answer.words}")

@@ -10,6 +10,7 @@ from math import ceil
 
 from holdfast.core.errors import Conflict, NotFound, Outcome
 from holdfast.core.orders import DeleteBackup
+from holdfast.core.records.backups_in_use import needed_backups
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.journal import STORED_STATUS, Entry
 from holdfast.core.records.ledger import Ledger
@@ -82,7 +83,7 @@ def not_listed(found: Found, id_: str) -> str:
 def restored_into(ledger: Ledger, id_: str) -> str:
     """Return an instance whose restore needs the backup; "" if none does."""
     checked = ((name, turn.source) for name, its in ledger.turns.items() for turn in its.values())
-    sources = (*ledger.restores.under_way.items(), *ledger.restores.needed(), *checked)
+    sources = (*ledger.index.restoring.items(), *needed_backups(ledger), *checked)
     return next((name for name, source in sources if source and source.snapshot == id_), "")
 
 

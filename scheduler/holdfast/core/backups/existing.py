@@ -53,7 +53,7 @@ def _is_ahead(plan: str, whole: Mapping[str, list[Backup]], results: AllResults)
 
 def note_seen(ledger: Ledger, seen: Mapping[BackupOf, Seen]) -> None:
     """Store it, except for instances that have made another backup since."""
-    ledger.elsewhere = {of: its.made for of, its in seen.items() if its.elsewhere}
+    ledger.observed.elsewhere = {of: its.made for of, its in seen.items() if its.elsewhere}
     for plan, record in list(ledger.backups.items()):
         left = dict(record.left)
         for name, made in record.made.items():

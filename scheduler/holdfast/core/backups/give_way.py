@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.tasks import end_task
 from holdfast.core.backups.tries import cancel
-from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
+from holdfast.core.records.backups_in_use import maker_of, may_remove, needed_backups, removes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import ResultCode
 from holdfast.service.model import backup_task
@@ -15,10 +15,10 @@ from holdfast.service.model import backup_task
 def give_way_to_restores(ledger: Ledger, now: float) -> None:
     """The try of an instance that is to be restored is cancelled. That of another one fails, and is
     repeated as usual. Either way `after` runs, and a server that was stopped starts again."""
-    restores = ledger.restores
+    restores = ledger.observed.restores
     restores.waiting = {id_: each for id_, each in restores.waiting.items() if now < each.until}
     makers: dict[str, dict[str, str]] = defaultdict(dict)
-    for reader, source in restores.needed():
+    for reader, source in needed_backups(ledger):
         makers[source.backup][maker_of(reader, source)] = reader
     for section, readers in makers.items():
         plan = backup_task(section)

@@ -101,8 +101,8 @@ def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
             )
             yield Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), result.ended, text)
     made = {"" if book.backup.member else name: result.ended for name, result in good}
-    for name in sorted(book.ledger.restores.results, key=type_and_index):
-        last = book.ledger.restores.results[name]
+    for name in sorted(book.ledger.observed.restores.results, key=type_and_index):
+        last = book.ledger.observed.restores.results[name]
         is_backed_up = made.get("" if book.backup.member else name, 0.0) > last.at
         if last.task == book.plan and last.caveats and not is_backed_up:
             log = f"holdfast logs {name} {book.task}"

@@ -20,6 +20,7 @@ from holdfast.core.records.pods import BackupSource, Pod, Predecessor
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.tasks.backup_end import backup_end
 from holdfast.mesos.messages import TaskState
+from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import backup_task
 
 UNMARKED = (Trouble.OTHER, Trouble.OUT_OF_MEMORY, Trouble.STOPPED)
@@ -71,7 +72,9 @@ def restore_all(
     for index in range(count):
         name = f"{pod_type}-{index}"
         pod = ledger.pods.get(name)
-        ledger.look_again(name)  # one without a place may be about to begin, and must wait now
+        ledger.changes.look_again(
+            name
+        )  # one without a place may be about to begin, and must wait now
         if name in sources:
             assert pod is not None
             restore_pod(ledger, pod, sources[name], new_id, now, reason)
@@ -111,7 +114,7 @@ def begin_from(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:
     What the deploy plan runs to prepare empty volumes counts as done.
     """
     for name, source in sources.items():
-        pod_type, index = ledger.instance(name)
+        pod_type, index = type_and_index(name)
         spec = ledger.service.pod(pod_type)
         planned = planned_tasks(ledger.service, pod_type, index)
         spared = {task: ledger.target_id for task in planned if spec.ends(task)}

@@ -113,11 +113,11 @@ class RestoreOrders:
     def hold(self, command: RestorePod, restore: Restore, now: float) -> None:
         """The command waits. Meanwhile nothing removes its backups."""
         waiting = WaitingRestore(restore.names, restore.sources, now + REPEAT_SECONDS)
-        self._ledger.restores.waiting[command.target] = waiting
+        self._ledger.observed.restores.waiting[command.target] = waiting
 
     def release(self, command: RestorePod) -> None:
         """The command waits no longer."""
-        self._ledger.restores.waiting.pop(command.target, None)
+        self._ledger.observed.restores.waiting.pop(command.target, None)
 
     def accept(self, command: RestorePod, restore: Restore, now: float) -> None:
         """The restore is about to be stored. A forced one has not waited for the end of backups,

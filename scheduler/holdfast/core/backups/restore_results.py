@@ -18,7 +18,7 @@ def note_results(ledger: Ledger, changed: Iterable[str]) -> Iterator[Log]:
     The next launch of a backup's task replaces its record. So the result is remembered until the
     instance leaves its reservation.
     """
-    restores = ledger.restores
+    restores = ledger.observed.restores
     for name in changed:
         pod, known = ledger.pods.get(name), restores.results.get(name)
         place = pod.reservation.resource_id if pod and pod.reservation else ""
@@ -29,7 +29,7 @@ def note_results(ledger: Ledger, changed: Iterable[str]) -> Iterator[Log]:
             if is_restore and task.state is TaskState.FINISHED:
                 result = _result(name, task, place)
                 restores.results = restores.results.set(name, result)
-                if result != known and name in restores.under_way:
+                if result != known and name in ledger.index.restoring:
                     yield Log(result.text, warning=bool(result.caveats))
 
 

@@ -65,7 +65,7 @@ def must_fit_disk(ledger: Ledger, name: str, backup: Backup, place: Reservation)
     if any(volume.kind is not VolumeKind.ROOT for volume in (*held.volumes, *place.volumes)):
         return
     for volume in held.volumes:
-        use = ledger.used.get(volume.id)
+        use = ledger.observed.used.get(volume.id)
         # With a quota of XFS, the numbers are those of the volume and not of the disk.
         if use is not None and use.disk > volume.size_mb + 1 and use.free * MB < made.length:
             raise CannotRestore(

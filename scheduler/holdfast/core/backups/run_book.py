@@ -139,7 +139,7 @@ class RunBook:
             both_save = turn.plan == turn.task and not self.verifies
             if both_save or turn.task == self.task or self.stops or self.pod.stops_for(turn.plan):
                 return Obstacle(ResultCode.BUSY, f"it is busy with {turn.plan}", True)
-        if ledger.restores.is_to_stop(name) and removes(self.backup) and not self.verifies:
+        if ledger.observed.restores.is_to_stop(name) and removes(self.backup) and not self.verifies:
             return Obstacle(ResultCode.BUSY, "it is about to be restored", True)
         for pod in filter(None, map(ledger.pods.get, ledger.turns if self.verifies else ())):
             if may_remove(ledger, pod, self.backup.name, name):

@@ -53,7 +53,7 @@ class BackupSchedule:
         self._checks = checks
         self._carry_out = carry_out
         self._repositories = repositories
-        self._changes = ledger.follow() if ledger.service.backups else {}
+        self._changes = ledger.changes.follow() if ledger.service.backups else {}
         self._runners: list[Runner] | None = None
         self._refused: dict[str, float] = {}
         self._logs: list[RunLog] = []

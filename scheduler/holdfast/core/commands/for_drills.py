@@ -48,7 +48,7 @@ class ForDrills:
         self._gate.drill_pauses_growth = pauses_growth or bool(names)
         if not names:
             for name in self._ledger.instance_names():
-                self._ledger.look_again(name)
+                self._ledger.changes.look_again(name)
 
     def order(self, command: od.Command, now: float) -> Reply | None:
         """Carry out a command. Return None while somebody is asked first."""

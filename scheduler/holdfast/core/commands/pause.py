@@ -14,6 +14,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
+from holdfast.service.instance_names import type_of
 
 PAUSED, PAUSING, RESUMING = "PAUSED", "PAUSING", "RESUMING"
 """How tasks and steps are shown (dcos-commons, GoalStateOverride)."""
@@ -126,7 +127,7 @@ def _task_names(ledger: Ledger, name: str) -> list[str]:
     pod = ledger.pods.get(name)
     launched = [task.name for task in pod.tasks] if pod else []
     if name in ledger.instance_names():
-        launched = [t.name for t in ledger.service.pod(ledger.instance(name)[0]).tasks] + launched
+        launched = [t.name for t in ledger.service.pod(type_of(name)).tasks] + launched
     if not launched:
         raise NotFound(f"there is no pod instance {name}; nothing was changed")
     return list(dict.fromkeys(launched))

@@ -249,7 +249,7 @@ def _finished(ledger: Ledger, step: Step) -> set[str]:
     if pod is None or not ledger.service.pod(pod.type).keeps_data:
         return set()
     ended = {task.name for task in pod.tasks if task.state is TaskState.FINISHED}
-    return {*pod.spared, *(ended & ledger.finished(pod).keys())} & set(step.tasks)
+    return {*pod.spared, *(ended & ledger.configs.finished(pod).keys())} & set(step.tasks)
 
 
 def _change_one_off(ledger: Ledger, plan: str, change: Callable[[Task], Task]) -> list[str]:

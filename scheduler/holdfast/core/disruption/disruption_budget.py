@@ -75,7 +75,7 @@ class DownInstances:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._unnoted = ledger.follow()
+        self._unnoted = ledger.changes.follow()
         self.serviced: frozenset[str] = frozenset()
         """The ids of the agents that are being serviced."""
         self.by_type: dict[str, SortedSet[str]] = {}

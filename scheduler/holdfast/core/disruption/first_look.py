@@ -11,7 +11,7 @@ class DownOnRecord(Mapping[str, bool]):
     """As `DownInstances.names`. It is found when it is first read; safe from any thread."""
 
     def __init__(self, ledger: Ledger) -> None:
-        self._ledger, self._pods = ledger, ledger.snapshot()
+        self._ledger, self._pods = ledger, ledger.index.snapshot
 
     @cached_property
     def _names(self) -> Mapping[str, bool]:

@@ -251,9 +251,11 @@ class Gate:
                 return why_unusable(ledger.replicas, pod)
             case Rule.STORAGE if self._starts_again(pod):
                 known = ledger.replicas
-                return why_unusable(known, pod) or why_unstoppable(known, ledger.evidence, pod)
+                return why_unusable(known, pod) or why_unstoppable(
+                    known, ledger.observed.evidence, pod
+                )
             case Rule.STOPPABLE if pod.has_live_tasks:
-                return why_unstoppable(ledger.replicas, ledger.evidence, pod)
+                return why_unstoppable(ledger.replicas, ledger.observed.evidence, pod)
             case Rule.STORAGE | Rule.STOPPABLE:
                 return None
             case Rule.ACTIVE:

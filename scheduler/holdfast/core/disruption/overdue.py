@@ -24,7 +24,7 @@ class OverdueReports:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changed = ledger.follow_reports()
+        self._changed = ledger.changes.follow_reports()
         self._changed.clear()
         self._alarms = Alarms()
         self._overdue: Map[str, float] = Map()
@@ -38,9 +38,9 @@ class OverdueReports:
 
     def instances(self, now: float) -> Map[str, float]:
         """Return these instances, each with when it was last heard of."""
-        ledger, listening = self._ledger, self._ledger.evidence.listening
+        ledger, listening = self._ledger, self._ledger.observed.evidence.listening
         if listening != self._listening:
-            self._changed.update(ledger.pod_names())
+            self._changed.update(ledger.changes.pod_names())
             self._listening, self._alarms, self._overdue = listening, Alarms(), Map()
         if listening is None or now < listening + OVERDUE_SECONDS:
             return self._overdue  # no report can be overdue yet
@@ -57,7 +57,7 @@ class OverdueReports:
 
     def _last_heard(self, pod: Pod) -> float:
         """Return since when a report is awaited; `inf` if none is."""
-        evidence = self._ledger.evidence
+        evidence = self._ledger.observed.evidence
         running = {task.name: task for task in pod.tasks if task.running}
         if evidence.listening is None or not running or pod.reservation is None:
             return inf

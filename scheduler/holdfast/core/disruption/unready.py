@@ -14,17 +14,17 @@ class UnreadyInstances:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changed = ledger.follow_reports()
+        self._changed = ledger.changes.follow_reports()
         self._changed.clear()
         self._changed.update(
-            dict.fromkeys(filter(None, map(ledger.owner_of, ledger.evidence.failing)))
+            dict.fromkeys(filter(None, map(ledger.owner_of, ledger.observed.evidence.failing)))
         )
         self._alarms = Alarms()
         self._unready: frozenset[str] = frozenset()
 
     def instances(self, now: float) -> frozenset[str]:
         """Return their names."""
-        if not self._ledger.evidence.failing and not self._unready:
+        if not self._ledger.observed.evidence.failing and not self._unready:
             self._changed.clear()
             return self._unready
         turned = set()
@@ -44,6 +44,6 @@ class UnreadyInstances:
         if (pod := ledger.pods.get(name)) is None:
             return
         for task in pod.tasks:
-            check = ledger.evidence.failing.get(task.id, {}).get(READINESS)
+            check = ledger.observed.evidence.failing.get(task.id, {}).get(READINESS)
             if check and task.running and task.name in ledger.spec_of(pod).vital_tasks:
                 yield check

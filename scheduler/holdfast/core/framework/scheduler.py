@@ -161,7 +161,7 @@ class FrameworkScheduler:
         ):
             begin_from(ledger, sources)
             if why_in_doubt(handover) is None:
-                ledger.unrecorded.proven_current(now)
+                ledger.observed.unrecorded.proven_current(now)
             self._add(ledger, hosted, records)
             self._drills.load(ledger.service.name, records)
         self._drills.hold(now)
@@ -468,7 +468,9 @@ class FrameworkScheduler:
             return
         maker = self._out.maker_of(event.call)
         if event.call == FOR_ALL:  # one has asked for all that wait for the answer
-            waiting = [n for n, ledger in self._services.ledgers.items() if ledger.unrecorded.asks]
+            waiting = [
+                n for n, ledger in self._services.ledgers.items() if ledger.observed.unrecorded.asks
+            ]
             self._asked_for_all = None if waiting else self._asked_for_all
             for name in waiting:
                 if name != maker:
@@ -503,7 +505,7 @@ class FrameworkScheduler:
         self._echo.caught_up(service.name)
         service.core.refuse_deferred(self._refusal)
         effects = list(service.step(inbox, now))
-        self._checks.note(service.name, service.ledger.unrecorded)
+        self._checks.note(service.name, service.ledger.observed.unrecorded)
         if service.name in self._yet_to_ask and FOR_ALL in effects:
             self._yet_to_ask.remove(service.name)
             if self._asked_for_all is not None:

@@ -91,7 +91,7 @@ class Services(Mapping[str, HostedService]):
         for names, is_one in (
             (self.growing, service.grows),
             (self.going, ledger.uninstalling is not None),
-            (self.copying, bool(ledger.restores.under_way)),
+            (self.copying, bool(ledger.index.restoring)),
         ):
             (names.add if is_one else names.discard)(name)
 

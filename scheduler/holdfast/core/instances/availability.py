@@ -76,7 +76,7 @@ def fails_since(ledger: Ledger, pod: Pod) -> float | None:
 
 def has_arrived(ledger: Ledger, pod_type: str, task: Task) -> bool:
     """Return whether the task has ever reached its goal under the configuration that it has now."""
-    same = ledger.asks_the_same(pod_type, task.config_id)
+    same = ledger.configs.asks_the_same(pod_type, task.config_id)
     return task.reached is not None and same(task.reached)
 
 

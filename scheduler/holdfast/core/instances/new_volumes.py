@@ -6,6 +6,7 @@ from typing import Protocol
 from holdfast.agent.ceph.rules.state import FILES_PER_MB
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.instances.volumes import AnyVolume, KnowsVolumes, volumes_of
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, ordered_size
@@ -20,22 +21,20 @@ class Known(KnowsVolumes, Protocol):
     @property
     def pods(self) -> Mapping[str, Pod]: ...
     @property
-    def evidence(self) -> Evidence: ...
-    @property
     def sizes(self) -> Mapping[str, OrderedSize]: ...
     @property
     def moves(self) -> Mapping[str, Move]: ...
 
 
-def files_of(known: Known, volume: AnyVolume) -> int:
+def files_of(evidence: Evidence, volume: AnyVolume) -> int:
     """Return the number of its files. It is 0 unless the volume has a file system of its own."""
-    measured = known.evidence.volumes.get(volume.id)
+    measured = evidence.volumes.get(volume.id)
     if measured is None or not volume.has_own_file_system:
         return 0
     return measured.inodes - measured.inodes_free
 
 
-def shortfalls(known: Known, name: str, copied: bool = False) -> Iterator[str]:
+def shortfalls(known: Known, evidence: Evidence, name: str, copied: bool = False) -> Iterator[str]:
     """Yield a sentence for each new volume that would be plain, smaller or short of inodes.
 
     Every command that gives the instance new volumes says these, and so does its question. A
@@ -62,7 +61,7 @@ def shortfalls(known: Known, name: str, copied: bool = False) -> Iterator[str]:
                 f"{subject} may be SMALLER: the present one has {volume.size_mb:.0f} MB, and"
                 f" only {size} MB are asked for"
             )
-        files, most = files_of(known, volume), size * FILES_PER_MB
+        files, most = files_of(evidence, volume), size * FILES_PER_MB
         if encrypted and spec.data_outlives_agent and files > most and not copied:
             yield (
                 f"{subject} has inodes for only {most} files, and the present one has {files}"
@@ -75,6 +74,7 @@ def _keeps_size(volume: AnyVolume, spec: PodSpec) -> bool:
     return spec.data_outlives_agent if volume.outlives_agent else volume.can_grow
 
 
-def warnings(known: Known, name: str, copied: bool = False) -> str:
+def warnings(ledger: Ledger, name: str, copied: bool = False) -> str:
     """Return the `shortfalls` as the end of an answer."""
-    return "".join(f". {sentence}" for sentence in shortfalls(known, name, copied))
+    found = shortfalls(ledger, ledger.observed.evidence, name, copied)
+    return "".join(f". {sentence}" for sentence in found)

@@ -106,7 +106,9 @@ def replace_pod(
             hook=pod.hook or REPLACE,
             deployed=pod.deployed if before else None,  # then only that plan orders its tasks
             replaced=replace(before, source=None) if before else None,
-            spared=spared_tasks(ledger.service, pod, {**pod.spared, **ledger.finished(pod)}),
+            spared=spared_tasks(
+                ledger.service, pod, {**pod.spared, **ledger.configs.finished(pod)}
+            ),
         ),
         leaves=reason,
     )

@@ -49,7 +49,7 @@ class Launcher:
         ledger, name, spec = self._ledger, wanted.name, wanted.spec
         service = ledger.configs[wanted.config_id]
         old = ledger.pods.get(name) or Pod(spec.type, wanted.index, hook=CREATE)
-        finished = ledger.finished(old)
+        finished = ledger.configs.finished(old)
         executor = old.executor
         if not wanted.join:
             id_ = executor_id(service.name, name, self._new_id())
@@ -86,18 +86,18 @@ class Launcher:
         launch = Launch(
             service=service,
             spec=spec,
-            identity=ledger.pod_identity(wanted.config_id, spec.type),
+            identity=ledger.configs.pod_identity(wanted.config_id, spec.type),
             pod=pod,
             tasks=tuple(task for task in spec.tasks if task.name in wanted.tasks),
             holding=placement.holding,
-            peers=ledger.peers_of(pod),
+            peers=ledger.addresses[pod.type].without(pod),
             parameters=wanted.parameters,
             backup=backup_facts(ledger, spec, pod, wanted.tasks, now),
             paused=ledger.paused.get(name, frozenset()),
             spares=bool(spared),
             replicas=ledger.replicas,
             other_peers={
-                variable: ledger.addresses_of(pod_type)
+                variable: ledger.addresses[pod_type].all()
                 for variable, pod_type in asked_peers(service, spec).items()
             },
         )
@@ -123,7 +123,7 @@ class Launcher:
             if task is None or backup is None or mode_of(pod, task, backup) is not Mode.BACK_UP:
                 continue
             if why := why_spared(self._ledger, pod.name, backup):
-                self._ledger.restores.sparing[pod.name, task.name] = task.id
+                self._ledger.observed.restores.sparing[pod.name, task.name] = task.id
                 told.append(f"{task.name} of {pod.name} runs without `keep` and `prune`: {why}")
         return told
 
@@ -139,7 +139,7 @@ class Launcher:
             else task
             for task in old.tasks
         }
-        same = self._ledger.asks_the_same(wanted.spec.type, wanted.config_id)
+        same = self._ledger.configs.asks_the_same(wanted.spec.type, wanted.config_id)
         vital = wanted.spec.vital_tasks
         for spec in wanted.spec.tasks:
             name = spec.name

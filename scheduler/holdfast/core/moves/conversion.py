@@ -177,10 +177,12 @@ def _needs(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) -> flo
     sizes = [0.0]
     for volume in volumes_of(ledger, pod):
         if volume.path == path:
-            use = ledger.used.get(volume.id)
+            use = ledger.observed.used.get(volume.id)
             sizes.append(use.used * SPARE if use is not None else volume.size_mb)
             if for_inodes:
-                sizes.append(new_volumes.files_of(ledger, volume) * SPARE / FILES_PER_MB)
+                sizes.append(
+                    new_volumes.files_of(ledger.observed.evidence, volume) * SPARE / FILES_PER_MB
+                )
     return max(sizes)
 
 

@@ -154,7 +154,7 @@ class TransferLaunches:
             port=move.session.port,
             volumes=paths,
             limit=move.limit,
-            fresh=not sends and (not move.sent or move.pod in self._ledger.doubted),
+            fresh=not sends and (not move.sent or move.pod in self._ledger.observed.doubted),
             memory_mb=int(sum(r["scalar"]["value"] for r in resources if r["name"] == "mem")),
         )
         labels = {"service": self._ledger.service.name, MOVE_LABEL: pod.name}

@@ -82,7 +82,7 @@ def source_full(used: Mapping[str, VolumeUse], pod: Pod) -> str:
 
 def busy(ledger: Ledger, pod: Pod) -> str:
     """Return why the instance must not be stopped at this moment; "" if it may."""
-    if why := source_full(ledger.used, pod):
+    if why := source_full(ledger.observed.used, pod):
         return why
     if is_stopped_for_backup(pod):
         return "it is stopped for a backup"

@@ -25,6 +25,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
+from holdfast.service.instance_names import type_of
 
 Launched = tuple[PoolKey, list[Json]]
 
@@ -102,7 +103,7 @@ class MoveOffers:
             move, pod = ledger.moves[name], ledger.pods.get(name)
             if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
                 continue
-            if found := ledger.unrecorded.instance(name, ledger.task_prefix):
+            if found := ledger.observed.unrecorded.instance(name, ledger.task_prefix):
                 why = f"{found} runs, but no record knows it"  # it may run on the target
                 want.refusals[move.target_host or move.source_host] = why
                 continue
@@ -129,7 +130,7 @@ class MoveOffers:
 
     def _has_turn(self, pod: Pod) -> bool:
         others = (name for name, move in self._ledger.moves.items() if move.copies)
-        return all(self._ledger.instance(name)[0] != pod.type for name in others)
+        return all(type_of(name) != pod.type for name in others)
 
     def _reserve(
         self,
@@ -252,7 +253,7 @@ class MoveOffers:
         pool = agents.by_key.get(PoolKey(held.agent_id, role)) if beside else agents.holding(held)
         if pool is None or pod.name in agents.resized:
             return None
-        if obstacle(pod) or source_full(ledger.used, pod):
+        if obstacle(pod) or source_full(ledger.observed.used, pod):
             return None
         if beside and not any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks):
             return None

@@ -24,6 +24,7 @@ from holdfast.core.records.moves import (
     MovePhase,
 )
 from holdfast.core.records.pods import Pod
+from holdfast.service.instance_names import type_of
 from holdfast.service.volume_kinds import storages_of
 
 Order = od.MovePod | od.EmptyHost
@@ -70,7 +71,7 @@ def move_pod(
             f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
             " disk of that host, add --force"
         )
-    why = source_lost(pod) or obstacle(pod) or source_full(ledger.used, pod)
+    why = source_lost(pod) or obstacle(pod) or source_full(ledger.observed.used, pod)
     if why := why or lacks_key(ledger, pod):
         raise Conflict(f"{name} cannot move: {why}. Nothing was changed")
     if breach := forbidden_anywhere(ledger.guardrails, ledger.service.pod(pod.type)):
@@ -83,7 +84,9 @@ def move_pod(
             " to an agent that the policy allows"
         )
     if order.to:  # its disk may just have been made to encrypt
-        ledger.cannot_encrypt = {k: v for k, v in ledger.cannot_encrypt.items() if k[1] != pod.type}
+        ledger.observed.cannot_encrypt = {
+            k: v for k, v in ledger.observed.cannot_encrypt.items() if k[1] != pod.type
+        }
     move = _begin(ledger, pod, order, new_id, now)
     to = "another disk there" if move.to == move.source_host else move.to or "another agent"
     data = ". Its data stays in its storage, and is attached there" if pod.replicated else WITH_DATA
@@ -165,7 +168,7 @@ def _forbidden_host(ledger: Ledger, pod: Pod, order: od.MovePod) -> str:
     if breach := ledger.guardrails.region(order.agent.region):
         return str(breach)
     moving = (name for name, move in ledger.moves.items() if move.phase in BEFORE_SWITCH)
-    if any(ledger.instance(name)[0] == pod.type for name in moving):
+    if any(type_of(name) == pod.type for name in moving):
         return ""
     return str(forbidden_target(ledger, pod.name, order.agent) or "")
 

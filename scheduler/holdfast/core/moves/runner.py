@@ -36,6 +36,7 @@ from holdfast.core.tasks.progress import Reports
 from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
+from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import transfer
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 
@@ -104,7 +105,7 @@ class MoveRunner:
         self._offers.begin_step(subscribed)
         if not ledger.moves:
             return
-        turns = {ledger.instance(m.pod)[0] for m in ledger.moves.values() if m.copies}
+        turns = {type_of(m.pod) for m in ledger.moves.values() if m.copies}
         for name in sorted(ledger.moves, key=lambda each: (ledger.moves[each].ordered, each)):
             move = not_from_the_future(ledger.moves[name], now)
             if move is not ledger.moves[name]:
@@ -204,7 +205,7 @@ class MoveRunner:
             return MoveWait(f"the last {last}")
         if (
             why := obstacle(pod)
-            or source_full(self._ledger.used, pod)
+            or source_full(self._ledger.observed.used, pod)
             or lacks_key(self._ledger, pod)
         ):
             return MoveWait(why, blocked=True)
@@ -271,7 +272,7 @@ class MoveRunner:
         if move.session.receiver.state is not TaskState.RUNNING:
             return MoveWait(f"the receiver starts on {move.target_host}")
         waited, refusals = self._offers.want(move, now)
-        why = obstacle(pod) or source_full(self._ledger.used, pod)
+        why = obstacle(pod) or source_full(self._ledger.observed.used, pod)
         why = why or refusals.get(move.source_host, "")
         if waited < OFFER_SECONDS:
             return MoveWait(why or f"it waits for an offer of {move.source_host}")
@@ -340,7 +341,7 @@ class MoveRunner:
     def _fail(self, move: Move, failure: Failure, now: float) -> None:
         """Try again, try another agent, or give up. An instance is paused only once."""
         if failure.code == CANNOT_ENCRYPT and move.target is not None:
-            pod_type = self._ledger.instance(move.pod)[0]
+            pod_type = type_of(move.pod)
             leave_out(self._ledger, move.target.agent_id, pod_type, failure.text, now)
         elsewhere = failure.of_target and not move.to and len(move.avoid) + 1 < MAX_TARGETS
         if move.phase is MovePhase.STOPPED and not move.offline:
@@ -391,8 +392,8 @@ class MoveRunner:
             ledger.give_up(task.id for task in move.tasks)  # killed, should one show up after all
             self._too_long.pop(move.session.id, None)
             has_files = move.session.receiver.fault == transfer.NOT_EMPTY
-            if has_files and name in ledger.doubted:
-                ledger.doubted[name] = frozenset()
+            if has_files and name in ledger.observed.doubted:
+                ledger.observed.doubted[name] = frozenset()
             move = replace(move, session=None, disposable=move.disposable and not has_files)
             ledger.put_move(move)
         if not unwanted:
@@ -421,8 +422,8 @@ class MoveRunner:
             report.progress.done > 0 or report.progress.stage == transfer.READY
         )
         if sent or move.target is None:
-            ledger.doubted.pop(move.pod, None)
-        ids = ledger.doubted.get(move.pod)
+            ledger.observed.doubted.pop(move.pod, None)
+        ids = ledger.observed.doubted.get(move.pod)
         witnesses = None if ids is None else tuple(sorted(ids))
         if witnesses != move.witnesses or (sent and not move.sent):
             ledger.put_move(replace(move, witnesses=witnesses, sent=sent or move.sent))

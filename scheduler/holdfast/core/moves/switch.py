@@ -10,7 +10,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import Pod, Retired, Task, Volume
 from holdfast.core.replicated.copies import keep_copies
-from holdfast.service.instance_names import task_id
+from holdfast.service.instance_names import task_id, type_and_index
 from holdfast.service.model import VolumeKind
 
 
@@ -76,12 +76,14 @@ def _note_last_use(ledger: Ledger, left: Retired, size: int | None) -> None:
     """Nothing measures a retired volume, and an earlier count could make it look empty."""
     volumes = left.reservation.volumes
     for volume in volumes:
-        if (use := ledger.used.get(volume.id)) is None:
+        if (use := ledger.observed.used.get(volume.id)) is None:
             continue
         if size is not None and len(volumes) == 1:
-            ledger.used = ledger.used.set(volume.id, use._replace(used=size / 1024**2))
+            ledger.observed.used = ledger.observed.used.set(
+                volume.id, use._replace(used=size / 1024**2)
+            )
         else:
-            ledger.used = ledger.used.delete(volume.id)
+            ledger.observed.used = ledger.observed.used.delete(volume.id)
 
 
 def _keeps_its_id(ledger: Ledger, pod: Pod, task: Task) -> bool:
@@ -111,14 +113,14 @@ def is_only_a_copy(ledger: Ledger, move: Move) -> bool:
     """
     assert move.target is not None
     whole_disks = any(volume.kind is VolumeKind.MOUNT for volume in move.target.volumes)
-    return move.pod not in ledger.doubted and (move.sent or not whole_disks)
+    return move.pod not in ledger.observed.doubted and (move.sent or not whole_disks)
 
 
 def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> str:
     """Retire the half copy, and have it destroyed if it is known to be one. Return the words."""
     target = move.target
     assert target is not None
-    pod_type, index = ledger.instance(move.pod)
+    pod_type, index = type_and_index(move.pod)
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
     pod = ledger.pods.get(move.pod)
     if not target.volumes and (pod is None or pod.replicated or move.storage) and move.disposable:

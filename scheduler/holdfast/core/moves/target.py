@@ -64,7 +64,7 @@ def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
 def _room(ledger: Sizes, volume: Volume, asked: VolumeSpec | None) -> VolumeSpec:
     """Return the volume that svc.yml asks for, but large enough for the data of this one."""
     asked, least = asked or volume.spec, volume.size_mb
-    if (use := ledger.used.get(volume.id)) is not None:
+    if (use := ledger.observed.used.get(volume.id)) is not None:
         if volume.kind is VolumeKind.MOUNT:
             least = min(least, use.used * SPARE)
         elif asked.kind is VolumeKind.MOUNT or use.used > least:  # few agents enforce the size

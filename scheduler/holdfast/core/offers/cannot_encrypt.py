@@ -19,12 +19,12 @@ AGAIN_SECONDS = 300.0
 
 def leave_out(ledger: Ledger, agent_id: str, pod_type: str, why: str, now: float) -> None:
     """Place no new instance of that type on the agent for a while."""
-    ledger.cannot_encrypt[agent_id, pod_type] = now + AGAIN_SECONDS, why
+    ledger.observed.cannot_encrypt[agent_id, pod_type] = now + AGAIN_SECONDS, why
 
 
 def left_out(ledger: Ledger, spec: PodSpec, pool: AgentPool, now: float) -> Refusal | None:
     """Return why the agent gets no new encrypted volume of the pod; None if it may."""
-    until, why = ledger.cannot_encrypt.get((pool.agent_id, spec.type), (0.0, ""))
+    until, why = ledger.observed.cannot_encrypt.get((pool.agent_id, spec.type), (0.0, ""))
     if now >= until or not any(volume.encryption for volume in spec.volumes):
         return None
     return Refusal("encryption", f"{why}. The agent is tried again every few minutes")

@@ -369,7 +369,7 @@ class OfferEvaluator:
         if not writers:
             return False
         if not all(writer.is_current(name) for writer in writers):
-            self._ledger.look_again(name)  # that one began after this start was decided
+            self._ledger.changes.look_again(name)  # that one began after this start was decided
             return True
         held = self._ledger.pods[name].reservation
         assert held is not None

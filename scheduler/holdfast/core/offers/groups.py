@@ -55,7 +55,7 @@ class Grouping:
         return [(id_ for host in part for id_ in by_host[host]) for part in parts]
 
     def _homes(self, wanted: Iterable[Requirement]) -> set[str]:
-        if not self._ledger.restores.under_way:
+        if not self._ledger.index.restoring:
             return set()
         pods = (self._ledger.pods.get(each.name) for each in wanted)
         return {pod.home.hostname for pod in pods if pod is not None and pod.home is not None}

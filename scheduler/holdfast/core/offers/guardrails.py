@@ -9,6 +9,7 @@ from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.index import Place
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import backup_task
 from holdfast.service.policy.breach import Breach
 
@@ -29,7 +30,7 @@ def forbidden_start(
 
 def forbidden_target(ledger: Ledger, name: str, at: Place) -> Refusal | None:
     """Return why the instance must not move there, as long as the others stay where they are."""
-    pod_type = ledger.instance(name)[0]
+    pod_type = type_of(name)
     peers = ledger.index.peers_of(name, pod_type)
     return forbidden_place(ledger.guardrails, ledger.service.pod(pod_type), at, peers)
 
@@ -39,7 +40,7 @@ def barred_moves(ledger: Ledger) -> frozenset[str]:
     return frozenset(
         name
         for name, move in ledger.moves.items()
-        if (at := ledger.named_hosts.get(move.to)) is not None
+        if (at := ledger.observed.named_hosts.get(move.to)) is not None
         and ledger.rank(name) is not None
         and forbidden_target(ledger, name, at)
     )
@@ -48,7 +49,7 @@ def barred_moves(ledger: Ledger) -> frozenset[str]:
 def follow_domain(ledger: Ledger, pool: AgentPool) -> None:
     """Note the region and zone of the instances on an agent: it can get them while they run."""
     if any(move.to == pool.hostname for move in ledger.moves.values()):
-        ledger.named_hosts[pool.hostname] = pool
+        ledger.observed.named_hosts[pool.hostname] = pool
     for name in ledger.index.on_agent(pool.agent_id) if ledger.guardrails.applies else ():
         pod = ledger.pods[name]
         held = pod.reservation

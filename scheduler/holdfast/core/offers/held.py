@@ -135,4 +135,4 @@ class HeldOffers:
             if resource.persistence_id:
                 self._unexplained[offer.id] = offer
             if id_ not in ledger.given_up:
-                ledger.unrecorded.found_reservation()
+                ledger.observed.unrecorded.found_reservation()

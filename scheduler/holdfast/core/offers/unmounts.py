@@ -27,7 +27,7 @@ class Unmounts:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changes = ledger.follow()
+        self._changes = ledger.changes.follow()
         self._changes.update(dict.fromkeys(left.pod for left in ledger.retired.values()))
         self._awaited: dict[str, None] = {}
         """The instances that have such a container, or have left one."""

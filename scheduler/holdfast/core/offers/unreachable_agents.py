@@ -162,7 +162,7 @@ class UnreachableAgents:
         if silent != self.silent:
             self.silent = silent
             for id_ in self._ledger.index.alive():
-                self._ledger.look_again(self._ledger.retired[id_].pod)
+                self._ledger.changes.look_again(self._ledger.retired[id_].pod)
         for name in list(self.back):
             pod = self._ledger.pods.get(name)
             if pod is None or not _is_unreachable(pod):
@@ -186,7 +186,7 @@ class UnreachableAgents:
         if self.back.get(name) == agent_id:
             return
         self.back = self.back.delete(name) if agent_id is None else self.back.set(name, agent_id)
-        self._ledger.look_again(name)
+        self._ledger.changes.look_again(name)
 
 
 def vacant(held: Reservation, pool: AgentPool) -> bool:

@@ -8,7 +8,7 @@ from holdfast.core.records.unrecorded import WAY_BACK
 
 def unrecorded_task(ledger: Ledger, wanted: Requirement, now: float) -> UnknownResource | None:
     """Return where such a task runs, or has just ended and may have left newer volumes."""
-    unrecorded, prefix = ledger.unrecorded, ledger.task_prefix
+    unrecorded, prefix = ledger.observed.unrecorded, ledger.task_prefix
     if unrecorded.tasks and (found := unrecorded.instance(wanted.name, prefix)):
         return UnknownResource(
             unrecorded.tasks[found],

@@ -28,6 +28,7 @@ from holdfast.core.records.plan import AT_WORK, UNDER_WAY, Phase, Plan, Status, 
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import Aim, planned_tasks, turn_status
 from holdfast.core.records.turns import is_check
+from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, Strategy
 
 _no_orders = lru_cache(maxsize=64)(PlanOverrides)
@@ -102,7 +103,7 @@ def jobs_of(ledger: Ledger, name: str, shares: Sequence[Share]) -> list[Job]:
     ]
     if not open_:
         return []
-    pod_type, index = ledger.instance(name)
+    pod_type, index = type_and_index(name)
     spec, pod = ledger.service.pod(pod_type), ledger.pods.get(name)
     sets = spec.set_ids
     anew = is_recoverys(ledger, name)
@@ -241,7 +242,7 @@ def _job(
     turn = ledger.turn_of(step.pod, step.tasks[0]) if is_run and step.tasks else None
     if turn is not None and turn.plan == plan:
         run, parameters = turn.run, turn.parameters
-    aim = Aim(ledger.asks_the_same(pod_type, config_id), run, orders.run <= 1)
+    aim = Aim(ledger.configs.asks_the_same(pod_type, config_id), run, orders.run <= 1)
     spec = fitted(ledger, ledger.configs[config_id].pod(pod_type), f"{pod_type}-{index}")
     restart = pod.restart if pod is not None and plan == RECOVERY and not anew else None
     work = Work(spec, step.tasks, aim, recovers, restart)

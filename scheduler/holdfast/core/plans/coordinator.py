@@ -69,7 +69,7 @@ from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.readiness import Readiness
-from holdfast.service.instance_names import type_of
+from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec, Strategy
 
 CANARY_STRATEGIES = frozenset({Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY})
@@ -156,11 +156,11 @@ class PlanCoordinator:
         return PlanInputs(
             service=ledger.service,
             target_id=ledger.target_id,
-            pods=ledger.snapshot(),
+            pods=ledger.index.snapshot,
             orders=dict(ledger.orders),
             target=ledger.asks_as_target,
             spec_of=ledger.spec_of,
-            deployed_tasks=ledger.deployed_tasks,
+            deployed_tasks=ledger.configs.deployed_tasks,
             reasons=reasons or {},
             errors=errors,
             updating=ledger.updating,
@@ -530,7 +530,7 @@ class PlanCoordinator:
     def _shares(self, rank: Rank, name: str, now: float) -> list[Share]:
         """Return what each plan has to do with the instance, and which steps of it have their
         turn."""
-        pod_type, index = self._ledger.instance(name)
+        pod_type, index = type_and_index(name)
         pod = self._ledger.pods.get(name)
         if rank == LAST:
             return [self._leaves(pod)] if pod is not None else []

@@ -67,7 +67,7 @@ class TaskStopper:
             extra = {t.name for t in pod.tasks if t.name not in planned}
             if not extra or not ledger.asks_as_target(pod.type)(pod.launched_with):
                 continue
-            finished = ledger.finished(pod)
+            finished = ledger.configs.finished(pod)
             if any(
                 t.name in extra and (t.live or (t.reached and t.name not in finished))
                 for t in pod.tasks
@@ -99,13 +99,13 @@ class TaskStopper:
         stop = Stop(live, UNPLANNED)
         if self._must_stay(pod, Action.UNPLANNED_TASK, stop, now):
             return
-        finished = self._ledger.finished(pod)
+        finished = self._ledger.configs.finished(pod)
         tasks = tuple(
             replace(t, reached=None) if t.name in names and t.name not in finished else t
             for t in pod.tasks
         )
         ended = replace(pod, tasks=tasks, deployed=None)
-        if self._ledger.is_deployed(ended, self._ledger.target_id):
+        if self._ledger.configs.is_deployed(ended, self._ledger.target_id):
             ended = replace(ended, deployed=self._ledger.target_id)
         if ended != pod:
             self._ledger.put_pod(ended)

@@ -68,7 +68,7 @@ class WorkQueue:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changes = ledger.follow()
+        self._changes = ledger.changes.follow()
         self._to_take_in = dict.fromkeys(ledger.instance_names())
         if ledger.leaving() is not None:
             self._to_take_in |= self._changes

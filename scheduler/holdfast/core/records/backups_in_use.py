@@ -17,6 +17,14 @@ from holdfast.service.instance_names import service_key, type_of
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 
 
+def needed_backups(ledger: Ledger) -> Iterator[tuple[str, BackupSource]]:
+    """Yield the backups of this service that are in use, each after who is to get it."""
+    yield from ((name, each) for name, each in ledger.index.restoring.items() if not each.service)
+    for restore in ledger.observed.restores.waiting.values():
+        yield from restore.sources.items()
+    yield from ledger.observed.restores.of_others.items()
+
+
 def removes(backup: BackupSpec) -> bool:
     """Return whether its task removes something after a backup."""
     return bool(backup.keep or backup.prune)
@@ -28,7 +36,7 @@ def why_spared(ledger: Ledger, name: str, backup: BackupSpec) -> str:
         return ""
     if awaits_operator(ledger.orders):
         return AFTER_REBUILD
-    for reader, source in ledger.restores.needed():
+    for reader, source in needed_backups(ledger):
         if source.backup == backup.name:
             return f"the restore of {reader} needs a backup"
     for tester in _testers(ledger, trial_plan(backup.name)):
@@ -39,7 +47,7 @@ def why_spared(ledger: Ledger, name: str, backup: BackupSpec) -> str:
 
 def suspended(ledger: Ledger, now: float) -> Iterator[Finding]:
     """Yield remarks for operators: a restore that never ends would let the repository fill."""
-    readers = {source.backup: reader for reader, source in ledger.restores.needed()}
+    readers = {source.backup: reader for reader, source in needed_backups(ledger)}
     for plan, (pod, backup) in ledger.service.backups.items():
         if backup.name in readers and removes(backup):
             text = f"{plan} removes no old backups until the restore of {readers[backup.name]} ends"
@@ -59,7 +67,11 @@ def may_remove(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
     What a former scheduler has launched may.
     """
     task = pod.task(backup_task(section))
-    if task is None or task.dead or ledger.restores.sparing.get((pod.name, task.name)) == task.id:
+    if (
+        task is None
+        or task.dead
+        or ledger.observed.restores.sparing.get((pod.name, task.name)) == task.id
+    ):
         return False
     backup = next((t.backup for t in ledger.spec_of(pod).tasks if t.name == task.name), None)
     if backup is None or not removes(backup) or mode_of(pod, task, backup) is not Mode.BACK_UP:
@@ -76,8 +88,8 @@ def tell_of_copies(ledgers: Mapping[str, Ledger]) -> None:
     """Let each service of a framework know which of its backups the others begin with."""
     needed: dict[str, dict[str, BackupSource]] = {}
     for service, ledger in ledgers.items():
-        for name, source in ledger.restores.under_way.items():
+        for name, source in ledger.index.restoring.items():
             if source.service:
                 needed.setdefault(service_key(source.service), {})[f"{name} of {service}"] = source
     for service, ledger in ledgers.items():
-        ledger.restores.of_others = needed.get(service_key(service), {})
+        ledger.observed.restores.of_others = needed.get(service_key(service), {})

@@ -5,9 +5,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 
+from immutables import Map
+
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import Move
-from holdfast.core.records.pods import Pod, Reservation, Retired
+from holdfast.core.records.pods import BackupSource, Pod, Reservation, Retired
 from holdfast.service.instance_names import type_of
 
 
@@ -86,6 +88,10 @@ class Index:
     """
 
     def __init__(self) -> None:
+        self.snapshot: Map[str, Pod] = Map()
+        """All pod records as they are now. It is replaced, never changed."""
+        self.restoring: dict[str, BackupSource] = {}
+        """By pod instance the backup that it is to get."""
         self.owners: dict[str, str] = {}
         """By task id the name of the pod instance or the id of the retired reservation."""
         self.holders: dict[str, str] = {}
@@ -121,6 +127,11 @@ class Index:
     def add_pod(self, pod: Pod, before: Pod | None = None) -> None:
         """`before` is the record that it replaces. Most changes leave the reservation as it is."""
         name, held = pod.name, pod.reservation
+        self.snapshot = self.snapshot.set(name, pod)
+        if pod.source is not None:
+            self.restoring[name] = pod.source
+        else:
+            self.restoring.pop(name, None)
         former = before.reservation if before is not None else None
         if before is None:
             self._numbers[name] = next(self._next_number)
@@ -144,6 +155,8 @@ class Index:
         if pod.reservation is not None:
             self._remove_place(pod.name, pod.reservation)
         del self._numbers[pod.name]
+        self.snapshot = self.snapshot.delete(pod.name)
+        self.restoring.pop(pod.name, None)
 
     def _remove_tasks(self, name: str, pod: Pod) -> None:
         _forget(self.owners, [task.id for task in pod.tasks], name)

@@ -8,14 +8,16 @@ from typing import Any
 from immutables import Map
 
 from holdfast.core.effects import Journalled, KeyOrder, Reply
-from holdfast.core.evidence.known import Evidence
 from holdfast.core.records import encode as records
 from holdfast.core.records import maintenance, moves
-from holdfast.core.records.backups import BackupOf, BackupRecord, backup_path, backup_to_json
-from holdfast.core.records.causes import SHARED, Cause, CauseCode, may_lose_writes
+from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_json
+from holdfast.core.records.causes import Cause, CauseCode, may_lose_writes
+from holdfast.core.records.changes import Changes
+from holdfast.core.records.configs import Configs
+from holdfast.core.records.contents import doubt_peers
 from holdfast.core.records.encryption import Keys
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.index import Index, Place
+from holdfast.core.records.index import Index
 from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.leading import (
     SWITCHOVERS_PATH,
@@ -26,6 +28,7 @@ from holdfast.core.records.leading import (
     UpdateOrder,
     switchovers_to_json,
 )
+from holdfast.core.records.observed import Observed
 from holdfast.core.records.overrides import PlanOverrides, overrides_to_json
 from holdfast.core.records.packed_executor import packed
 from holdfast.core.records.peer_addresses import PeerAddresses
@@ -34,7 +37,6 @@ from holdfast.core.records.pods import DestroyIntent, Pod, Retired, surplus
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
 from holdfast.core.records.replicated import Replicas, ReplicatedRecords
-from holdfast.core.records.restores import Restores
 from holdfast.core.records.runs import (
     INSTANCE_RESULTS,
     RUN_LOG,
@@ -46,12 +48,11 @@ from holdfast.core.records.runs import (
 from holdfast.core.records.sizes import (
     SIZES_PATH,
     OrderedSize,
-    as_all_are,
     size_key,
     sizes_to_json,
 )
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
-from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
+from holdfast.core.records.step_status import SameConfig
 from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_json
 from holdfast.core.records.turns import Turn
 from holdfast.core.records.uninstall import (
@@ -62,15 +63,12 @@ from holdfast.core.records.uninstall import (
     Uninstalling,
     holding_path,
 )
-from holdfast.core.records.unrecorded import Unrecorded, newest
-from holdfast.service.changes import pod_changed, running_part
-from holdfast.service.encode import pod_config_id, to_json
+from holdfast.core.records.unrecorded import newest
+from holdfast.service.encode import to_json
 from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of
 from holdfast.service.model import PodSpec, ServiceSpec, VolumeKind
-from holdfast.service.one_off import task_changed
 from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.volume_kinds import as_local
-from holdfast_executor.contract.volume_use import VolumeUse
 
 TARGET_PATH = "target"
 PAUSED = "paused/"
@@ -117,84 +115,73 @@ class Ledger:
 
         `configs` holds the target and every configuration a pod was launched with, by id.
         """
+        self.changes = Changes()
+
+        # Stored. The methods below change a record and note its write.
         self.service = service
         self.target_id = target_id
-        self.configs = dict(configs)
-        self.framework = framework
-        self.given_up = newest(())
-        """The tasks and reservations, by id, that may still exist although no record has them."""
-        self.unrecorded = Unrecorded(framework.current is not None)
-        self._pod_names: dict[str, None] = {}
-        self.pods: dict[str, Pod] = {}
-        self.retired: dict[str, Retired] = {}
-        self.intents: dict[str, DestroyIntent] = {}
-        self.orders: dict[str, PlanOverrides] = {}
-        self.update_order = UpdateOrder()
-        self.switchovers: tuple[Switchover, ...] = ()
-        self.journal = Journal()
-        self.files: dict[str, str] = {}
-        self.windows: dict[str, maintenance.Window] = {}
-        self.cordons: dict[str, maintenance.Cordon] = {}
-        self.moves: dict[str, moves.Move] = {}
-        self.evacuations: dict[str, moves.Evacuation] = {}
-        self.doubted: dict[str, frozenset[str]] = {}
-        """The moves whose target may have more than a half copy: with restored records, the move
-        may have switched long ago. News of one of these tasks ends the doubt."""
+        self.configs = Configs(configs)
         self.deployed: str | None = None
         """The configuration that the whole service was last deployed under."""
         self.updating = False
         """Whether there was such a configuration when the target was set."""
-        self.uninstalling: Uninstalling | None = None
-        self.holdings: dict[str, HeldReservation] = {}
-        self.history = ReplacementHistory()
+        self.pods: dict[str, Pod] = {}
+        self.retired: dict[str, Retired] = {}
+        self.given_up = newest(())
+        """The tasks and reservations, by id, that may still exist although no record has them."""
+        self.intents: dict[str, DestroyIntent] = {}
+        self.replicated = ReplicatedRecords(self._write, self.changes.look_again)
+        self.sizes: dict[str, OrderedSize] = {}
+        """The least sizes that were ordered for volumes, by `size_key`."""
+        self.orders: dict[str, PlanOverrides] = {}
+        self.update_order = UpdateOrder()
         self.paused: dict[str, frozenset[str]] = {}
         """The tasks an operator has paused, by pod instance."""
-        self.starts: dict[str, SchedulerStart] = {}
-        """The last start of each scheduler that may update the service by starting."""
+        self.switchovers: tuple[Switchover, ...] = ()
+        self.moves: dict[str, moves.Move] = {}
+        self.evacuations: dict[str, moves.Evacuation] = {}
+        self.windows: dict[str, maintenance.Window] = {}
+        self.cordons: dict[str, maintenance.Cordon] = {}
         self.backups: dict[str, BackupRecord] = {}
         self.runs: Map[str, RunLog] = Map()
         self.results: Map[tuple[str, str], InstanceResults] = Map()
-        self.turns: dict[str, dict[str, Turn]] = {}
-        """What the tasks of backups are to do, by instance and plan. It is not stored."""
         self.triggers: Map[str, TriggerRecord] = Map()
-        self.holds: dict[str, str] = {}
-        """What the runs that nobody ordered wait for, and a decommission for them. Not stored."""
-        self.restores = Restores()
-        self.sizes: dict[str, OrderedSize] = {}
-        """The least sizes that were ordered for volumes, by `size_key`."""
-        self._sized: dict[str, tuple[PodSpec, PodSpec]] = {}
-        self.used: Map[str, VolumeUse] = Map()
-        """The use of volumes by id, as last measured. It is not stored: it is soon told again."""
-        self.elsewhere: dict[BackupOf, float] = {}
-        """When the last good backups began that only a former `to` has. It is not stored either."""
-        self.evidence = Evidence()
+        self.history = ReplacementHistory()
+        self.journal = Journal()
+        self.files: dict[str, str] = {}
+        self.starts: dict[str, SchedulerStart] = {}
+        """The last start of each scheduler that may update the service by starting."""
+        self.uninstalling: Uninstalling | None = None
+        self.holdings: dict[str, HeldReservation] = {}
+        self._writes: dict[str, dict[str, Any] | Pod | None] = {}
+
+        # Stored by the framework or the engine, which tell each ledger.
+        self.framework = framework
         self.policy = WITHOUT_POLICY
-        """The operator's policy. The framework stores it, and tells it to each ledger."""
-        self.policy_changed = 0.0
         self.classes: Mapping[str, str] = {}
         """The classes of all services of the framework, by their names without outer slashes."""
-        self.named_hosts: dict[str, Place] = {}
-        """Where the hosts are that moves have named, by their last offers. Not stored."""
-        self._guardrails = service, Guardrails.of(service, self.policy.site)
         self.keys = Keys()
-        """Which keys of volumes the scheduler has. The engine stores them, and tells."""
         self.key_orders: list[KeyOrder] = []
-        self.cannot_encrypt: dict[tuple[str, str], tuple[float, str]] = {}
-        """By agent id and pod type, until when the agent is left out, and why. Not stored."""
-        self.replicated = ReplicatedRecords(self._write, self.look_again)
+
+        # Derived from the records, and kept up to date with each change.
         self.index = Index()
         self.kinds = PodKinds(self.pods)
-        self._kept: Map[str, Pod] = Map()
-        self._followers: list[dict[str, None]] = []
-        self._listeners: list[dict[str, None]] = []
-        self._same: dict[tuple[str, str, str, str | None], bool] = {}
-        self._identities: dict[tuple[str, str], str] = {}
-        self._addresses: dict[str, PeerAddresses] = defaultdict(PeerAddresses)
-        self._writes: dict[str, dict[str, Any] | Pod | None] = {}
+        self.addresses: dict[str, PeerAddresses] = defaultdict(PeerAddresses)
         self._types = _types(service)
         self._surplus: set[str] = set()
         self._next_to_leave: str | None = None
         """The first of them, if that is known."""
+        self._sized: dict[str, tuple[PodSpec, PodSpec]] = {}
+        self._guardrails = service, Guardrails.of(service, self.policy.site)
+
+        # Not stored: a takeover loses these.
+        self.observed = Observed(has_subscribed=framework.current is not None)
+
+        # Not stored: each core decides these again, also after an update.
+        self.turns: dict[str, dict[str, Turn]] = {}
+        """What the tasks of backups are to do, by instance and plan."""
+        self.holds: dict[str, str] = {}
+        """What the runs that nobody ordered wait for, and a decommission for them."""
 
     def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
         """Take in records that are stored already."""
@@ -208,11 +195,13 @@ class Ledger:
         for move in stored:
             self._set_move(move)
             if move.target is not None and move.witnesses is not None:
-                self.doubted[move.pod] = frozenset(move.witnesses)
+                self.observed.doubted[move.pod] = frozenset(move.witnesses)
             elif move.target is not None and not move.disposable:
                 pod = self.pods.get(move.pod)
                 own = [task.id for task in pod.tasks if not task.dead] if pod else []
-                self.doubted[move.pod] = frozenset((*own, *(task.id for task in move.tasks)))
+                self.observed.doubted[move.pod] = frozenset(
+                    (*own, *(task.id for task in move.tasks))
+                )
 
     # -- changes ------------------------------------------------------------------------------
 
@@ -220,28 +209,25 @@ class Ledger:
         """`leaves` is the reason if it no longer has one of its volumes."""
         before = self.pods.get(pod.name)
         if before is not None and before.replicated != pod.replicated:
-            self.replicated.retire(before, pod.replicated, leaves, self.finished(before))
+            self.replicated.retire(before, pod.replicated, leaves, self.configs.finished(before))
         if may_lose_writes(leaves):
-            self.doubt_peers(pod.type)
+            doubt_peers(self, pod.type)
         kept = packed(pod.executor)
         name = self._set_pod(pod if kept is pod.executor else replace(pod, executor=kept))
         self._writes[records.pod_path(name)] = pod  # it may change again in this step
 
     def drop_pod(self, name: str, leaves: Cause = LEFT) -> None:
         pod = self.pods.pop(name)
-        del self._pod_names[name]
         if pod.replicated:
-            self.replicated.retire(pod, (), leaves, self.finished(pod))
+            self.replicated.retire(pod, (), leaves, self.configs.finished(pod))
         if may_lose_writes(leaves):
-            self.doubt_peers(pod.type)
+            doubt_peers(self, pod.type)
         self.index.remove_pod(pod)
         self.kinds.changed(name)
-        self._addresses[pod.type].put(pod, None)
-        self._kept = self._kept.delete(name)
+        self.addresses[pod.type].put(pod, None)
         self._surplus.discard(name)
         self._next_to_leave = None
-        self.restores.under_way.pop(name, None)
-        self.look_again(name)
+        self.changes.drop(name)
         # Another one of that name is not meant.
         if name in self.paused:
             self.put_paused(name, frozenset())
@@ -251,17 +237,6 @@ class Ledger:
     def put_retired(self, retired: Retired) -> None:
         self._set_retired(retired)
         self._write(records.retired_path(retired.id), records.retired_to_json(retired))
-
-    def doubt_peers(self, pod_type: str) -> None:
-        """The instances of the type no longer count as copies of any volume that is retired now."""
-        for old in list(self.retired.values()):
-            if old.reason.subject == SHARED and old.former.type == pod_type:
-                self.put_retired(replace(old, reason=replace(old.reason, subject="")))
-        for image in list(self.replicated.volumes.values()):
-            left = image.left
-            if left and left.reason.subject == SHARED and type_of(image.pod) == pod_type:
-                left = replace(left, reason=replace(left.reason, subject=""))
-                self.replicated.put(replace(image, left=left))
 
     def put_move(self, move: moves.Move) -> None:
         self._set_move(move)
@@ -288,12 +263,12 @@ class Ledger:
         known = {**self.sizes, **sizes}
         self.sizes = {key: size for key, size in known.items() if size is not None}
         self._sized.clear()
-        self._same.clear()
+        self.configs.compare_with(self.sizes)
         self._write(SIZES_PATH, sizes_to_json(self.sizes) if self.sizes else None)
         owners = {key.partition("/")[0] for key in sizes}
         for name in self.instance_names():
             if name in owners or type_of(name) in owners:
-                self.look_again(name)
+                self.changes.look_again(name)
 
     def keep_sizes(self, pod: Pod) -> None:
         """Whoever takes over gets volumes at least as large: the same data comes on them."""
@@ -314,13 +289,11 @@ class Ledger:
         """Forget it; should any of it turn up again, it is known to be given up."""
         retired = self.retired.pop(id_)
         for volume in retired.reservation.volumes:
-            if volume.id in self.used:
-                self.used = self.used.delete(volume.id)
-            self.evidence = self.evidence.without_volume(volume.id)
+            self.observed.forget_volume(volume.id)
         tasks = (task.id for task in retired.tasks if not task.dead)
         self.give_up((*tasks, *sorted(retired.reservation.resource_ids)))
         self.index.remove_retired(retired, for_good=True)
-        self.look_again(retired.pod)
+        self.changes.look_again(retired.pod)
         self._write(records.retired_path(id_), None)
 
     def give_up(self, ids: Iterable[str]) -> None:
@@ -343,7 +316,7 @@ class Ledger:
     def put_last(self, names: tuple[str, ...]) -> None:
         """The update to the target takes these instances last, in that order."""
         for name in (*self.last, *names):
-            self.look_again(name)
+            self.changes.look_again(name)
         order = self.update_order = UpdateOrder(self.target_id, names)
         self._write(UPDATE_ORDER_PATH, UPDATE_ORDER.to_json(order) if names else None)
 
@@ -390,7 +363,7 @@ class Ledger:
         ready, with None in all."""
         if self.holds.pop(plan, None) != why:
             for name in self.instance_names():
-                self.look_again(name)
+                self.changes.look_again(name)
         if why is not None:
             self.holds[plan] = why
 
@@ -398,7 +371,7 @@ class Ledger:
         """Give the instance a turn of that plan, or take it away."""
         turns = self.turns.pop(name, {})
         if turns.pop(plan, None) != turn:
-            self.look_again(name)
+            self.changes.look_again(name)
         if turn is not None:
             turns[plan] = turn
         if turns:
@@ -559,7 +532,7 @@ class Ledger:
     @property
     def roll_call(self) -> str:
         """A task that never was: see `Unrecorded`."""
-        return f"{self.task_prefix}{self.unrecorded.roll_call}"
+        return f"{self.task_prefix}{self.observed.unrecorded.roll_call}"
 
     def owner_of(self, task_id: str) -> str | None:
         """Return the pod instance or retired reservation whose task this is."""
@@ -600,10 +573,6 @@ class Ledger:
         """For how long clients are led elsewhere before an instance is stopped."""
         return next((s.shutdown_delay for s in self.service.pods if s.type == pod_type), 0)
 
-    def snapshot(self) -> Mapping[str, Pod]:
-        """All pod records as they are now; never changed afterwards."""
-        return self._kept
-
     def leaving(self) -> Pod | None:
         """Of the pod instances that nobody asks for any more the one that is to go next."""
         if not self._surplus:
@@ -624,38 +593,9 @@ class Ledger:
 
     def begin_anew(self) -> None:
         """Another core goes on with this ledger: nobody follows it any more."""
-        self._followers, self._listeners = [], []
+        self.changes.forget_followers()
         self.turns = {}
         self.holds = {}
-
-    def pod_names(self) -> dict[str, None]:
-        """Return the keys of `pods`. A copy is ten times as fast as a new dictionary."""
-        return self._pod_names.copy()
-
-    def follow(self) -> dict[str, None]:
-        """Return the pod instances with a change of their record, or of what they left, from now
-        on; to begin with all there are.
-
-        They are in the order of their first change. Whoever follows clears what it has looked at.
-        """
-        names = self.pod_names()
-        self._followers.append(names)
-        return names
-
-    def follow_reports(self) -> dict[str, None]:
-        """As `follow`, and also those with a change of their `evidence`."""
-        names = self.follow()
-        self._listeners.append(names)
-        return names
-
-    def reported(self, name: str) -> None:
-        """The `evidence` of the pod instance has changed."""
-        for names in self._listeners:
-            names[name] = None
-
-    def instance(self, name: str) -> tuple[str, int]:
-        """Return the pod type and the index of a pod instance's name."""
-        return type_and_index(name)
 
     def spec_of(self, pod: Pod) -> PodSpec:
         """Return the pod as its tasks were launched."""
@@ -695,22 +635,6 @@ class Ledger:
             return pod.reservation.ip
         return next((task.ip for task in pod.tasks if task.ip and not task.dead), None)
 
-    def peers_of(self, pod: Pod) -> str:
-        """Return the other instances of the type that surely have a place, with their addresses."""
-        return self._addresses[pod.type].without(pod)
-
-    def addresses_of(self, pod_type: str) -> str:
-        """Return the same of all instances of a type."""
-        return self._addresses[pod_type].all()
-
-    def pod_identity(self, config_id: str, pod_type: str) -> str:
-        """Return the identity of what runs of a pod type under a configuration."""
-        key = (config_id, pod_type)
-        if key not in self._identities:
-            spec = self.configs[config_id].pod(pod_type)
-            self._identities[key] = pod_config_id(running_part(spec))
-        return self._identities[key]
-
     def config_for(self, pod: Pod | None, may_move: bool) -> str:
         """Return the configuration a pod instance should have now.
 
@@ -721,70 +645,12 @@ class Ledger:
             return self.target_id
         config_id = pod.launched_with
         for later in (self.target_id, self.deployed):  # either may have needed no restart
-            if later is not None and self.asks_the_same(pod.type, later)(config_id):
+            if later is not None and self.configs.asks_the_same(pod.type, later)(config_id):
                 return later
         return config_id
 
-    def asks_the_same(self, pod_type: str, config_id: str) -> SameConfig:
-        """Return what compares other configurations with `config_id`, for that pod type."""
-
-        def same(other: str, task: str | None = None, /) -> bool:
-            if other == config_id:
-                return True
-            key = (pod_type, config_id, other, task)
-            if key not in self._same:
-                here, there = (
-                    spec and as_all_are(spec, self.sizes)
-                    for spec in (self._pod_of(config_id, pod_type), self._pod_of(other, pod_type))
-                )
-                self._same[key] = _asks_the_same(here, there, task)
-            return self._same[key]
-
-        return same
-
     def asks_as_target(self, pod_type: str) -> SameConfig:
-        return self.asks_the_same(pod_type, self.target_id)
-
-    def _pod_of(self, config_id: str, pod_type: str) -> PodSpec | None:
-        service = self.configs.get(config_id)
-        pods = service.pods if service else ()
-        return next((pod for pod in pods if pod.type == pod_type), None)
-
-    def is_deployed(self, pod: Pod, config_id: str) -> bool:
-        """Return whether all that the deploy plan launches in the instance has reached its goal."""
-        reached = self.reached(pod, config_id)
-        return bool(reached) and all(reached.values())
-
-    def reached(self, pod: Pod, config_id: str) -> dict[str, bool]:
-        """Return what the deploy plan launches in the instance, and whether that has reached its
-        goal."""
-        spec = self._pod_of(config_id, pod.type)
-        if spec is None:
-            return {}
-        aim = Aim(self.asks_the_same(pod.type, config_id))
-        return {
-            name: is_done(spec.task(name), pod.task(name), aim)
-            or is_spared(spec.task(name), pod, aim)
-            for name in planned_tasks(self.configs[config_id], pod.type, pod.index)
-        }
-
-    def finished(self, pod: Pod) -> dict[str, str]:
-        """Return the tasks of an instance that have finished, and the configuration they last did
-        so under: their work is on its volumes. One of them may be about to do it again."""
-        return {
-            task.name: task.reached
-            for task in pod.tasks
-            if task.reached is not None
-            and (spec := self._pod_of(task.reached, pod.type)) is not None
-            and spec.ends(task.name)
-        }
-
-    def deployed_tasks(self, pod: Pod) -> tuple[str, ...]:
-        """Return what the deploy plan launches in the instance under the configuration it is
-        deployed."""
-        service = self.configs.get(pod.deployed or "")
-        spec = self._pod_of(pod.deployed, pod.type) if pod.deployed else None
-        return planned_tasks(service, pod.type, pod.index) if service and spec else ()
+        return self.configs.asks_the_same(pod_type, self.target_id)
 
     # -- indexes ------------------------------------------------------------------------------
 
@@ -795,17 +661,12 @@ class Ledger:
         if before is None and pod.index >= self._types.get(pod.type, (0, 0))[1]:
             self._surplus.add(name)
             self._next_to_leave = None
-        self.pods[name], self._pod_names[name] = pod, None
-        self._kept = self._kept.set(name, pod)
+        self.pods[name] = pod
         self.index.add_pod(pod, before)
         self.kinds.changed(name)
-        if pod.source is not None:
-            self.restores.under_way[name] = pod.source
-        else:
-            self.restores.under_way.pop(name, None)
         placed = pod.reservation is not None and pod.reservation.confirmed
-        self._addresses[pod.type].put(pod, self.address_of(pod) if placed else None)
-        self.look_again(name)
+        self.addresses[pod.type].put(pod, self.address_of(pod) if placed else None)
+        self.changes.put(name)
         return name
 
     def _set_retired(self, retired: Retired) -> None:
@@ -814,7 +675,7 @@ class Ledger:
             self.index.remove_retired(before)
         self.retired[retired.id] = retired
         self.index.add_retired(retired)
-        self.look_again(retired.pod)
+        self.changes.look_again(retired.pod)
 
     def _set_move(self, move: moves.Move) -> None:
         before = self.moves.get(move.pod)
@@ -823,7 +684,7 @@ class Ledger:
         self.moves[move.pod] = move
         self.index.add_move(move)
         if before is None or before.phase is not move.phase:
-            self.look_again(move.pod)
+            self.changes.look_again(move.pod)
 
     def names_on_host(self, hostname: str) -> list[str]:
         """Return the pod instances that hold a reservation there. It looks at all."""
@@ -832,20 +693,7 @@ class Ledger:
 
     def _tell_on_host(self, hostname: str) -> None:
         for name in self.names_on_host(hostname):
-            self.look_again(name)
-
-    def look_again(self, name: str) -> None:
-        """Have those that follow the records look at the pod instance."""
-        for names in self._followers:
-            names[name] = None
-
-
-def _asks_the_same(here: PodSpec | None, there: PodSpec | None, task: str | None) -> bool:
-    if here is None:
-        return False
-    if there is None:  # in doubt a task that has finished does not run again over its work
-        return task is not None and here.ends(task)
-    return not (pod_changed(there, here) if task is None else task_changed(there, here, task))
+            self.changes.look_again(name)
 
 
 def _types(service: ServiceSpec) -> dict[str, tuple[int, int]]:

@@ -143,6 +143,7 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
         ledger.switchovers = log.switchovers
     ledger.triggers = Map({its.plan: its for its in each(TRIGGERS, TRIGGER_RECORD.from_json)})
     ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
+    ledger.configs.compare_with(ledger.sizes)
 
 
 def stored_target(stored: Stored) -> ServiceSpec | None:

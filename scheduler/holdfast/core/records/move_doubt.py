@@ -1,7 +1,7 @@
 """Holds an instance whose move may have switched, although the records do not say so.
 
 With restored records, the target of a move may have the newest data. Until the doubt ends (see
-`Ledger.doubted`), the target is kept and the instance does not start on its source.
+`Observed.doubted`), the target is kept and the instance does not start on its source.
 """
 
 from holdfast.core.records.ledger import Ledger
@@ -10,7 +10,7 @@ from holdfast.core.records.unrecorded import WAY_BACK
 
 def why_held(ledger: Ledger, name: str) -> str:
     """Return why the instance must not start on the source of its move; "" if it may."""
-    if name not in ledger.doubted or ledger.uninstalling is not None:
+    if name not in ledger.observed.doubted or ledger.uninstalling is not None:
         return ""
     move, pod = ledger.moves.get(name), ledger.pods.get(name)
     if move is None or move.target is None or not move.target.volumes:

@@ -115,7 +115,7 @@ class Move:
     `target` is reserved for the copy. Unless the move `copies` it is given up as
     soon as the session has ended; its volumes are destroyed only if it is `disposable`. `sent`:
     a receiver has accepted this target, and data for it. `failures` counts failed sessions, and the
-    next one begins `not_before` then. `witnesses` stores its entry of `Ledger.doubted`.
+    next one begins `not_before` then. `witnesses` stores its entry of `Observed.doubted`.
 
     `offline`: the instance was down already when it was STOPPED. `stopped_at` and `paused` tell
     when its pause began and how long it took, `size` how many bytes were proven equal. `message`

@@ -39,7 +39,11 @@ def spared_by_restore(ledger: Ledger, pod: Pod) -> dict[str, str]:
     A task that an update has added since the instance was deployed still runs.
     """
     is_first = pod.deployed is None or (pod.replaced is not None and pod.source is None)
-    return {**(_one_offs(ledger, pod) if is_first else {}), **pod.spared, **ledger.finished(pod)}
+    return {
+        **(_one_offs(ledger, pod) if is_first else {}),
+        **pod.spared,
+        **ledger.configs.finished(pod),
+    }
 
 
 def outdated(ledger: Ledger, pod: Pod) -> Pod:
@@ -47,7 +51,7 @@ def outdated(ledger: Ledger, pod: Pod) -> Pod:
     keeps_data = any(spec.type == pod.type and spec.keeps_data for spec in ledger.service.pods)
     if not keeps_data or not (pod.reservation or pod.replicated):
         return pod
-    done = {**pod.spared, **ledger.finished(pod)}
+    done = {**pod.spared, **ledger.configs.finished(pod)}
     is_first = pod.deployed is None or pod.replaced is not None
     owed = {
         name: config

@@ -1,6 +1,6 @@
 """Which backups restores need, and what restores have brought back. None of it is stored."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from immutables import Map
@@ -33,8 +33,6 @@ class RestoreResult:
 class Restores:
     """Those of one service."""
 
-    under_way: dict[str, BackupSource] = field(default_factory=dict)
-    """By instance, as the records have it."""
     waiting: dict[str, WaitingRestore] = field(default_factory=dict)
     """By the id that the operator has typed."""
     of_others: Mapping[str, BackupSource] = field(default_factory=dict)
@@ -43,13 +41,6 @@ class Restores:
     """By instance and task, the id of the last launch without `keep` and `prune`."""
     results: Map[str, RestoreResult] = field(default_factory=Map)
     """By instance."""
-
-    def needed(self) -> Iterator[tuple[str, BackupSource]]:
-        """Yield the backups of this service that are in use, each after who is to get it."""
-        yield from ((name, each) for name, each in self.under_way.items() if not each.service)
-        for restore in self.waiting.values():
-            yield from restore.sources.items()
-        yield from self.of_others.items()
 
     def is_to_stop(self, name: str) -> bool:
         """Return whether a restore that waits would stop the instance."""

@@ -56,7 +56,7 @@ class Assessment:
         """The instances that an operator has ordered replaced unless they come back."""
         self.gives_way = False
         """Whether reviews go slowly, because starts of instances are yet to be decided on."""
-        self._changes = ledger.follow()
+        self._changes = ledger.changes.follow()
         wanted = any(spec.replicated_volumes for spec in ledger.service.pods)
         self._replicates = wanted or bool(ledger.replicated.volumes)
         self._failures: dict[str, Failure] = {}

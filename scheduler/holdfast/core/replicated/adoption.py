@@ -78,9 +78,9 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
 
 def is_removed(ledger: Ledger, name: str) -> bool:
     """Return whether svc.yml lacks the instance, and it does not run. It would start EMPTY."""
-    if ledger.rank(name) is not None or name in ledger.pods or ledger.unrecorded.asks:
+    if ledger.rank(name) is not None or name in ledger.pods or ledger.observed.unrecorded.asks:
         return False
-    return ledger.unrecorded.instance(name, ledger.task_prefix) is None
+    return ledger.observed.unrecorded.instance(name, ledger.task_prefix) is None
 
 
 def _was_removed(ledger: Ledger, name: str) -> bool:

@@ -51,7 +51,7 @@ def stamp(now: float) -> str:
 def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
     """Return whether its instance is ready on it. Else a snapshot may be of damage, and must not
     take the place of a good one."""
-    pod, known = ledger.pods.get(volume.pod), ledger.evidence.volumes.get(volume.id)
+    pod, known = ledger.pods.get(volume.pod), ledger.observed.evidence.volumes.get(volume.id)
     if pod is None or volume.id not in pod.mounted or is_down(ledger, pod) or is_recent(pod):
         return False
     if known is not None and known.fault is not None and known.fault.kind != NO_SPACE:

@@ -40,7 +40,7 @@ def given_up(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolume:
     """
     if not is_only_a_copy(volume) or volume.destroy or volume.foreign:
         return volume
-    if is_target(ledger, volume) or volume.pod in ledger.doubted:
+    if is_target(ledger, volume) or volume.pod in ledger.observed.doubted:
         return volume
     return replace(volume, destroy=True)
 
@@ -107,7 +107,7 @@ def runs_locally(ledger: Ledger, name: str) -> bool:
     pod = ledger.pods.get(name)
     if pod is None or pod.reservation is None or not pod.has_live_tasks:
         return False
-    return any(volume.id in ledger.evidence.volumes for volume in pod.reservation.volumes)
+    return any(volume.id in ledger.observed.evidence.volumes for volume in pod.reservation.volumes)
 
 
 def left_local(ledger: Ledger, name: str) -> list[str]:

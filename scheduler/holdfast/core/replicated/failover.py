@@ -103,7 +103,7 @@ class FailedAttaches:
 
     def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str]) -> None:
         self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._changes = ledger.follow()
+        self._changes = ledger.changes.follow()
         self._judged: dict[str, str | None] = {}
         """By instance, the executor whose failure was last acted on."""
 

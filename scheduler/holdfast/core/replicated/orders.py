@@ -39,7 +39,7 @@ from holdfast.core.replicated.supply import (
     volume_at,
     why_missing,
 )
-from holdfast.service.instance_names import type_of
+from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
@@ -177,12 +177,12 @@ def _require_left(ledger: Ledger, volume: ReplicatedVolume) -> None:
 
 
 def _require_no_unrecorded_user(ledger: Ledger, volume: ReplicatedVolume) -> None:
-    if ledger.unrecorded.asks:
+    if ledger.observed.unrecorded.asks:
         raise Conflict(
             f"Mesos has not told yet whether a task uses volume {volume.id}. {_UNCHANGED}. Repeat"
             " the command later"
         )
-    if task := ledger.unrecorded.instance(volume.pod, ledger.task_prefix):
+    if task := ledger.observed.unrecorded.instance(volume.pod, ledger.task_prefix):
         raise Conflict(
             f"{task}, which no record knows, may use volume {volume.id}. {_UNCHANGED}. To kill the"
             f" task first, type `holdfast orphans --apply {task}`"
@@ -290,7 +290,9 @@ def copies_for(ledger: Ledger, target: str, now: float) -> tuple[PodSpec, int]:
     id_, _, name = target.partition("@")
     sources = returning_with(ledger.replicas, _named(ledger, id_, now), name)
     wanted = tuple(replace(_spec_for(ledger, each), storage=each.storage) for each in sources)
-    used = (use.used if (use := ledger.used.get(each.id)) else each.size_mb for each in sources)
+    used = (
+        use.used if (use := ledger.observed.used.get(each.id)) else each.size_mb for each in sources
+    )
     spec = ledger.service.pod(type_of(sources[0].pod))
     return replace(spec, replicated_volumes=wanted), int(sum(used))
 
@@ -389,7 +391,7 @@ def _copy_of(
 def _as_it_is(ledger: Ledger, volume: ReplicatedVolume, now: float) -> Left:
     """A snapshot has at most the work that its instance has finished by now."""
     pod = ledger.pods[volume.pod]
-    return Left(OLDER, now, {**pod.spared, **ledger.finished(pod)})
+    return Left(OLDER, now, {**pod.spared, **ledger.configs.finished(pod)})
 
 
 def _doubts(ledger: Ledger, volume: ReplicatedVolume, snapshot: str) -> str:
@@ -429,13 +431,17 @@ def _begin_on(
     new_id: Callable[[], str],
     now: float,
 ) -> None:
-    old = ledger.pods.get(name) or Pod(*ledger.instance(name), hook=CREATE)
+    old = ledger.pods.get(name) or Pod(*type_and_index(name), hook=CREATE)
     if old.reservation is not None:
         ledger.put_retired(Retired(new_id(), replace(old, replace_at=None), cause, now))
     known = ledger.replicated.volumes
     kept = [each for each in old.replicated if each in known and each not in given_up]
     if left is not None and any(known[each].used for each in kept):  # nothing prepares those again
-        done = None if left.done is None else {**old.spared, **ledger.finished(old), **left.done}
+        done = (
+            None
+            if left.done is None
+            else {**old.spared, **ledger.configs.finished(old), **left.done}
+        )
         left = replace(left, done=done, hook=left.hook if old.hook else None)
     is_known = old.deployed is not None or has_served(old)
     pod = Pod(

@@ -87,7 +87,7 @@ class StorageRunner:
             self._in_use.update(has_storages(pod, ledger.replicas).values())
         self._records.keep_storages(self._in_use)
         self._search = Search(ledger, self._in_use, classes_of(ledger.service.name, classes))
-        self._changes = ledger.follow() if self._in_use else {}
+        self._changes = ledger.changes.follow() if self._in_use else {}
         self._attaches = FailedAttaches(ledger, out, new_id) if self._in_use else None
         self._framework_id = ledger.framework_id
         self._asked: dict[str, _Asked] = {}
@@ -223,7 +223,7 @@ class StorageRunner:
     def _wake(self) -> None:
         self._all_at = 0.0
         for name in sorted(self.waiting):
-            self._ledger.look_again(name)
+            self._ledger.changes.look_again(name)
         self.waiting.clear()
 
     def _inspected(self, asked: _Asked, event: StorageAnswered, now: float) -> None:

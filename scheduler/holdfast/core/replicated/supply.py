@@ -24,6 +24,7 @@ from holdfast.core.replicated.lost_restores import (
     was_being_filled,
     why_undecided,
 )
+from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
@@ -136,7 +137,7 @@ def has_lost_storage(ledger: Ledger, wanted: Requirement) -> bool:
     has_all = all(volume_at(ledger, wanted.name, v.path) for v in wanted.spec.replicated_volumes)
     if has_all and why_unusable(ledger.replicas, ledger.pods.get(wanted.name)) is None:
         return False
-    ledger.look_again(wanted.name)
+    ledger.changes.look_again(wanted.name)
     return True
 
 
@@ -324,7 +325,7 @@ def _give_up(ledger: Ledger, volume: ReplicatedVolume, now: float) -> None:
 
 
 def _pod(ledger: Ledger, name: str) -> Pod:
-    return ledger.pods.get(name) or Pod(*ledger.instance(name), hook=CREATE)
+    return ledger.pods.get(name) or Pod(*type_and_index(name), hook=CREATE)
 
 
 def _found_later(

@@ -68,7 +68,7 @@ class EndpointLeaders:
 
     def follow(self) -> None:
         """Follow the changes of the ledger. Repeat that after its `begin_anew`."""
-        left, self._changes = self._changes, self._ledger.follow()
+        left, self._changes = self._changes, self._ledger.changes.follow()
         self._changes.clear()
         self._changes.update(left)
 

@@ -60,7 +60,7 @@ class PendingKills:
 
     def __init__(self, ledger: Ledger, killer: TaskKiller) -> None:
         self._ledger, self._killer = ledger, killer
-        self._changes = ledger.follow()
+        self._changes = ledger.changes.follow()
         self._changes.update(dict.fromkeys(left.pod for left in ledger.retired.values()))
         self._due: dict[str, None] = {}
         self._alarms = Alarms()

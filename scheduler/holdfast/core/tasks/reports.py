@@ -29,7 +29,7 @@ from holdfast_executor.contract.volume_use import VolumeState
 
 def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None:
     """Remember the measurements of those volumes that pod instances have."""
-    known = ledger.evidence.volumes
+    known = ledger.observed.evidence.volumes
     for id_ in {*report.volumes, *report.states}:
         owner = ledger.index.volumes.get(id_)
         use, state = report.volumes.get(id_), report.states.get(id_)
@@ -40,10 +40,12 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
                 note_policy(ledger, replicated.pod, replicated, state, now)
             size_mb = replicated.size_mb
             known = known.set(id_, measured_after(known.get(id_), size_mb, use, state, now))
-            ledger.used = ledger.used if use is None else ledger.used.set(id_, use)
+            ledger.observed.used = (
+                ledger.observed.used if use is None else ledger.observed.used.set(id_, use)
+            )
         if owner is None:
             continue
-        ledger.reported(owner)
+        ledger.changes.reported(owner)
         held = ledger.pods[owner].reservation
         volume = next(each for each in (held.volumes if held else ()) if each.id == id_)
         if state is not None:
@@ -51,8 +53,8 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
             volume = note_policy(ledger, owner, volume, state, now)
         known = known.set(id_, measured_after(known.get(id_), volume.size_mb, use, state, now))
         if use is not None and volume.vanished is None:
-            ledger.used = ledger.used.set(id_, use)
-    ledger.evidence = replace(ledger.evidence, volumes=known)
+            ledger.observed.used = ledger.observed.used.set(id_, use)
+    ledger.observed.evidence = replace(ledger.observed.evidence, volumes=known)
 
 
 def _is_of_former_executor(pod: Pod | None, id_: str, state: VolumeState | None) -> bool:
@@ -64,17 +66,17 @@ def _is_of_former_executor(pod: Pod | None, id_: str, state: VolumeState | None)
 
 def note_checks(ledger: Ledger, tasks: Mapping[str, Mapping[str, CheckState]], now: float) -> None:
     """Remember the state of the checks of those tasks that pod instances run."""
-    evidence = ledger.evidence
+    evidence = ledger.observed.evidence
     for id_, states in tasks.items():
         found = _find(ledger, id_)
         if found is None or found[1].dead or not states:
             continue
-        ledger.reported(found[0].name)
+        ledger.changes.reported(found[0].name)
         short = {kind: each._replace(output=each.output[:LONGEST]) for kind, each in states.items()}
         evidence = evidence.with_failing(id_, failing_by(evidence.failing.get(id_, {}), short, now))
         evidence = evidence.with_warned(id_, warned_by(evidence.warned.get(id_), states, now))
         evidence = replace(evidence, checked=evidence.checked.set(id_, checked_by(states, now)))
-    ledger.evidence = evidence
+    ledger.observed.evidence = evidence
 
 
 def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
@@ -83,14 +85,14 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     Those of earlier releases never do. And Mesos repeats the last results to a new scheduler.
     Only a status tells that a health check has passed.
     """
-    id_, evidence = status.task_id, ledger.evidence
+    id_, evidence = status.task_id, ledger.observed.evidence
     found = _find(ledger, id_)
     if found is not None and (status.signs.encrypted or status.signs.encryption_volume):
         note_encryption(ledger, found[0], status.signs, now)
     if found is not None:
-        ledger.reported(found[0].name)
+        ledger.changes.reported(found[0].name)
     if found is None or found[1].dead:
-        ledger.evidence = evidence.without_task(id_)
+        ledger.observed.evidence = evidence.without_task(id_)
         return
     if status.state is not TaskState.RUNNING:
         return
@@ -98,10 +100,14 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     of_the_past = status.source == "SOURCE_MASTER"
     if task.ready and id_ not in evidence.ready:
         since = task.since if of_the_past else now
-        evidence = ledger.evidence = replace(evidence, ready=evidence.ready.set(id_, since))
+        evidence = ledger.observed.evidence = replace(
+            evidence, ready=evidence.ready.set(id_, since)
+        )
     if health_check_of(ledger, pod, task) is not None:
         health = health_after(evidence.health.get(id_), status.healthy)
-        evidence = ledger.evidence = replace(evidence, health=evidence.health.set(id_, health))
+        evidence = ledger.observed.evidence = replace(
+            evidence, health=evidence.health.set(id_, health)
+        )
     if id_ in evidence.checked:
         return
     results = {} if status.healthy is None else {HEALTH: (status.healthy, HEALTH_CHECKED)}
@@ -114,7 +120,7 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
         after = failing_after(failing.pop(kind, None), passed, output, now, of_the_past)
         if after is not None:
             failing[kind] = after
-    ledger.evidence = evidence.with_failing(id_, failing)
+    ledger.observed.evidence = evidence.with_failing(id_, failing)
 
 
 def _find(ledger: Ledger, task_id: str) -> tuple[Pod, Task] | None:

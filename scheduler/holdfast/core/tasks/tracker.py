@@ -16,7 +16,7 @@ from holdfast.core.instances.homes import addresses, home_of, restored_words
 from holdfast.core.instances.pod_plans import has_taken_over
 from holdfast.core.outbox import Outbox
 from holdfast.core.pacing import SLICE, take
-from holdfast.core.records.contents import doubt_copies
+from holdfast.core.records.contents import doubt_copies, doubt_peers
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
@@ -85,7 +85,7 @@ class TaskTracker:
         self._connected = True
         self._reconciler.subscribed()
         self._begin_round(now)
-        self._ledger.unrecorded.subscribed(now)
+        self._ledger.observed.unrecorded.subscribed(now)
 
     def _correct_times(self, names: Iterable[str], now: float) -> None:
         for pod in filter(None, map(self._ledger.pods.get, names)):
@@ -126,7 +126,7 @@ class TaskTracker:
         if status.uuid and status.agent_id:
             self._out.send(Acknowledge(status.task_id, status.agent_id, status.uuid))
         owner = self._ledger.owner_of(status.task_id)
-        if self._ledger.doubted:
+        if self._ledger.observed.doubted:
             note_current(self._ledger, status)
         if status.task_id in self._ledger.index.transfers:
             self._of_transfer(status, now)
@@ -166,7 +166,7 @@ class TaskTracker:
         return self._pending.has_more or self._reconciler.unfinished or self._silent.has_more
 
     def _begin_round(self, now: float) -> None:
-        self._unlisted, self._listed = self._ledger.pod_names(), []
+        self._unlisted, self._listed = self._ledger.changes.pod_names(), []
         self._reconciler.prepare()
         if len(self._unlisted) <= MOST_LISTED:
             self._list_tasks(now)
@@ -185,7 +185,7 @@ class TaskTracker:
 
         Many get the time to answer the first question, or the master would tell of each twice.
         """
-        unrecorded = self._ledger.unrecorded
+        unrecorded = self._ledger.observed.unrecorded
         last = (self._ledger.roll_call,) if unrecorded.asks else ()
         tasks = (*listed, *other_unsettled_tasks(self._ledger), *unrecorded.tasks, *last)
         are_many = len(tasks) > SLICE
@@ -197,7 +197,7 @@ class TaskTracker:
     def _agent_of(self, task_id: str) -> str | None:
         if task_id == self._ledger.roll_call:
             return NOWHERE
-        return self._ledger.agent_of(task_id) or self._ledger.unrecorded.tasks.get(task_id)
+        return self._ledger.agent_of(task_id) or self._ledger.observed.unrecorded.tasks.get(task_id)
 
     def fetch_failed(self, event: FetchErrorRead) -> None:
         """Take in why a launch failed before its task began; it may have another id by now."""
@@ -241,7 +241,7 @@ class TaskTracker:
         ledger = self._ledger
         given_up = status.task_id in ledger.given_up or ledger.uninstalling is not None
         if not given_up or not runs(status):
-            self._out.send(*ledger.unrecorded.heard(status, now))
+            self._out.send(*ledger.observed.unrecorded.heard(status, now))
             if runs(status) and status.source == "SOURCE_MASTER":  # agents may repeat old news
                 self._missed_launch(status.task_id)
                 note_missed_receiver(ledger, status)
@@ -274,9 +274,9 @@ class TaskTracker:
             return
         if ended_unnoticed(status):
             doubt_copies(ledger, old.name)
-            ledger.doubt_peers(old.type)
+            doubt_peers(ledger, old.type)
         reached = task.reached
-        if reached and new.deployed != reached and ledger.is_deployed(new, reached):
+        if reached and new.deployed != reached and ledger.configs.is_deployed(new, reached):
             new = replace(new, deployed=reached)
         # One replaced before it was ever deployed is made anew by the deploy plan, and by no other.
         taken_over = new.replaced is not None and has_taken_over(
@@ -290,7 +290,7 @@ class TaskTracker:
             log(f"{name} will be restarted, because {new.name} has moved")
         if taken_over and old.home is not None and (here := home_of(new)) is not None:
             moved = addresses(old.home) != addresses(here)
-            result = ledger.restores.results.get(new.name)
+            result = ledger.observed.restores.results.get(new.name)
             if moved or not (result and result.caveats):  # else the warning is the last word
                 log(restored_words(new.name, old.home, here), warning=moved)
         if taken_over:
@@ -333,7 +333,7 @@ class SilentTasks:
     def __init__(self, ledger: Ledger, readiness: Readiness) -> None:
         self._ledger = ledger
         self._readiness = readiness
-        self._changes = ledger.follow()
+        self._changes = ledger.changes.follow()
         self._heap: list[tuple[float, str]] = []
         self._set: dict[str, float] = {}
 

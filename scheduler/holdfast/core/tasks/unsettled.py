@@ -66,7 +66,7 @@ def _unsettled(ledger: Ledger, pod: Pod) -> list[str]:
     if known or not pod.tasks or pod.reservation is None:
         return known
     goals = {task.name: task.goal for task in ledger.spec_of(pod).tasks}
-    more = not all(ledger.reached(pod, ledger.target_id).values())
+    more = not all(ledger.configs.reached(pod, ledger.target_id).values())
     return [
         task.id
         for task in pod.tasks

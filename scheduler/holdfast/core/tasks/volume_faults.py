@@ -39,6 +39,6 @@ def store_volume(ledger: Ledger, name: str, volume: Volume) -> Volume:
     assert pod.reservation is not None
     volumes = tuple(volume if each.id == volume.id else each for each in pod.reservation.volumes)
     ledger.put_pod(replace(pod, reservation=replace(pod.reservation, volumes=volumes)))
-    if volume.vanished is not None and volume.id in ledger.used:
-        ledger.used = ledger.used.delete(volume.id)
+    if volume.vanished is not None and volume.id in ledger.observed.used:
+        ledger.observed.used = ledger.observed.used.delete(volume.id)
     return volume

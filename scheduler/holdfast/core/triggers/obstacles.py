@@ -36,7 +36,7 @@ def obstacle(ledger: Ledger, plan: PlanSpec, trigger: Trigger, down: Collection[
         return f"{leaving.name} is being decommissioned"
     if (triggers := plan.triggers) and triggers.after_growth and (task := _handing_over(ledger)):
         return f"{task} must end first, which a cancelled decommission has started"
-    if restored := min(ledger.restores.under_way, default=""):
+    if restored := min(ledger.index.restoring, default=""):
         return f"{restored} is being restored"
     name = next(absent(ledger, plan, down), "") if trigger is not Trigger.CHANGE else ""
     return name and f"{name} is not ready"

@@ -41,7 +41,7 @@ class TriggerRunner:
         self._ledger = ledger
         self._plans = [_Plan(ledger, out, gate, is_complete, plan) for plan in plans]
         follows = any(each.triggers.after_change for each in self._plans)
-        self._changes = ledger.follow() if follows else {}
+        self._changes = ledger.changes.follow() if follows else {}
         self._data: tuple[str, ...] | None = None
         self._begun = False
 
@@ -78,12 +78,12 @@ class TriggerRunner:
         if not self._plans:
             return False
         ledger = self._ledger
-        before, pods = (dict(ledger.orders), dict(ledger.holds)), ledger.snapshot()
+        before, pods = (dict(ledger.orders), dict(ledger.holds)), ledger.index.snapshot
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
         ledger.hold(DECOMMISSION, growth_at_work(ledger) or None)
-        return before != (ledger.orders, ledger.holds) or pods is not ledger.snapshot()
+        return before != (ledger.orders, ledger.holds) or pods is not ledger.index.snapshot
 
 
 class _Plan:

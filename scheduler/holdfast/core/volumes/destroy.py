@@ -30,8 +30,8 @@ def destroy_volume(
         )
     for name, move in ledger.moves.items():
         if move.target is not None and any(v.id == volume_id for v in move.target.volumes):
-            if name in ledger.doubted and not move.copies and owner is None:
-                del ledger.doubted[name]
+            if name in ledger.observed.doubted and not move.copies and owner is None:
+                del ledger.observed.doubted[name]
                 ids = ", ".join(volume.id for volume in move.target.volumes)
                 return f"the half copy of {name}, volume {ids}, will be destroyed"
             raise Conflict(

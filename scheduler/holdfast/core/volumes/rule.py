@@ -75,7 +75,7 @@ class GrowthRules:
                 rule = self._rules.get((type_of(name), volume.path))
                 if pod is None or rule is None or pod.restart:
                     continue
-                use = self._ledger.used.get(volume.id)
+                use = self._ledger.observed.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)
                 if use is not None and pod.replicated:
                     used = max(used, self._taken(name, volume, use, now))

@@ -105,7 +105,7 @@ class Shrinking:
 
 def _does_not_fit(ledger: Ledger, volume: Volume, size_mb: int) -> str | None:
     """Return why the volume cannot become that small; None if its data fits well."""
-    use = ledger.used.get(volume.id)
+    use = ledger.observed.used.get(volume.id)
     if use is None:
         return "was not measured yet: that takes up to a minute once its instance runs"
     if use.used > FITS * size_mb:

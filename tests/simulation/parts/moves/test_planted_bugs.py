@@ -92,7 +92,7 @@ def ignores_the_doubt(patch):
 
     def load_moves(ledger, stored):
         loads(ledger, stored)
-        ledger.doubted.clear()
+        ledger.observed.doubted.clear()
 
     patch.setattr(Ledger, "load_moves", load_moves)
 

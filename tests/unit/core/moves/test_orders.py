@@ -10,7 +10,7 @@ from tests.unit.core.moves.test_targets import deployed
 
 def leave_free(world, megabytes):
     ledger, (volume,) = world.core.ledger, world.pod("db-0").reservation.volumes
-    ledger.used = ledger.used.set(volume.id, VolumeUse(50.0, 100.0, megabytes))
+    ledger.observed.used = ledger.observed.used.set(volume.id, VolumeUse(50.0, 100.0, megabytes))
 
 
 def test_a_full_source_is_neither_copied_nor_stopped_until_it_has_room():

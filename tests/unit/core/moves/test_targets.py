@@ -142,7 +142,7 @@ def test_a_retired_source_shows_what_was_copied_and_not_an_earlier_count():
     (volume,) = world.volumes("db-0")
     world.step(VolumesMeasured({volume.id: VolumeUse(0, 1000, 500)}))
     moved(world)
-    assert world.core.ledger.used[volume.id].used == PROOF.size / 1024**2
+    assert world.core.ledger.observed.used[volume.id].used == PROOF.size / 1024**2
 
 
 def test_a_target_with_other_files_is_kept_and_says_so():

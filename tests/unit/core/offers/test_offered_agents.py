@@ -27,6 +27,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import Offer
+from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import Constraint, Operator, PodSpec, PortSpec, ServiceSpec
 from tests.sampling import examples
 from tests.unit.core.made_up_offers import offer, service
@@ -94,7 +95,7 @@ class Services:
         self.ledger.put_pod(replace(pod, reservation=None, tasks=()))
 
     def _wanted(self, name: str) -> Requirement:
-        pod_type, index = self.ledger.instance(name)
+        pod_type, index = type_and_index(name)
         spec: PodSpec = self.ledger.service.pod(pod_type)
         return Requirement(name, spec, index, self.ledger.target_id, ("node",))
 

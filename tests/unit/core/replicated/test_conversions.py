@@ -99,8 +99,10 @@ def test_an_encrypted_volume_gets_inodes_for_all_files_or_the_command_says_that_
     world.settle()
     ledger, pod = world.core.ledger, world.pod("node-0")
     measured = Measured(inodes=900_000, inodes_free=200_000)
-    ledger.evidence = replace(ledger.evidence, volumes=Map({pod.replicated[0]: measured}))
-    (warning,) = shortfalls(ledger, "node-0")
+    ledger.observed.evidence = replace(
+        ledger.observed.evidence, volumes=Map({pod.replicated[0]: measured})
+    )
+    (warning,) = shortfalls(ledger, ledger.observed.evidence, "node-0")
     assert "has inodes for only" in warning
     assert "inodes" not in order(world, "fast")
     conversion.prepare(ledger, ledger.moves["node-0"], pod, lambda: "new", world.now)
@@ -112,7 +114,9 @@ def test_a_conversion_says_that_the_new_volume_is_smaller():
     held = world.pod("node-0").reservation
     larger = replace(held, volumes=(replace(held.volumes[0], size_mb=9000),))
     world.core.ledger.put_pod(replace(world.pod("node-0"), reservation=larger))
-    assert not list(shortfalls(world.core.ledger, "node-0"))  # a replacement inherits the size
+    assert not list(
+        shortfalls(world.core.ledger, world.core.ledger.observed.evidence, "node-0")
+    )  # a replacement inherits the size
     assert "may be SMALLER: the present one has 9000 MB" in order(world, "fast")
 
 

@@ -204,4 +204,4 @@ def test_no_restart_begins_while_a_write_of_the_present_executor_hangs(world):
     present = mounted_epochs(world.pod("node-0").executor)[id_]
     world.step(VolumesMeasured({}, {id_: VolumeState(epoch=present)}))
     world.step(VolumesMeasured({}, {id_: VolumeState(epoch=epoch, hangs_for=99.0)}))
-    assert world.core.ledger.evidence.volumes[id_].hangs is None
+    assert world.core.ledger.observed.evidence.volumes[id_].hangs is None

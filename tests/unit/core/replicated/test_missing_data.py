@@ -102,6 +102,6 @@ def test_the_rule_goes_by_what_is_left_of_a_small_volume(free, grows):
     volume = replace(spec.pods[0].replicated_volumes[0], grow=GrowthRule(2000, above=90))
     world = deployed(replace(spec, pods=(replace(spec.pods[0], replicated_volumes=(volume,)),)))
     ledger, (id_, _) = world.core.ledger, own(world)
-    ledger.used = ledger.used.set(id_, VolumeUse(448 - free, 448, free))
+    ledger.observed.used = ledger.observed.used.set(id_, VolumeUse(448 - free, 448, free))
     world.step(after=60)
     assert (ledger.ordered_size(POD, "data") > 512) == grows

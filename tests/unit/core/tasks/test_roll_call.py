@@ -28,7 +28,7 @@ def test_a_roll_call_counts_only_after_a_question_for_all_that_has_arrived(servi
         assert world.host(f"s{number}") == 200
     ledgers = world.scheduler._services.ledgers.values()
     for ledger in ledgers:
-        ledger.unrecorded = Unrecorded(begun=True)
+        ledger.observed.unrecorded = Unrecorded(begun=True)
 
     def step(*events, after=0.0):
         effects = Process.step(world, *events, after=after)
@@ -40,26 +40,26 @@ def test_a_roll_call_counts_only_after_a_question_for_all_that_has_arrived(servi
     assert FOR_ALL in first
     later = step(ev.CallFailed(FOR_ALL, "HTTP 503", sent=False), *answers(first))
     step(*answers(later))
-    assert all(ledger.unrecorded.asks for ledger in ledgers)
+    assert all(ledger.observed.unrecorded.asks for ledger in ledgers)
     again = step(ev.Tick(), after=1.5)
     questions = [effect for effect in (*later, *again) if isinstance(effect, ef.Reconcile)]
     counting = next(n for n, each in enumerate(questions) if "__1__roll-call" in str(each))
     assert FOR_ALL in questions[:counting]
     step(*answers(again))
-    assert not any(ledger.unrecorded.asks for ledger in ledgers)
+    assert not any(ledger.observed.unrecorded.asks for ledger in ledgers)
 
 
 def test_the_roll_call_of_a_broken_subscription_does_not_count():
     world = MultiWorld()
     assert world.host("db") == 200
     (ledger,) = world.scheduler._services.ledgers.values()
-    ledger.unrecorded = Unrecorded(begun=True)
+    ledger.observed.unrecorded = Unrecorded(begun=True)
     first = Process.step(world, ev.Subscribed("framework", MASTER))
     second = Process.step(world, ev.Disconnected("cut"), ev.Subscribed("framework", MASTER))
     Process.step(world, *answers(first))
-    assert ledger.unrecorded.asks
+    assert ledger.observed.unrecorded.asks
     Process.step(world, *answers(second))
-    assert not ledger.unrecorded.asks
+    assert not ledger.observed.unrecorded.asks
 
 
 def test_services_that_list_their_tasks_in_several_steps_ask_for_all_once(monkeypatch):

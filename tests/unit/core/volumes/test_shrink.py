@@ -86,7 +86,9 @@ def test_it_is_refused_unless_the_data_surely_fits() -> None:
     assert shrink(world, "db-0", 50) == 409
     assert "at least 56 MB" in world.answer
     assert shrink(world, "db-0", 100) == 409
-    world.core.ledger.used = world.core.ledger.used.delete(world.volumes("db-0")[0].id)
+    world.core.ledger.observed.used = world.core.ledger.observed.used.delete(
+        world.volumes("db-0")[0].id
+    )
     assert shrink(world, "db-0", 80) == 409
     assert "not measured yet" in world.answer
 
@@ -129,7 +131,7 @@ def test_cancelling_the_growth_of_one_volume_leaves_the_restart_that_shrinks_ano
     world.start(two_volumes(40))
     world.settle(after=30)
     ledger = world.core.ledger
-    ledger.used = {volume.id: VolumeUse(1, 9e3, 5e3) for volume in world.volumes("db-0")}
+    ledger.observed.used = {volume.id: VolumeUse(1, 9e3, 5e3) for volume in world.volumes("db-0")}
     grow_volumes(ledger, "db-0", "data", 250, world.now)
     shrink_volumes(ledger, "db-0", "log", 50, world.now)
     grow_volumes(ledger, "db-0", "data", 100, world.now)
