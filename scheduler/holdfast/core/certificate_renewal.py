@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.errors import Conflict
+from holdfast.core.instances.activity import OF_PEERS, Activity, announce, obstacle
 from holdfast.core.instances.replace import restart_pod
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.outbox import Outbox
@@ -24,6 +25,7 @@ LOOK_SECONDS = 5.0
 GAIN_SECONDS = 86400.0
 """A new certificate that ends no later than that after the former is not worth a restart."""
 
+DUE = "{it} is about to be restarted for a new certificate"
 RENEWED = Cause(CauseCode.NEW_CERTIFICATE, "restarted for a new certificate")
 
 
@@ -37,6 +39,7 @@ class CertificateRenewal:
         self._before = before
         self._next = 0.0
         self._awaits_echo = False
+        announce(ledger, Activity.RENEWAL, {})
 
     def step(self, now: float) -> None:
         """Have one instance restarted, if one is due and may be."""
@@ -49,8 +52,9 @@ class CertificateRenewal:
         leaders = self._gate.leaders
         is_deployed = ledger.deployed == ledger.target_id
         reasons = self._reasons(signer, self._before, now) if is_deployed else {}
-        leaders.successors.renewing = reasons
-        names = [n for n in reasons if _steady(ledger.pods[n]) and not ledger.paused.get(n)]
+        announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, DUE))
+        free = (n for n in reasons if not obstacle(ledger, Activity.RENEWAL, n, but=OF_PEERS))
+        names = [name for name in free if _is_up(ledger.pods[name])]
         for name in sorted(names, key=lambda name: leaders.known.weights.get(name, 0)):
             pod, why = ledger.pods[name], reasons[name]
             tasks = [task.name for task in pod.tasks]
@@ -145,6 +149,6 @@ _STEPS = {
 }
 
 
-def _steady(pod: Pod) -> bool:
-    """Each task runs or has reached its goal, and nobody is ending one."""
+def _is_up(pod: Pod) -> bool:
+    """Return whether each task is ready, or has reached its goal."""
     return all(task.running or (task.dead and task.reached) for task in pod.tasks)

@@ -24,6 +24,7 @@ from holdfast.core.effects import (
     Write,
     launched_tasks,
 )
+from holdfast.core.instances.activity import Activity
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
@@ -80,8 +81,6 @@ class Core:
         if former._session.subscribed_at is not None:
             self._parts.reconciler.take_over(former._parts.reconciler)
         self._parts.gate.leaders.switchovers.take_over(former._parts.gate.leaders.switchovers)
-        self._parts.gate.drilled = former._parts.gate.drilled
-        self._parts.gate.drill_pauses_growth = former._parts.gate.drill_pauses_growth
         self._parts.gate.overdue.take_over(former._parts.gate.overdue)
         self._parts.tasks.take_over(former._parts.tasks)
         self._inherited = former._viewed
@@ -150,7 +149,7 @@ class Core:
             or self._session.reconciling
             or self._deferred
             or parts.gate.down.names
-            or parts.gate.drilled
+            or ledger.announced.get(Activity.DRILL.name)
             or parts.demand.instances_wait
             or parts.failed_calls.open
             or parts.uninstall.begun
@@ -439,7 +438,9 @@ class Core:
         parts.gate.leaders.step(parts.gate.reconciled, now)
         if session.connected:
             parts.renewal.step(now)
-            if not parts.gate.drill_pauses_growth:  # it may have filled a volume
+            if not any(
+                self.ledger.announced.get(e.name) for e in (Activity.DRILL, Activity.FILLED)
+            ):
                 parts.growth.step(now)
         give_way_to_restores(self.ledger, now)
         if parts.storage.prepare(now):

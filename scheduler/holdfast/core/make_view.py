@@ -83,6 +83,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         home_region=session.home_region,
         replicas=ledger.replicas,
         switchovers=ledger.switchovers,
+        announced=ledger.announced,
         policy_in_force=ledger.policy,
         policy_changed=ledger.observed.policy_changed,
     )

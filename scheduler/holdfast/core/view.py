@@ -199,6 +199,12 @@ class View:
     drill_site: DrillSite = NO_SITE
     drill_wait: str = ""
     """Why a drill that is due by the schedule does not begin."""
+    announced: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """With this, `activities` of `instances/activity.py` reads a view as it reads the ledger."""
+
+    @property
+    def cordons(self) -> Mapping[str, Cordon]:
+        return self.upkeep.cordons
 
     @property
     def drill(self) -> DrillRun | None:

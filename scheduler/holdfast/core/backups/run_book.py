@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from holdfast.core.backups import limits
 from holdfast.core.backups.guardrails import forbidden_backup, forbidden_restore
+from holdfast.core.instances.activity import OF_PEERS, REFUSE, WAIT, Activity, obstacle
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.backups_in_use import may_remove, removes
@@ -109,8 +110,8 @@ class RunBook:
     def why_down(self, name: str) -> str:
         """Return why the instance has nothing to back up, or cannot; "" if it serves."""
         ledger, pod = self.ledger, self.ledger.pods.get(name)
-        if pod is not None and pod.replaced is not None:
-            return "it is being restored" if pod.source else "it is being replaced"
+        if why := obstacle(ledger, Activity.BACKUP, name, REFUSE, but=[Activity.PAUSE]):
+            return why
         if pod is None or not pod.tasks or is_down(ledger, pod):
             return "it does not serve"
         if self.task in ledger.paused.get(name, ()):
@@ -148,9 +149,9 @@ class RunBook:
             return Obstacle(ResultCode.DOWN, why)
         if (task := ledger.pods[name].task(self.task)) is not None and not task.dead:
             return Obstacle(ResultCode.BUSY, f"its last {self.task} was killed, and has not ended")
-        for job in ledger.pods[name].tasks if self.stops else ():
-            if job.live and not job.paused and self.pod.ends(job.name):
-                return Obstacle(ResultCode.BUSY, f"a stop would break off its task {job.name}")
+        for asker in (Activity.BACKUP, Activity.BACKUP_STOP) if self.stops else (Activity.BACKUP,):
+            if why := obstacle(ledger, asker, name, WAIT, but=OF_PEERS):
+                return Obstacle(ResultCode.BUSY, why)
         if now < known.rests_until and not self.is_asked_for(name, run):
             left = duration(known.rests_until - now)
             return Obstacle(ResultCode.BUSY, f"the schedule does not stop it again for {left}")

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from holdfast.core import orders as od
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.effects import Effect, Reply
+from holdfast.core.instances.activity import EVERY, Activity, announce
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
@@ -42,13 +43,15 @@ class ForDrills:
         for name in names:
             self._gate.checks.done(name)
 
-    def hold(self, names: frozenset[str], pauses_growth: bool) -> None:
+    def hold(self, names: frozenset[str], has_filled: bool) -> None:
         """Keep other instances from being stopped on purpose while a drill has taken these."""
-        self._gate.drilled = names
-        self._gate.drill_pauses_growth = pauses_growth or bool(names)
-        if not names:
-            for name in self._ledger.instance_names():
-                self._ledger.changes.look_again(name)
+        taken = (
+            f"a drill has taken {', '.join(sorted(names))}, until `holdfast drill stop` or its end"
+        )
+        others = {EVERY: taken, **dict.fromkeys(names, "")} if names else {}
+        announce(self._ledger, Activity.DRILL, others)
+        filled = {EVERY: "a drill may have filled a volume"} if has_filled or names else {}
+        announce(self._ledger, Activity.FILLED, filled)
 
     def order(self, command: od.Command, now: float) -> Reply | None:
         """Carry out a command. Return None while somebody is asked first."""

@@ -22,14 +22,7 @@ from holdfast.core.commands.state import confirm_records, store_file
 from holdfast.core.commands.triggers import command_triggered
 from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
 from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
-from holdfast.core.disruption.gate import (
-    CAN_START,
-    FORCE_SKIPS,
-    Action,
-    Gate,
-    Rule,
-    StopRequest,
-)
+from holdfast.core.disruption.gate import CAN_START, FORCE_SKIPS, Action, Gate, Rule, StopRequest
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
@@ -74,7 +67,7 @@ DENIED = {
     " --force",
     Rule.READY: "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
     " instance first, or repeat the command with --force",
-    Rule.SWITCHOVER: "{name} was not stopped, because {why}. Repeat the command when that has"
+    Rule.ACTIVITY: "{name} was not stopped, because {why}. Repeat the command when that has"
     " ended, or now with --force",
     Rule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
     " changed. Repeat the command later, or now with --force",
@@ -415,7 +408,7 @@ class CommandHandler:
         change = ordered_change(self._ledger, command)
         stopped = stopped_by(self._ledger, change) if change.pause else ()
         if change.changed:
-            skip: Container[Rule] = (Rule.STORAGE,)  # what is resumed does not serve anyway
+            skip: Container[Rule] = (Rule.STORAGE, Rule.ACTIVITY)  # it does not serve anyway
             if isinstance(command, od.PausePod):
                 skip = FORCE_SKIPS if command.force else ()
             self._pass_gate(Action.PAUSE, name, now, skip=skip, tasks=stopped)

@@ -20,7 +20,7 @@ from holdfast.core.conditions.condition import (
     instance,
 )
 from holdfast.core.disruption.disruption_budget import wanted
-from holdfast.core.disruption.holds import Hold, holds
+from holdfast.core.instances.activity import KEEPING_DOWN, Activity, activities
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.records.causes import CauseCode, has_code
@@ -207,14 +207,15 @@ class _Instance:
         held = pod.reservation if pod else None
         is_away = self._is_down or name in view.starting
         serviced = name in view.upkeep.going and name not in view.link.silent
-        move = view.moves.get(name)
-        why = holds(pod, bool(view.paused.get(name)), view.upkeep.cordons, serviced, move)
-        if not why and decision is None:
+        why = {each.activity: each.about(name) for each in activities(view, name, KEEPING_DOWN)}
+        if not _backup_runs(view, name):
+            why.pop(Activity.BACKUP_STOP, None)
+        if not why and not serviced and decision is None:
             return None
         since = self._since()
         is_lost = decision is not None and decision.cause is FailureCause.UNREACHABLE
-        if Hold.PAUSED in why and not is_lost:
-            text, command = f"{name} is paused", f"holdfast pod resume {name}"
+        if Activity.PAUSE in why and not is_lost:
+            text, command = why[Activity.PAUSE], f"holdfast pod resume {name}"
             paused = (task.launched for task in (pod.tasks if pod else ()) if task.paused)
             since = min(since, *paused, view.at)
         elif decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
@@ -222,22 +223,21 @@ class _Instance:
             command = "holdfast maintenance show"
         elif pod is not None and any(t.uncertain or (is_lost and t.live) for t in pod.tasks):
             return None  # nobody has confirmed a stop
-        elif is_away and Hold.MOVE in why and move is not None:
-            step = "" if pod and pod.replicated else "the last pass of "
-            text = f"{name} is stopped for {step}its move to {move.target_host}"
-            command, since = "", move.since
-        elif is_away and Hold.CORDONED in why and pod and held:
+        elif is_away and Activity.MOVE_STOP in why:
+            text, command, since = why[Activity.MOVE_STOP], "", view.moves[name].since
+        elif is_away and Activity.MAINTENANCE in why and pod and held:
             how = "is being stopped" if pod.has_live_tasks else "is stopped"
             text = f"{name} {how} for the maintenance of {held.hostname}"
             command = f"holdfast maintenance end {held.hostname}"
             since = view.upkeep.cordons[held.hostname].at
-        elif is_away and Hold.SERVICED in why:
+        elif is_away and serviced:
             text, command = (
                 f"{name} is down while its agent is serviced",
                 "holdfast maintenance show",
             )
-        elif is_away and Hold.BACKUP in why and _backup_runs(view, name):
-            text, command = f"{name} is stopped for a backup", "holdfast backup runs"
+        elif is_away and why:
+            text = next(iter(why.values()))
+            command = "holdfast backup runs" if Activity.BACKUP_STOP in why else ""
         else:
             return None
         severity = WARNING if view.at - since >= STOPPED_SECONDS else INFO

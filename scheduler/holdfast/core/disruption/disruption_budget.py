@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from immutables import Map
 from sortedcontainers import SortedSet
 
-from holdfast.core.disruption.holds import holds
+from holdfast.core.instances.activity import KEEPING_DOWN, activities
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_and_index, type_of
@@ -100,9 +100,8 @@ class DownInstances:
             names.add(name)
         else:
             names.discard(name)
-        paused, cordons = name in self._ledger.paused, self._ledger.cordons
-        move = self._ledger.moves.get(name)
-        is_held = down and bool(holds(pod, paused, cordons, serviced, move))
+        by_mesos = down and (serviced or (pod is not None and pod.drained))
+        is_held = by_mesos or (down and bool(activities(self._ledger, name, KEEPING_DOWN)))
         released = name in self._held and not is_held
         (self._held.add if is_held else self._held.discard)(name)
         if down:

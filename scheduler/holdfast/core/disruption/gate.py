@@ -15,6 +15,7 @@ from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.disruption.unready import UnreadyInstances
+from holdfast.core.instances.activity import Activity, activities, obstacle
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.placement.guardrails import forbidden_anywhere
@@ -52,7 +53,7 @@ class Rule(Enum):
     ROOM = auto()  # its agent has what the next launch needs in addition
     REPOSITORY = auto()  # its agent has just reached the repository of the backup
     LAST = auto()  # if it leads, no follower is still to stop for the same reason
-    SWITCHOVER = auto()  # no instance of its type is handing the lead over
+    ACTIVITY = auto()  # nothing is under way that it must not meet, such as a switchover
     ROLE = auto()  # it is known who leads, or that has been unknown for long
     CHECK = auto()  # its disruption check says yes; comes late, because it sends a request
     ECHO = auto()  # the master has just proven that it keeps no news back
@@ -65,10 +66,10 @@ AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
 CAN_RESTART = (*CAN_START, Rule.STORAGE, Rule.ACTIVE)
 PLANNED = (Rule.SECRETS, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
-ORDERED = (Rule.SWITCHOVER, Rule.CHECK)
-GENTLY = (Rule.SWITCHOVER, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
+ORDERED = (Rule.ACTIVITY, Rule.CHECK)
+GENTLY = (Rule.ACTIVITY, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
 DRILLED = (*AT_ONCE, Rule.RECONCILED, *ORDERED, Rule.ECHO)
-OF_LEADERS = (Rule.LAST, Rule.SWITCHOVER, Rule.ROLE, Rule.HAND_OVER)
+OF_LEADERS = (Rule.LAST, Rule.ACTIVITY, Rule.ROLE, Rule.HAND_OVER)
 FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE, *AT_ONCE, *ORDERED})
 
 
@@ -94,7 +95,7 @@ class Action(Enum):
     UPDATE_OF_REPLACEMENT = Row(Kind.RESTART, Rule.SECRETS, Rule.ROOM)
     UNPLANNED_TASK = Row(Kind.RESTART, Rule.CHECK)
     DECOMMISSION_STEP = Row(Kind.DECOMMISSION, Rule.SECRETS, Rule.CHECK)
-    DECOMMISSION = Row(Kind.DECOMMISSION, Rule.CHECK)
+    DECOMMISSION = Row(Kind.DECOMMISSION, *ORDERED)
     # Maintenance of a host: by `maintenance start`, and by Mesos' schedule.
     CORDON = Row(Kind.MAINTENANCE, Rule.LAST, Rule.STOPPABLE, *IN_TURN, *GENTLY)
     INVERSE_OFFER = Row(Kind.MAINTENANCE, Rule.STOPPABLE, *AT_ONCE, *GENTLY, urgent=True)
@@ -120,6 +121,26 @@ class Action(Enum):
     FAILOVER = Row(Kind.RESTART, *ANEW, Rule.STORAGE)
 
 
+_ACTIVITIES = {
+    Action.UPDATE: Activity.UPDATE,
+    Action.PLAN: Activity.PLAN_STOP,
+    Action.BACKUP: Activity.BACKUP_STOP,
+    Action.PENDING_RESTART: Activity.OWED_RESTART,
+    Action.DECOMMISSION: Activity.DECOMMISSION,
+    Action.CORDON: Activity.MAINTENANCE,
+    Action.INVERSE_OFFER: Activity.MAINTENANCE,
+    Action.MOVE: Activity.MOVE,
+    Action.RENEW_CERTIFICATE: Activity.RENEWAL,
+    Action.RESTART: Activity.RESTART,
+    Action.PAUSE: Activity.PAUSE,
+    Action.REPLACE: Activity.REPLACE,
+    Action.RESTORE: Activity.RESTORE,
+    Action.DRILL: Activity.DRILL,
+    Action.DRILL_REPLACE: Activity.DRILL,
+}
+"""As which operation each action asks under `Rule.ACTIVITY`."""
+
+
 @dataclass(slots=True)
 class StopRequest:
     """These `tasks` of the instance are to stop, for that `reason`."""
@@ -133,6 +154,7 @@ class StopRequest:
     together: Collection[str] = ()  # all instances that stop with it, itself included
     besides: Collection[str] | None = None  # also down then; by default those on serviced agents
     ahead: Collection[str] = ()  # those of its type that are to stop for the same reason
+    activity: Activity | None = None  # the operation that asks, if it is not that of the action
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,9 +196,6 @@ class Gate:
         """Whether the `news` was complete when the plans last took changes in."""
         self.shortage = Shortage()
         self.deactivated: Mapping[str, float] = {}
-        self.drilled: frozenset[str] = frozenset()
-        """The instances that the fault of a drill has taken. Their tasks may still look well."""
-        self.drill_pauses_growth = False
 
     def denial(self, request: StopRequest, now: float) -> Denial | None:
         """Return why the instance must not stop. After None, stop it and call `checks.done`."""
@@ -219,7 +238,9 @@ class Gate:
         ledger, pod, then, row = self._ledger, request.pod, request.then, request.action.value
         config_id = then.config_id if then else ledger.target_id
         match rule:
-            case Rule.LAST | Rule.SWITCHOVER | Rule.ROLE | Rule.HAND_OVER:
+            case Rule.ACTIVITY:
+                return self._under_way(request)
+            case Rule.LAST | Rule.ROLE | Rule.HAND_OVER:
                 applies = self.leaders.known.roles and not self.down.fails(pod.name)
                 return self._of_leaders(rule, request, now) if applies else None
             case Rule.SECRETS if then:
@@ -231,9 +252,8 @@ class Gate:
                 return None
             case Rule.QUEUE | Rule.RECONCILED | Rule.UPDATE if self.down.fails(pod.name):
                 return None  # stopping what is down already costs nothing
-            case Rule.BUDGET | Rule.QUEUE if self._spares_drill(pod):
-                taken = ", ".join(sorted(self.drilled))
-                return f"a drill has taken {taken}, until `holdfast drill stop` or its end"
+            case Rule.BUDGET | Rule.QUEUE if self._spares_drill(pod) and self._under_way(request):
+                return self._under_way(request)
             case Rule.REACHABLE:
                 writers = unreachable_writers(ledger, pod.name)
                 return what_to_do(ledger, pod.name, writers) if writers else None
@@ -291,7 +311,17 @@ class Gate:
 
     def _spares_drill(self, pod: Pod) -> bool:
         """Return whether an instance that serves has to stay, because a drill has taken another."""
-        return bool(self.drilled) and pod.name not in self.drilled and not self.down.fails(pod.name)
+        spared = self._ledger.announced and activities(self._ledger, pod.name, [Activity.DRILL])
+        return bool(spared) and not self.down.fails(pod.name)
+
+    def _under_way(self, request: StopRequest) -> str:
+        pod, ignored = request.pod, [Activity.JOB]
+        if not self._spares_drill(pod):
+            ignored.append(Activity.DRILL)
+        if not request.tasks or not self.leaders.known.roles or self.down.fails(pod.name):
+            ignored.append(Activity.SWITCHOVER)
+        asker = request.activity or _ACTIVITIES[request.action]
+        return obstacle(self._ledger, asker, pod.name, but=ignored)
 
     def _key_wait(self, pod: Pod | None, spec: PodSpec) -> str | None:
         return key_wait(self._ledger.keys, pod, spec) or replicated_key_wait(
@@ -308,12 +338,10 @@ class Gate:
         leaders, pod, tasks = self.leaders, request.pod, request.tasks
         if rule is Rule.LAST:  # one that is not ready keeps the others from stopping
             return None if pod.name in self.unready(now) else leaders.last(pod, request.ahead)
-        if rule is Rule.SWITCHOVER:
-            return leaders.switchover(pod, tasks)
         if rule is Rule.ROLE:
             return leaders.role(pod, tasks, now)
         why = leaders.hand_over(pod, tasks, request.reason, request.together, now)
-        if leaders.switchovers.running(pod.type) is not None:
+        if activities(self._ledger, pod.name, [Activity.SWITCHOVER]):
             self.checks.done(pod.name)  # its yes was for the stop of a leader
         return why
 

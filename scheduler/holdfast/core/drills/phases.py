@@ -10,6 +10,7 @@ from holdfast.core.drills.reading import Reading
 from holdfast.core.drills.scene import Scene
 from holdfast.core.drills.targets import leaders, place_of
 from holdfast.core.drills.verdict import Verdict
+from holdfast.core.instances.activity import Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.drills import Check, Happening, Phase
 from holdfast.service.model import DrillsSpec, Fault, ProbeSpec
@@ -273,7 +274,7 @@ class Drill:
                 return f"{scene.conditions[0].code}: {scene.conditions[0].text}"
             if why := self.means.why_unsettled():
                 return why
-            if not run.stopped and (why := next(rails.unfinished(view), "")):
+            if not run.stopped and (why := rails.under_way(view, Activity.DRILL_END)):
                 return why
         if not self.probe.flows(run.phase_at):
             return f"no write is acknowledged{self.probe.last_error}"

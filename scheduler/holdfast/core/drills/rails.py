@@ -9,6 +9,7 @@ from holdfast.core.drills import kinds
 from holdfast.core.drills.obstacle import Kind, Obstacle
 from holdfast.core.drills.open_conditions import open_conditions
 from holdfast.core.drills.targets import Targets, in_zone, on_hosts, place_of
+from holdfast.core.instances.activity import Activity, obstacle
 from holdfast.core.instances.copies import only_copy, serving
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.records.drills import DrillRun
@@ -16,7 +17,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.service.admission.commands import drill_commands
 from holdfast.service.admission.policy import needs_permission
-from holdfast.service.model import DrillSpec, Fault, Goal, Hits, backup_task
+from holdfast.service.model import DrillSpec, Fault, Hits, backup_task
 from holdfast_executor.contract.features import DRILLS
 
 
@@ -67,7 +68,7 @@ def of_the_moment(view: View) -> Iterator[Obstacle]:
         yield Obstacle(Kind.NOT_NOW, text)
     elif view.link.reconciling or view.link.never_told:
         yield Obstacle(Kind.NOT_NOW, f"Mesos has not reported all tasks of {name} yet")
-    elif work := next(_work(view), ""):
+    elif work := under_way(view, Activity.DRILL):
         yield Obstacle(Kind.NOT_NOW, work)
 
 
@@ -84,26 +85,10 @@ class Moments:
         return self._known[service]
 
 
-def _work(view: View) -> Iterator[str]:
-    for (plan, instance), results in view.results.items():
-        if results.running is not None:
-            yield f"{plan} of {instance} is under way"
-    for pod in view.pods.values():
-        for task in (each for each in pod.tasks if each.live):
-            if view.launched_as(pod, task).task(task.name).goal is not Goal.RUNNING:
-                yield f"the task {task.name} of {pod.name} has not ended"
-    if any(each.is_running for each in view.switchovers):
-        yield "a switchover is under way"
-    yield from unfinished(view)
-
-
-def unfinished(view: View) -> Iterator[str]:
-    """Yield what is left of replacements and moves. No condition shows it while all serve."""
-    for pod in view.pods.values():
-        if pod.replaced is not None:
-            yield f"the replacement of {pod.name} is not complete"
-        if pod.restart is not None:
-            yield f"{pod.name} has yet to restart: {pod.restart.text}"
+def under_way(view: View, asker: Activity) -> str:
+    """Return what holds up that stage of a drill. No condition may show it while all serve."""
+    found = (obstacle(view, asker, name, subject=name) for name in view.pods)
+    return next(filter(None, found), "")
 
 
 def of_executors(view: View, names: Collection[str]) -> Iterator[Obstacle]:

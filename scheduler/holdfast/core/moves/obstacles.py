@@ -2,12 +2,13 @@
 
 from collections.abc import Mapping
 
+from holdfast.core.instances.activity import OF_PEERS, REFUSE, WAIT, Activity, obstacle
+from holdfast.core.instances.activity_signs import Records
 from holdfast.core.instances.encryption import missing_key, missing_source, unproven_secret
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.replicated import encryption as replicated
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import VolumeKind
@@ -34,14 +35,12 @@ def source_lost(pod: Pod) -> str:
     return f"the folder of its volume {gone[0]} has vanished" if gone else ""
 
 
-def obstacle(pod: Pod) -> str:
+def why_not_copied(records: Records, pod: Pod) -> str:
     """Return what must be over before the instance is copied; "" if nothing."""
     held = pod.reservation
     assert held is not None
-    if pod.source is not None:
-        return "it is being restored from a backup"
-    if pod.replaced is not None:
-        return "it is being replaced, and has not got its data yet"
+    if why := obstacle(records, Activity.MOVE, pod.name, REFUSE):
+        return why
     if not pod.tasks or not held.confirmed or pod.hook is not None:
         return f"it has not started on {held.hostname} yet"
     if held.certain.volumes != {volume.id for volume in held.volumes}:
@@ -82,14 +81,5 @@ def source_full(used: Mapping[str, VolumeUse], pod: Pod) -> str:
 
 def busy(ledger: Ledger, pod: Pod) -> str:
     """Return why the instance must not be stopped at this moment; "" if it may."""
-    if why := source_full(ledger.observed.used, pod):
-        return why
-    if is_stopped_for_backup(pod):
-        return "it is stopped for a backup"
-    if pod.stopping is not None:
-        return f"it is being stopped: {pod.stopping}"
-    spec = ledger.spec_of(pod)
-    for task in pod.tasks:
-        if task.live and spec.ends(task.name) and not task.paused:
-            return f"its task {task.name} must finish first"
-    return ""
+    full = source_full(ledger.observed.used, pod)
+    return full or obstacle(ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)

@@ -4,11 +4,12 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from holdfast.core.disruption.cordon import closed
+from holdfast.core.instances.activity import OF_PEERS, WAIT, Activity, obstacle
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.encryption import keys_to_make
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.moves import conversion, launch
-from holdfast.core.moves.obstacles import lacks_key, obstacle, source_full
+from holdfast.core.moves.obstacles import lacks_key, source_full, why_not_copied
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.cannot_encrypt import left_out
 from holdfast.core.offers.near import NearFirst
@@ -22,7 +23,6 @@ from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, SENDER, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
@@ -253,7 +253,7 @@ class MoveOffers:
         pool = agents.by_key.get(PoolKey(held.agent_id, role)) if beside else agents.holding(held)
         if pool is None or pod.name in agents.resized:
             return None
-        if obstacle(pod) or source_full(ledger.observed.used, pod):
+        if why_not_copied(ledger, pod) or source_full(ledger.observed.used, pod):
             return None
         if beside and not any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks):
             return None
@@ -280,5 +280,6 @@ class MoveOffers:
             return False
         if pod.reservation.hostname in self._ledger.cordons or not is_down(self._ledger, pod):
             return True
-        fails = any(task.failures > 1 for task in pod.tasks) and not is_stopped_for_backup(pod)
+        awaited = obstacle(self._ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)
+        fails = any(task.failures > 1 for task in pod.tasks) and not awaited
         return fails or now - max(task.since for task in pod.tasks) >= DOWN_SECONDS

@@ -10,7 +10,7 @@ from holdfast.core.instances import new_volumes
 from holdfast.core.instances.replace import known_pod
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves import conversion
-from holdfast.core.moves.obstacles import lacks_key, obstacle, source_full, source_lost
+from holdfast.core.moves.obstacles import lacks_key, source_full, source_lost, why_not_copied
 from holdfast.core.offers.guardrails import forbidden_target
 from holdfast.core.placement.guardrails import forbidden_anywhere
 from holdfast.core.records.causes import CauseCode
@@ -71,7 +71,7 @@ def move_pod(
             f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
             " disk of that host, add --force"
         )
-    why = source_lost(pod) or obstacle(pod) or source_full(ledger.observed.used, pod)
+    why = source_lost(pod) or why_not_copied(ledger, pod) or source_full(ledger.observed.used, pod)
     if why := why or lacks_key(ledger, pod):
         raise Conflict(f"{name} cannot move: {why}. Nothing was changed")
     if breach := forbidden_anywhere(ledger.guardrails, ledger.service.pod(pod.type)):

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.moves import switch as switching
-from holdfast.core.moves.obstacles import busy, obstacle
+from holdfast.core.moves.obstacles import busy, why_not_copied
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.sessions import Failure
 from holdfast.core.moves.stop import stop_for
@@ -69,7 +69,7 @@ class Reattach:
                 return MoveWait(f"it waits for an offer of {move.target_host}")
             text = f"agent {move.target_host} does not offer what was reserved there"
             return Failure(text, of_target=True, final=True)
-        if why := obstacle(pod) or why_unusable(self._ledger.replicas, pod):
+        if why := why_not_copied(self._ledger, pod) or why_unusable(self._ledger.replicas, pod):
             return MoveWait(why, blocked=True)
         if not pod.has_live_tasks:
             self._switch(replace(move, offline=True), now)

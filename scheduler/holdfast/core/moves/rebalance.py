@@ -8,7 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.moves.launch import borrowed
-from holdfast.core.moves.obstacles import obstacle, source_full, source_lost, unreachable_words
+from holdfast.core.moves.obstacles import (
+    source_full,
+    source_lost,
+    unreachable_words,
+    why_not_copied,
+)
 from holdfast.core.moves.target import target_spec
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import other_region, place
@@ -193,7 +198,9 @@ class _Search:
         assert pod.reservation is not None
         if pod.reservation.agent_id in self._view.away:
             return unreachable_words(pod)
-        return source_lost(pod) or obstacle(pod) or source_full(self._view.used, pod)
+        return (
+            source_lost(pod) or why_not_copied(self._view, pod) or source_full(self._view.used, pod)
+        )
 
     def _distances(self, places: Mapping[str, Place]) -> tuple[int, ...]:
         return tuple(rule.distance(places.values()) for rule in self._rules)

@@ -4,6 +4,7 @@ from collections.abc import Callable, Container
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
+from holdfast.core.instances.activity import NEW_DATA, Activity, activities, cancelled_by
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.encryption import is_left_plain
 from holdfast.core.instances.replace import what_is_kept
@@ -12,10 +13,10 @@ from holdfast.core.moves import switch as switching
 from holdfast.core.moves.obstacles import (
     busy,
     lacks_key,
-    obstacle,
     source_full,
     source_lost,
     unreachable_words,
+    why_not_copied,
 )
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.reattach import Reattach
@@ -173,9 +174,10 @@ class MoveRunner:
         pod = ledger.pods.get(move.pod)
         if ledger.uninstalling is not None:
             return "the service is being uninstalled"
-        if pod is None or ledger.rank(move.pod) is None:
-            return "it is being decommissioned"
-        if pod.reservation is None or pod.reservation.resource_id != move.source:
+        # A move may also be waiting for new data. It came first only if its source is gone.
+        if why := cancelled_by(ledger, Activity.MOVE, move.pod, but=NEW_DATA):
+            return why
+        if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
             return _left_otherwise(pod)
         return conversion.why_unwanted(ledger, move, pod)
 
@@ -204,7 +206,7 @@ class MoveRunner:
             )
             return MoveWait(f"the last {last}")
         if (
-            why := obstacle(pod)
+            why := why_not_copied(self._ledger, pod)
             or source_full(self._ledger.observed.used, pod)
             or lacks_key(self._ledger, pod)
         ):
@@ -262,7 +264,8 @@ class MoveRunner:
         if pause > move.max_pause:
             return self._pause_too_long(move, pause, now)
         self._too_long.pop(session.id, None)
-        why = obstacle(pod) or busy(self._ledger, pod) or lacks_key(self._ledger, pod, move)
+        why = why_not_copied(self._ledger, pod) or busy(self._ledger, pod)
+        why = why or lacks_key(self._ledger, pod, move)
         if why := why or conversion.waits_for(self._ledger, move, pod):
             return MoveWait(why)
         return stop_for(move, self._ledger, self._gate, self._stopper, now)
@@ -272,7 +275,7 @@ class MoveRunner:
         if move.session.receiver.state is not TaskState.RUNNING:
             return MoveWait(f"the receiver starts on {move.target_host}")
         waited, refusals = self._offers.want(move, now)
-        why = obstacle(pod) or source_full(self._ledger.observed.used, pod)
+        why = why_not_copied(self._ledger, pod) or source_full(self._ledger.observed.used, pod)
         why = why or refusals.get(move.source_host, "")
         if waited < OFFER_SECONDS:
             return MoveWait(why or f"it waits for an offer of {move.source_host}")
@@ -448,7 +451,7 @@ class MoveRunner:
         held = pod.reservation if pod is not None else None
         on_source = held is not None and held.resource_id == move.source
         if move.phase is MovePhase.SWITCHED:
-            if pod is None or held is None or on_source or pod.replaced is not None:
+            if pod is None or held is None or on_source or activities(ledger, move.pod, NEW_DATA):
                 self._end(move, MovePhase.CANCELLED, _left_otherwise(pod), now)
             elif _has_started(ledger, pod):
                 if move.paused is None and move.stopped_at is not None:

@@ -18,6 +18,7 @@ from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import deactivated, rest_reason
 from holdfast.core.disruption.gate import Action, Gate, StopRequest, blocked_by
+from holdfast.core.instances.activity import NEW_DATA, Activity, obstacle
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait, unproven_secret
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
@@ -56,6 +57,7 @@ from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.waiters import Waiters
 from holdfast.core.plans.work_queue import Rank, WorkQueue, next_alarm, ranked
+from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
@@ -397,6 +399,7 @@ class PlanCoordinator:
                     assert pod is not None
                     then = job.wanted(name, Start(job.work.tasks))
                     request = StopRequest(job.action(move), pod, tasks, reason, then=then)
+                    request.activity = Activity.RESIZE if reason.code in RESIZES else None
                     if (denied := self._stop(rank, request, now)) is None:
                         return WorkResult(Reason(f"it is being stopped: {reason}"))
                     first = first or denied
@@ -430,7 +433,7 @@ class PlanCoordinator:
             return WorkResult(Reason(f"it waits {short}"))
         if pod is not None and move.join and cannot_encrypt(pod):
             return WorkResult(Reason("its agent cannot encrypt, so it goes to another one"))
-        if self._ledger.holds and (held := self._held_up(job, name, move)):
+        if (job.leaves or self._ledger.holds) and (held := self._held_up(job, name, move)):
             return WorkResult(Reason(held))
         if job.backs_up and self.down.fails(name) and not is_stopped_for_backup(pod):
             return WorkResult(Reason(f"its backup is made when {name} serves again"))
@@ -457,10 +460,11 @@ class PlanCoordinator:
         """Return why a run that nobody ordered, or the work of an instance that leaves, must not be
         launched; "" if it may."""
         plan = job.work.aim.run.rpartition("/")[0]
-        if job.leaves and any(map(job.work.spec.ends, move.tasks)):
-            plan = DECOMMISSION
         why = self._ledger.holds.get(plan)
-        if why == "" and name in self.down.names:
+        if job.leaves and any(map(job.work.spec.ends, move.tasks)):
+            plan = DECOMMISSION  # `_leaves` has put the steps of a replacement first
+            why = obstacle(self._ledger, Activity.LAST_STEPS, name, but=NEW_DATA)
+        elif why == "" and name in self.down.names:
             why = f"{name} is not ready"
         return f"plan {plan} waits: {why}" if why else ""
 

@@ -74,6 +74,8 @@ LEFT_TO_PEERS = (*STARTS_EMPTY, CauseCode.DECOMMISSIONED)
 SHARED = "shared"
 """The subject of those reasons while the data of the other instances descends from the volume's."""
 
+RESIZES = (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS)
+
 OF_MOVES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
 """A record with such a code requires the feature `moves`."""
 

@@ -45,12 +45,7 @@ from holdfast.core.records.runs import (
     RunLog,
     results_path,
 )
-from holdfast.core.records.sizes import (
-    SIZES_PATH,
-    OrderedSize,
-    size_key,
-    sizes_to_json,
-)
+from holdfast.core.records.sizes import SIZES_PATH, OrderedSize, size_key, sizes_to_json
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import SameConfig
 from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_json
@@ -181,7 +176,9 @@ class Ledger:
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan."""
         self.holds: dict[str, str] = {}
-        """What the runs that nobody ordered wait for, and a decommission for them."""
+        """What the runs that nobody ordered wait for."""
+        self.announced: Mapping[str, Mapping[str, str]] = {}
+        """What is under way without a record: see `instances/activity.py`."""
 
     def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
         """Take in records that are stored already."""

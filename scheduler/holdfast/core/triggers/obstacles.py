@@ -2,10 +2,8 @@
 
 from collections.abc import Collection, Iterator
 
-from holdfast.core.instances.pod_plans import LEAVE, leave_steps
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.step_status import planned_tasks
-from holdfast.core.records.triggers import Trigger
 from holdfast.core.shortage import Shortage
 from holdfast.core.triggers.runs import launched_by
 from holdfast.service.model import Goal, PlanSpec, ServiceSpec
@@ -25,31 +23,6 @@ def has_steps(service: ServiceSpec, plan: PlanSpec) -> bool:
     """Return whether a run would launch anything."""
     pods = ((phase, service.pod(phase.pod)) for phase in plan.phases)
     return any(phase.steps_of(pod, index) for phase, pod in pods for index in range(pod.count))
-
-
-def obstacle(ledger: Ledger, plan: PlanSpec, trigger: Trigger, down: Collection[str]) -> str:
-    """Return what a run in a deployed service waits for before each step; "" if nothing.
-
-    A changed password is applied also while another instance is down.
-    """
-    if (leaving := ledger.leaving()) is not None:
-        return f"{leaving.name} is being decommissioned"
-    if (triggers := plan.triggers) and triggers.after_growth and (task := _handing_over(ledger)):
-        return f"{task} must end first, which a cancelled decommission has started"
-    if restored := min(ledger.index.restoring, default=""):
-        return f"{restored} is being restored"
-    name = next(absent(ledger, plan, down), "") if trigger is not Trigger.CHANGE else ""
-    return name and f"{name} is not ready"
-
-
-def _handing_over(ledger: Ledger) -> str:
-    """Return a task of the plan `decommission` that has yet to end; "" if there is none."""
-    for pod in ledger.pods.values():
-        for name in (name for step in leave_steps(ledger.service, pod) for name in step):
-            task = pod.task(name)  # its `run` is cleared once the instance is wanted again
-            if task and task.live and task.run in (LEAVE, "") and ledger.spec_of(pod).ends(name):
-                return f"{name} of {pod.name}"
-    return ""
 
 
 def absent(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[str]:

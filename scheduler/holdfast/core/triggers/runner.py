@@ -5,9 +5,10 @@ from dataclasses import replace
 
 from holdfast.core.backups.tasks import end_task
 from holdfast.core.disruption.gate import Gate
+from holdfast.core.instances.activity import EVERY, Activity, Anywhere, announce
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.derive import DECOMMISSION, DEPLOY
+from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRecord
 from holdfast.core.triggers import changes, growth, runs
@@ -17,7 +18,6 @@ from holdfast.core.triggers.obstacles import (
     growth_at_work,
     has_steps,
     lacking,
-    obstacle,
     stops_servers,
 )
 from holdfast.core.triggers.overtaking import Overtaking
@@ -44,6 +44,7 @@ class TriggerRunner:
         self._changes = ledger.changes.follow() if follows else {}
         self._data: tuple[str, ...] | None = None
         self._begun = False
+        announce(ledger, Activity.CLEANUP, {})
 
     @property
     def waits(self) -> dict[str, str]:
@@ -78,12 +79,15 @@ class TriggerRunner:
         if not self._plans:
             return False
         ledger = self._ledger
-        before, pods = (dict(ledger.orders), dict(ledger.holds)), ledger.index.snapshot
+        before = dict(ledger.orders), dict(ledger.holds), ledger.announced
+        pods = ledger.index.snapshot
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
-        ledger.hold(DECOMMISSION, growth_at_work(ledger) or None)
-        return before != (ledger.orders, ledger.holds) or pods is not ledger.index.snapshot
+        cleanup = growth_at_work(ledger)
+        announce(ledger, Activity.CLEANUP, {EVERY: cleanup} if cleanup else {})
+        after = ledger.orders, ledger.holds, ledger.announced
+        return before != after or pods is not ledger.index.snapshot
 
 
 class _Plan:
@@ -106,6 +110,9 @@ class _Plan:
         self._definition = changes.definition_inputs(ledger.service, spec)
         self._secrets = changes.secret_paths(ledger.service, spec)
         self._overtaking = Overtaking(ledger, spec)
+        # Only a cleanup would remove data that is handed over. `_obstacle` judges an update.
+        but = [Activity.UPDATE, *([] if self.triggers.after_growth else [Activity.LAST_STEPS])]
+        self._under_way = Anywhere(ledger, Activity.AUTOMATIC_PLAN, but)
         self._seen: object = None
         self._calm_at = self._look_at = 0.0
 
@@ -202,7 +209,10 @@ class _Plan:
         if updates and not self._overtaking.ignores_update:
             found = f"the {'update' if ledger.deployed else 'deployment'} is not complete"
         else:
-            found = obstacle(ledger, self._spec, trigger, {*gate.down.names, *gate.unready(now)})
+            found = self._under_way.obstacle()
+        if not found and trigger is not Trigger.CHANGE:  # a changed password does not wait for that
+            name = next(absent(ledger, self._spec, {*gate.down.names, *gate.unready(now)}), "")
+            found = name and f"{name} is not ready"
         return "" if self._overtaking.passes(found, gate.down.names, now) else found
 
     def _hold(self, now: float) -> None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from math import ceil
 
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
+from holdfast.core.instances.activity import Activity, obstacle
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
@@ -73,7 +74,7 @@ class GrowthRules:
             pod = self._ledger.pods.get(name)
             for volume in self._growable(pod) if pod else ():
                 rule = self._rules.get((type_of(name), volume.path))
-                if pod is None or rule is None or pod.restart:
+                if not pod or not rule or obstacle(self._ledger, Activity.GROWTH_RULE, name):
                     continue
                 use = self._ledger.observed.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)

@@ -7,6 +7,7 @@ import pytest
 from holdfast.core import orders as od
 from holdfast.core.drills import rails
 from holdfast.core.errors import Conflict, Invalid, NotFound
+from holdfast.core.instances.activity import Activity
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.drill_site import NO_SITE
 from holdfast.core.records.pods import Predecessor
@@ -130,7 +131,7 @@ def test_a_replacement_is_work_under_way_although_its_server_is_ready():
     view = healthy()
     new = replace(view.pods["db-2"], replaced=Predecessor("10.0.0.9", "host-9"))
     view = replace(view, pods={**view.pods, "db-2": new})
-    assert list(rails.unfinished(view)) == ["the replacement of db-2 is not complete"]
+    assert rails.under_way(view, Activity.DRILL_END) == "the replacement of db-2 is not complete"
     assert "not-now" in kinds(asked(view, "kill-task"))
 
 

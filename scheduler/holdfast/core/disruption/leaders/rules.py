@@ -70,11 +70,6 @@ class LeaderRules:
         names = ", ".join(first) + (f" and {count - 3} more" if count > 3 else "")
         return f"it leads {self.known.leads[pod.name]}, so it stops last, after {names}"
 
-    def switchover(self, pod: Pod, tasks: Collection[str]) -> str | None:
-        """No instance stops while the lead is being handed over."""
-        running = self.switchovers.running(pod.type) if tasks else None
-        return f"a switchover is under way: {running.words}" if running else None
-
     def role(self, pod: Pod, tasks: Container[str], now: float) -> Reason | None:
         """An instance that may lead waits until that is known."""
         for spec, role in self._concerned(pod, tasks):

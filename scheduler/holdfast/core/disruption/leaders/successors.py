@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from holdfast.core.disruption.disruption_budget import DownInstances
+from holdfast.core.instances.activity import AVOID, Activity, obstacle
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -38,8 +39,6 @@ class Successors:
 
     def __init__(self, ledger: Ledger, down: DownInstances, doubtful: Doubtful) -> None:
         self._ledger, self._down, self._doubtful = ledger, down, doubtful
-        self.renewing: Collection[str] = ()
-        """The instances that are to be restarted for new certificates."""
 
     def judged(self, role: Role, now: float, going: Collection[str] = ()) -> Mapping[str, Verdict]:
         """Return the verdicts on all instances but the leader. Those `going` stop with it."""
@@ -60,12 +59,8 @@ class Successors:
 
     def _stops(self, pod: Pod, going: Collection[str]) -> str:
         held = pod.reservation
-        if pod.stopping is not None:
-            return f"is being stopped: {pod.stopping}"
-        if pod.name in self._ledger.paused:
-            return "is paused"
-        if held is not None and held.hostname in self._ledger.cordons:
-            return f"is about to stop: its agent {held.hostname} is in maintenance"
+        if why := obstacle(self._ledger, Activity.SWITCHOVER, pod.name, subject=""):
+            return why.lstrip()
         if pod.name in going or (held is not None and held.agent_id in self._down.serviced):
             return "is about to stop with its agent"
         return ""
@@ -78,13 +73,11 @@ class Successors:
         return "may be down: its agent does not report" if pod.name in overdue else ""
 
     def _later(self, pod: Pod) -> Verdict:
-        ledger, held = self._ledger, pod.reservation
-        if pod.restart is not None:
-            return Verdict(Fitness.STOPS_LATER, f"is about to be restarted: {pod.restart}")
-        if pod.name in ledger.moves or (held is not None and held.hostname in ledger.evacuations):
+        ledger, asker = self._ledger, Activity.SWITCHOVER
+        if why := obstacle(ledger, asker, pod.name, AVOID, but=[Activity.UPDATE], subject=""):
+            return Verdict(Fitness.STOPS_LATER, why.lstrip())
+        if pod.name in ledger.moves:
             return Verdict(Fitness.STOPS_LATER, "is about to stop for its move")
-        if pod.name in self.renewing:
-            return Verdict(Fitness.STOPS_LATER, "is about to be restarted for a new certificate")
         same = ledger.asks_as_target(pod.type)
         outdated = ledger.deployed != ledger.target_id and not same(pod.launched_with)
         if outdated or pod.deployed is None:

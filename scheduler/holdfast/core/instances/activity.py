@@ -1,0 +1,326 @@
+"""Tells what is under way for an instance, and has the table of which operations may meet.
+
+A new operation is one more row at the end of `Activity`. It asks `obstacle` before it begins, and
+tells the others of itself by a sign or with `announce`. They need no change.
+"""
+
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from functools import cache
+from typing import NamedTuple
+
+from holdfast.core.instances import activity_signs as signs
+from holdfast.core.instances.activity_signs import Records
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
+from holdfast.service.instance_names import type_and_index
+
+
+class Answer(Enum):
+    """What an operation does about another one that is under way."""
+
+    GO = "goes on"
+    WAIT = "waits"  # a command that cannot wait is refused
+    REFUSE = "is refused"  # work that was accepted earlier waits
+    AVOID = "avoids"  # it takes another instance, if there is one
+    CANCEL = "cancels"
+
+
+GO, WAIT, REFUSE, AVOID, CANCEL = Answer
+HELD_UP = (WAIT, REFUSE)
+
+REST = "*"
+"""In a cell, all rows further up for which no row has another answer."""
+
+EVERY = "*"
+"""In an announcement, all instances that have no words of their own."""
+
+
+@dataclass(frozen=True, eq=False)
+class Row:
+    """One operation, or one stage of it. The manual calls it by its `title`.
+
+    `does` is what it does about the others; without it, it never asks. `others` is what they do
+    about it; without it, it is never under way. Both list names of rows, with spaces between.
+    `sign` finds it in the records; without one, it is under way where it was announced.
+    It `keeps_down` its instance on purpose. It is `cancellable` if it asks `cancelled_by`.
+    """
+
+    title: str
+    sign: Callable[[Records, Pod], str] | None = None
+    does: Mapping[Answer, str] | None = None
+    others: Mapping[Answer, str] | None = None
+    keeps_down: bool = False
+    cancellable: bool = False
+
+
+class Activity(Enum):
+    """The table. Of several obstacles, operators are told the one that is furthest up."""
+
+    DECOMMISSION = Row("decommission", signs.decommission, does={CANCEL: "MOVE"}, others={})
+    LAST_STEPS = Row(
+        "task of the plan `decommission`",
+        signs.last_steps,
+        does={WAIT: "RESTORE REPLACE CLEANUP", GO: REST},
+        others={GO: REST},
+    )
+    RESTORE = Row(
+        "restore",
+        signs.restore,
+        does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
+        others={GO: REST},
+    )
+    REPLACE = Row(
+        "replacement",
+        signs.replace,
+        does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
+        others={GO: REST},
+    )
+    BACKUP = Row(
+        "backup", signs.backup, does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}, others={GO: REST}
+    )
+    BACKUP_STOP = Row(
+        "stop for a backup",
+        signs.backup_stop,
+        does={WAIT: "JOB SWITCHOVER DRILL", GO: REST},
+        others={GO: REST},
+        keeps_down=True,
+    )
+    STOP = Row("any stop", signs.stop, others={GO: REST})
+    JOB = Row("one-off task", signs.job, others={GO: REST})
+    PAUSE = Row(
+        "pause",
+        signs.pause,
+        does={REFUSE: "SWITCHOVER", GO: REST},
+        others={GO: REST},
+        keeps_down=True,
+    )
+    MAINTENANCE = Row(
+        "maintenance",
+        signs.maintenance,
+        does={WAIT: "SWITCHOVER DRILL", GO: REST},
+        others={GO: REST},
+        keeps_down=True,
+    )
+    OWED_RESTART = Row(
+        "restart for `after-replace`",
+        signs.owed_restart,
+        does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
+        others={GO: REST},
+    )
+    RESIZE = Row(
+        "restart for a resize",
+        signs.resize,
+        does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
+        others={GO: REST},
+    )
+    MOVE_STOP = Row("stop for a move", signs.move_stop, others={GO: REST}, keeps_down=True)
+    MOVE = Row(
+        "move",
+        signs.move,
+        does={
+            REFUSE: "DECOMMISSION RESTORE REPLACE",
+            WAIT: "BACKUP_STOP STOP JOB SWITCHOVER DRILL",
+            GO: REST,
+        },
+        others={GO: REST},
+        cancellable=True,
+    )
+    RENEWAL = Row(
+        "renewal of a certificate",
+        does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
+        others={GO: REST},
+    )
+    UPDATE = Row(
+        "update",
+        signs.update,
+        does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
+        others={GO: REST},
+    )
+    SWITCHOVER = Row(
+        "switchover",
+        signs.switchover,
+        does={
+            REFUSE: "STOP PAUSE MAINTENANCE",
+            AVOID: "OWED_RESTART RESIZE MOVE RENEWAL UPDATE",
+            GO: REST,
+        },
+        others={GO: REST},
+    )
+    DRILL = Row("drill", does={GO: "RENEWAL", REFUSE: REST}, others={GO: REST})
+    FILLED = Row("volume filled by a drill", others={GO: REST})
+    CLEANUP = Row("task of an `after-growth` plan", others={GO: REST})
+    DRILL_END = Row("end of a drill", does={WAIT: "RESTORE REPLACE OWED_RESTART RESIZE", GO: REST})
+    RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST})
+    PLAN_STOP = Row(
+        "stop by a plan of svc.yml", does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
+    )
+    AUTOMATIC_PLAN = Row(
+        "automatic plan", does={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
+    )
+    GROWTH_RULE = Row("automatic growth", does={WAIT: "OWED_RESTART RESIZE DRILL FILLED", GO: REST})
+    REPOSITORY_CHECK = Row(
+        "check before a backup or restore",
+        does={REFUSE: "DECOMMISSION RESTORE REPLACE PAUSE MAINTENANCE", GO: REST},
+    )
+
+
+def cells(rows: Mapping[str, Row]) -> dict[tuple[str, str], Answer]:
+    """Return the answers by who asks and what is under way. Raise ValueError for a faulty table."""
+    asking = [name for name, row in rows.items() if row.does is not None]
+    lasting = [name for name, row in rows.items() if row.others is not None]
+    pairs = [(one, other) for one in asking for other in lasting if one != other]
+    named: dict[tuple[str, str], Answer] = {}
+    rest: dict[tuple[str, str], Answer] = {}
+    for pair, answer, is_named in _entries(rows):
+        if is_named and (pair in named or pair not in pairs):
+            raise ValueError(f"the cell {pair} does not exist, or has two answers")
+        if answer is CANCEL and not rows[pair[1]].cancellable:
+            raise ValueError(f"{pair[1]} cannot be cancelled")
+        (named if is_named else rest)[pair] = answer
+    found = rest | named
+    if empty := [pair for pair in pairs if pair not in found]:
+        raise ValueError(f"these cells are empty: {empty}")
+    return {pair: found[pair] for pair in pairs}
+
+
+def _entries(rows: Mapping[str, Row]) -> Iterator[tuple[tuple[str, str], Answer, bool]]:
+    """Yield each pair that a row speaks of, with its answer, and whether the row names it."""
+    above: list[str] = []
+    for name, row in rows.items():
+        for asks, answers in ((True, row.does), (False, row.others)):
+            for answer, names in (answers or {}).items():
+                for other in above if names == REST else names.split():
+                    yield (name, other) if asks else (other, name), answer, names != REST
+        above.append(name)
+
+
+TABLE = cells({each.name: each.value for each in Activity})
+LASTING = tuple(each for each in Activity if each.value.others is not None)
+KEEPING_DOWN = tuple(each for each in Activity if each.value.keeps_down)
+NEW_DATA = (Activity.RESTORE, Activity.REPLACE)
+OF_PEERS = (Activity.SWITCHOVER, Activity.DRILL)
+"""These hold up only the stop of an instance that serves, so they are left to the gate."""
+
+
+class UnderWay(NamedTuple):
+    """An `activity` of the instance `name`. In its `words`, `{it}` stands for the instance."""
+
+    activity: Activity
+    name: str
+    words: str
+
+    def about(self, subject: str = "it") -> str:
+        return self.words.replace("{it}", subject)
+
+
+def activities(records: Records, name: str, among: Iterable[Activity] = LASTING) -> list[UnderWay]:
+    """Return what is under way for the instance, by the ledger or by a view."""
+    pod = records.pods.get(name) or Pod(*type_and_index(name))
+    found = []
+    for each in among:
+        if (sign := each.value.sign) is not None:
+            words = sign(records, pod)
+        else:
+            told = records.announced.get(each.name, {})
+            words = told.get(name, told.get(EVERY, ""))
+        if words:
+            found.append(UnderWay(each, name, words))
+    return found
+
+
+def announce(ledger: Ledger, activity: Activity, words: Mapping[str, str]) -> None:
+    """Say for which instances an operation without a sign is under way now, and in which words.
+
+    It is not stored, but outlasts an update. Instances that it releases are looked at again.
+    """
+    before = ledger.announced.get(activity.name, {})
+    if words != before:
+        ledger.announced = {**ledger.announced, activity.name: dict(words)}
+        released = sorted(before.keys() - words.keys())
+        for name in ledger.instance_names() if EVERY in released else released:
+            ledger.changes.look_again(name)
+
+
+@cache
+def met_with(asker: Activity, *answers: Answer) -> tuple[Activity, ...]:
+    """Return the activities to which the operation gives one of these answers."""
+    return tuple(each for each in LASTING if TABLE.get((asker.name, each.name)) in answers)
+
+
+def obstacle(
+    records: Records,
+    asker: Activity,
+    name: str,
+    *answers: Answer,
+    but: Container[Activity] = (),
+    subject: str = "it",
+) -> str:
+    """Return why the operation must leave the instance alone now; "" if it need not.
+
+    By default it looks for WAIT and REFUSE. `but` are those that do not count in this case.
+    """
+    among = (each for each in met_with(asker, *(answers or HELD_UP)) if each not in but)
+    found = activities(records, name, among)
+    if found and (former := _FORMER_WORDS.get((asker.name, found[0].activity.name))):
+        told = found[0].words
+        return former.format(
+            it=subject, word=told.replace(",", "").split(), why=told.partition(": ")[2]
+        )
+    return found[0].about(subject) if found else ""
+
+
+_FORMER_WORDS = {  # results of backups and the journal store these texts
+    ("MOVE", "RESTORE"): "{it} is being restored from a backup",
+    ("MOVE", "REPLACE"): "{it} is being replaced, and has not got its data yet",
+    ("BACKUP_STOP", "JOB"): "a stop would break off its task {word[2]}",
+    ("REPOSITORY_CHECK", "DECOMMISSION"): "{it} has no place on an agent",
+    ("REPOSITORY_CHECK", "MAINTENANCE"): "{it} is on a host in maintenance",
+    ("SWITCHOVER", "MAINTENANCE"): "{it} is about to stop: its agent {word[3]} is in maintenance",
+    ("DRILL", "JOB"): "the task {word[2]} of {it} has not ended",
+    ("DRILL", "SWITCHOVER"): "a switchover is under way",
+    **{
+        (asker, other): words
+        for asker in ("DRILL", "DRILL_END")
+        for other, words in (
+            ("RESTORE", "the replacement of {it} is not complete"),
+            ("REPLACE", "the replacement of {it} is not complete"),
+            ("OWED_RESTART", "{it} has yet to restart: {why}"),
+            ("RESIZE", "{it} has yet to restart: {why}"),
+        )
+    },
+}
+
+
+def cancelled_by(records: Records, own: Activity, name: str, but: Container[Activity] = ()) -> str:
+    """Return why the operation has to end, because another one cancels it; "" if none does."""
+    among = (e for e in LASTING if TABLE.get((e.name, own.name)) is CANCEL and e not in but)
+    return next((each.about() for each in activities(records, name, among)), "")
+
+
+class Anywhere:
+    """Finds the obstacles of an operation on the whole service, and reads only what has changed."""
+
+    def __init__(self, ledger: Ledger, asker: Activity, but: Container[Activity] = ()) -> None:
+        self._ledger, self._changes = ledger, ledger.changes.follow()
+        self._found: dict[Activity, dict[str, str]] = {
+            each: {} for each in met_with(asker, *HELD_UP) if each not in but
+        }
+
+    def obstacle(self) -> str:
+        """Return the first one; "" if there is none."""
+        ledger = self._ledger
+        for name in self._changes:
+            for words in self._found.values():
+                words.pop(name, None)
+            for each in activities(ledger, name, self._found) if name in ledger.pods else ():
+                self._found[each.activity][name] = each.words
+        self._changes.clear()
+        for activity, found in self._found.items():
+            told = ledger.announced.get(activity.name, found)
+            if told:
+                leaving = ledger.leaving()
+                name = leaving.name if leaving and leaving.name in told else min(told)
+                return UnderWay(activity, name, told[name]).about(name)
+        return ""
