@@ -398,6 +398,7 @@ class Slices(Part):
 
         patch.setattr(WorkQueue, "begin_step", begin_step)
         patch.setattr("holdfast.core.core.SLICE", 1)
+        patch.setattr("holdfast.core.plans.work_queue.HURRIED_SLICE", 1)
         patch.setattr(reconciler, "MOST_QUESTIONS", 1)
         patch.setattr(waiters, "FEW", 1)
         patch.setattr(waiters, "MOST_POLLED", 0)

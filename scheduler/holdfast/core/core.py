@@ -289,6 +289,7 @@ class Core:
             case od.Command() if self._behind:
                 self._deferred.append(event)
                 self.unfinished = True
+                parts.coordinator.queue.hurry()
             case od.Command():
                 answer = parts.commands.carry_out(event, now)
                 parts.out.send(*answer)

@@ -42,6 +42,15 @@ def test_a_new_scheduler_knows_who_is_down_before_it_has_looked_at_all() -> None
     assert f"node-{PODS - 1} is already down" in reply.body["message"]
 
 
+def test_a_command_does_not_wait_for_a_step_for_each_slice() -> None:
+    records = stored(with_last_lost().scheduler._services[NAME].ledger)
+    stepper = Stepper(scheduler_of(Definition(PODS).spec, records))
+    stepper.step([ev.Subscribed("framework", MASTER), od.InterruptPlan("recovery", service=NAME)])
+    (reply,) = (each for each in stepper.step([]) if isinstance(each, ef.Reply))
+    assert reply.outcome is Outcome.DONE
+    assert list(view_of(stepper).verdicts) == [f"node-{PODS - 1}"]
+
+
 def test_an_update_hides_no_failure_and_stops_nobody_beside_it() -> None:
     stepper = with_last_lost()
     stepper.step([Definition(PODS, command="serve anew").order])

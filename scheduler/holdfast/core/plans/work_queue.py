@@ -25,6 +25,8 @@ Down = Mapping[str, Collection[str]]
 ENQUEUED_FOR_A_DECISION = 100
 """To enqueue so many instances costs about as much as to decide on one."""
 
+HURRIED_SLICE = 50 * SLICE
+"""So many instances a step takes in while a command waits for the whole picture."""
 
 MayStop = Callable[[str, bool], bool]
 """Whether it is worth asking the gate for an instance of that type, which surely serves or not."""
@@ -96,6 +98,11 @@ class WorkQueue:
         self._may_decide = max(SLICE - events, SLICE // 4)
         self._owed = events
         self.work = events
+
+    def hurry(self) -> None:
+        """Let this step take in many more. Between usual slices come the master's events, of which
+        a new leader has several for each instance."""
+        self._may_take = max(self._may_take, HURRIED_SLICE)
 
     # -- the first stage ------------------------------------------------------------------------
 
