@@ -29,6 +29,7 @@ from holdfast.core.offers.turns import Round, Turns
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unrecorded_tasks import unrecorded_task
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
+from holdfast.core.pacing import SLICE
 from holdfast.core.placement.constraints import Refusal, preferences
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.placement.evaluate import has_volumes, join, missing_parts, place, resume
@@ -159,9 +160,10 @@ class OfferEvaluator:
         ledger, owner = self._ledger, self._owner()
         region = ledger.service.region or home_region
         most = max(MOST_WORK / 4, MOST_WORK - self.other_work / 2)
+        most_launches = SLICE if round_.is_large else MOST_LAUNCHES
         for tried, some in enumerate(self._turns.due(round_, wanted)):
             tries = tried + agents.asked
-            if len(result.started) >= MOST_LAUNCHES or tries >= MOST_TRIES:
+            if len(result.started) >= most_launches or tries >= MOST_TRIES:
                 return True
             if round_.is_large and result.work + tries // TRIES_AS_ONE >= most:
                 return True
