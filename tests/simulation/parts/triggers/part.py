@@ -73,7 +73,7 @@ class Triggers(Part):
             agent.hangs = 0
 
     def let_go(self):
-        for name, record in self.world.newest.view.triggers.items():
+        for name, record in sorted(self.world.newest.view.triggers.items()):
             if record.suspended is not None:
                 self.world.order(od.Verb.PLAN_CONTINUE, name)
 
