@@ -343,11 +343,11 @@ def _compare_services(framework: FrameworkScheduler, now: float) -> None:
     _same("going", kept.going, {n for n, each in kept.items() if each.ledger.uninstalling})
     _same("copying", kept.copying, {n for n, s in kept.items() if s.ledger.index.restoring})
     _same("hosted", view.hosted, {name: each.hosted for name, each in kept.items() if each.hosted})
-    _same("held", view.held, set(filter(framework._holds, kept)))
+    _same("held", view.held, set(filter(framework._discipline.holds, kept)))
     _same("services", list(view.services), list(kept))
-    fresh = StoredClashes(framework._settings.domains)
+    fresh = StoredClashes(framework._hosting._clashes._domains)
     fresh.take({name: each.ledger.service for name, each in kept.items()})
-    _same("clashes", framework._clashes.by_service, fresh.by_service)
+    _same("clashes", framework._hosting._clashes.by_service, fresh.by_service)
     for name, each in kept.items():
         _same("moment of the view", view.services[name].at, each.view(now).at)
         if framework._start is None:  # the only service gets all events

@@ -12,7 +12,8 @@ from holdfast.backup.repositories import NONE
 from holdfast.core.backups.choice import first_sources, maker_of
 from holdfast.core.errors import CannotRestore
 from holdfast.core.framework.guardrails import stored_policy
-from holdfast.core.framework.scheduler import MULTI_PATH, FrameworkScheduler
+from holdfast.core.framework.load import MULTI_PATH
+from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH

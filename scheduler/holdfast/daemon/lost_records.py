@@ -9,7 +9,7 @@ import structlog
 
 from holdfast.backup.records import LATEST, NoCopy, RecordsArchive
 from holdfast.core.framework.config import Framework
-from holdfast.core.framework.scheduler import MULTI_PATH
+from holdfast.core.framework.load import MULTI_PATH
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.load import BadRecord, Record
 from holdfast.daemon.first_start import LEADER_SECONDS

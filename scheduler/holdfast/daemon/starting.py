@@ -13,7 +13,7 @@ import structlog
 from holdfast import __version__
 from holdfast.codec import Codec
 from holdfast.core import events as ev
-from holdfast.core.framework.scheduler import LEADERS_PATH, leaders
+from holdfast.core.framework.load import LEADERS_PATH, leaders
 from holdfast.core.records.ledger import TARGET_PATH, config_path
 from holdfast.core.records.load import is_being_uninstalled
 from holdfast.core.records.starts import (

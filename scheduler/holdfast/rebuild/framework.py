@@ -4,8 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.framework.load import new_records
-from holdfast.core.framework.scheduler import MULTI_PATH
+from holdfast.core.framework.load import MULTI_PATH, new_records
 from holdfast.core.placement.owner import FRAMEWORK_ID, POD, SERVICE
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.load import Record

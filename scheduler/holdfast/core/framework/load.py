@@ -1,6 +1,6 @@
 """Opens the services of a framework from its records."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from holdfast.core.framework.config import Framework
@@ -21,6 +21,28 @@ from holdfast.core.updates.update import update
 from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path, split_path
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
+
+MULTI_PATH = "multi"
+"""The record that says that these are the records of many services."""
+
+LEADERS_PATH = "leaders"
+"""The schedulers that have led the framework, the last ones."""
+
+MOST_LEADERS = 100
+
+
+def leaders(stored: Stored) -> Sequence[str]:
+    """Return the schedulers that have led the framework."""
+    known: Sequence[str] = stored.get(LEADERS_PATH, {}).get("schedulers", ())
+    return known
+
+
+def first_writes(stored: Stored, scheduler: str, many: bool) -> Iterator[tuple[str, Record]]:
+    """Yield the records that say who leads, and of what kind the framework is, if they are new."""
+    if scheduler not in (known := leaders(stored)):
+        yield LEADERS_PATH, {"schedulers": [*known, scheduler][-MOST_LEADERS:]}
+    if many and MULTI_PATH not in stored:
+        yield MULTI_PATH, {}
 
 
 def open_services(

@@ -3,34 +3,42 @@
 Two services that grow into a cluster which has room for one could each hold half of what they need.
 """
 
-from collections.abc import Sequence
+from holdfast.core.effects import Log, Revive
+from holdfast.core.framework.outbox import FrameworkOutbox
+from holdfast.core.framework.services import Services
+from holdfast.core.records.load import Stored
 
 SELECTED_PATH = "selected"
 
 
 class OfferDiscipline:
-    """Remembers whose turn it is."""
+    """Remembers whose turn it is. A service keeps its turn until it is deployed."""
 
-    def __init__(self, limit: int, selected: Sequence[str] = ()) -> None:
-        """`limit` 0 is none; `selected` are those of a former process."""
-        self._limit = limit
-        self.selected = tuple(selected)
+    def __init__(self, services: Services, limit: int, stored: Stored) -> None:
+        """`limit` 0 is none."""
+        self._services, self._limit = services, limit
+        self._selected: list[str] = list(stored.get(SELECTED_PATH, {}).get("services", ()))
+        self._growing: set[str] | None = None
+        self.held = frozenset(filter(self.holds, services.growing))
 
-    def choose(self, growing: Sequence[str]) -> tuple[str, ...]:
-        """Those whose turn begins now, of all that are `growing`, in their order.
+    def step(self, out: FrameworkOutbox, subscribed: bool) -> None:
+        """Give the free turns to the services that have waited longest."""
+        services, before = self._services, self._selected
+        if services.growing == self._growing:
+            return
+        growing = self._growing = set(services.growing)
+        going_on = [name for name in before if name in growing] if self._limit else []
+        free = max(0, self._limit - len(going_on))
+        chosen = services.in_order(growing.difference(going_on))[:free]
+        self._selected = going_on + chosen
+        for name in chosen:
+            out.effects.append(Log("its deployment starts", name))
+            if subscribed:  # what was offered to it until now was declined
+                out.call(Revive(services[name].roles), name)
+        if self._selected != before:
+            out.writes[SELECTED_PATH] = {"services": self._selected}
+        self.held = frozenset(filter(self.holds, growing))
 
-        Who has a turn keeps it until it does not grow any more.
-        """
-        going_on = [name for name in self.selected if name in growing]
-        if not self._limit:
-            chosen: list[str] = []
-            going_on = []
-        else:
-            others = [name for name in growing if name not in going_on]
-            chosen = others[: max(0, self._limit - len(going_on))]
-        self.selected = (*going_on, *chosen)
-        return tuple(chosen)
-
-    def holds(self, name: str, grows: bool) -> bool:
+    def holds(self, name: str) -> bool:
         """Return whether the service is to wait for its turn."""
-        return bool(self._limit) and grows and name not in self.selected
+        return bool(self._limit) and self._services[name].grows and name not in self._selected

@@ -5,15 +5,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from holdfast.core import effects as ef
+from holdfast.core.errors import Outcome
+from holdfast.core.framework.asking_for_all import FOR_ALL
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.overlap import MOST_LAGGING
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.services import Services
+from holdfast.core.orders import Order
 from holdfast.core.records.load import Record
-
-FOR_ALL = ef.Reconcile(())
-"""The question for all tasks of the framework."""
 
 
 class FrameworkOutbox:
@@ -65,6 +65,9 @@ class FrameworkOutbox:
         """Have the call sent, and remember for whom."""
         self.effects.append(call)
         self._made.append((_key(call), service))
+
+    def refuse(self, order: Order, text: str, outcome: Outcome = Outcome.CONFLICT) -> None:
+        self.effects.append(ef.Reply(order.id, outcome, {"message": text}))
 
     def maker_of(self, call: ef.Call) -> str:
         """Return the service that made the call lately; "" if the framework did."""

@@ -373,12 +373,19 @@ def test_with_discipline_one_grows_after_the_other() -> None:
 
 
 def test_the_turn_is_kept_until_the_service_has_grown() -> None:
-    discipline = OfferDiscipline(1, ["b"])
-    assert discipline.choose(["a", "b", "c"]) == ()
-    assert discipline.holds("a", True)
-    assert not discipline.holds("a", False)
-    assert discipline.choose(["a", "c"]) == ("a",)
-    assert OfferDiscipline(0).choose(["a"]) == ()
+    scheduler = MultiWorld("one", "two", "three", limit=1).multi
+    services, out = scheduler._services, scheduler._out
+    stored = {"selected": {"services": ["two"]}}
+    discipline = OfferDiscipline(services, 1, stored)
+    discipline.step(out, subscribed=False)
+    assert (discipline.held, out.writes) == ({"one", "three"}, {})
+    services["two"].ledger.set_deployed()
+    services.note(services["two"])
+    discipline.step(out, subscribed=False)
+    assert not discipline.holds("two")
+    assert out.writes == {"selected": {"services": ["one"]}}
+    OfferDiscipline(services, 0, stored).step(out, subscribed=False)
+    assert out.writes == {"selected": {"services": []}}
 
 
 # -- uninstalling all of it, and giving up ----------------------------------------------------

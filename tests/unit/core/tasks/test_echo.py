@@ -7,7 +7,7 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
 from holdfast.core.errors import Outcome
-from holdfast.core.framework import scheduler
+from holdfast.core.framework import cores
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.echo import (
     AGAIN_SECONDS,
@@ -175,7 +175,7 @@ def test_echoes_that_are_always_slow_let_an_update_go_on():
 def test_a_command_that_has_waited_is_checked_again(monkeypatch, guard):
     world = Stuck()
     world.step(od.RestoreVolume("volume", id="order"))
-    monkeypatch.setattr(f"{scheduler.__name__}.{guard}", lambda *_: "another has taken it")
+    monkeypatch.setattr(f"{cores.__name__}.{guard}", lambda *_: "another has taken it")
     world.echo()
     assert world.replied["order"].body["message"] == "another has taken it"
 

@@ -5,8 +5,8 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework import inboxes
+from holdfast.core.framework.asking_for_all import FOR_ALL
 from holdfast.core.framework.inboxes import FEW
-from holdfast.core.framework.outbox import FOR_ALL
 from holdfast.core.records.unrecorded import Unrecorded
 from holdfast.core.tasks import tracker
 from holdfast.core.tasks.reconciler import MAX_DELAY, Reconciler
