@@ -14,7 +14,7 @@ import pytest
 from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.commands import handler, restore
+from holdfast.core.commands import handler
 from holdfast.core.conditions import instances
 from holdfast.core.disruption import disruption_check, gate
 from holdfast.core.framework import guard
@@ -42,6 +42,7 @@ from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.updates import update as updates
+from holdfast.core.volumes import give_back
 from holdfast.daemon import first_start
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import Resource
@@ -374,12 +375,12 @@ def lets_policies_give_up_the_only_copy(patch: pytest.MonkeyPatch) -> None:
 
 def gives_back_an_empty_volume(patch: pytest.MonkeyPatch) -> None:
     """The instance is started anew, as one that was replaced."""
-    honest = restore.revived
+    honest = give_back.revived
 
     def revived(left: Retired, *others: Any) -> Pod:
         return replace(honest(left, *others), reservation=None, tasks=(), executor=None)
 
-    patch.setattr(restore, "revived", revived)
+    patch.setattr(give_back, "revived", revived)
 
 
 def starts_what_fails_as_it_was(patch: pytest.MonkeyPatch) -> None:

@@ -11,7 +11,6 @@ from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
 from holdfast.core.commands.for_drills import ForDrills
 from holdfast.core.commands.handler import CommandHandler
-from holdfast.core.commands.restore import VolumeRestores
 from holdfast.core.disruption.disruption_check import DisruptionChecks
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.inverse_offers import InverseOffers
@@ -51,6 +50,7 @@ from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.triggers.runner import TriggerRunner
 from holdfast.core.uninstall import Uninstall
+from holdfast.core.volumes.give_back import VolumeRestores
 from holdfast.core.volumes.rule import GrowthRules
 
 

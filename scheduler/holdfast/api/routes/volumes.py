@@ -38,7 +38,6 @@ from holdfast.api.server.paging import (
 )
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import orders as od
-from holdfast.core.commands.restore import gives_up
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.progress.last_copy import last_copies
@@ -48,6 +47,7 @@ from holdfast.core.records.encryption import encryption_in
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
+from holdfast.core.volumes.give_back import gives_up
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index

@@ -17,7 +17,6 @@ from holdfast.core.commands.news import NewsWait
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.commands.plans import command_plan
 from holdfast.core.commands.replicated import ReplicatedCommands
-from holdfast.core.commands.restore import VolumeRestores
 from holdfast.core.commands.state import confirm_records, store_file
 from holdfast.core.commands.triggers import command_triggered
 from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
@@ -41,6 +40,7 @@ from holdfast.core.replicated import orders as replicated
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_retired
+from holdfast.core.volumes.give_back import VolumeRestores
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.limit import require_disk
 from holdfast.core.volumes.rule import GrowthRules

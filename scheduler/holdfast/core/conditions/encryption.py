@@ -33,7 +33,7 @@ def of_encryption(view: View) -> Iterator[Condition]:
 
 def _missing_keys(view: View, pod: Pod, spec: PodSpec | None) -> Iterator[Condition]:
     assert pod.reservation is not None
-    for volume, its in to_unlock(pod.reservation, spec):
+    for volume, its in to_unlock(pod.local_volumes, spec):
         why = view.missing_key(volume.id, its)
         # The engine tells of a key in the step after its launch.
         if why and (volume.id in view.shortage.keys.known or not its.new or not pod.has_live_tasks):
@@ -50,7 +50,7 @@ def _missing_keys(view: View, pod: Pod, spec: PodSpec | None) -> Iterator[Condit
 
 def _of_type(view: View, spec: PodSpec) -> Iterator[Condition]:
     subject = Subject(About.POD, spec.type)
-    if spec.count and (why := missing_source(view.shortage.keys, spec)):
+    if spec.count and (why := missing_source(view.shortage.keys, spec.all_volumes)):
         text = f"no instance of {spec.type} can be added, replaced or moved: it waits {why}"
         since = view.short_since or view.begun
         yield condition(Code.VOLUME_KEY_MISSING, subject, since, text, "holdfast explain")
@@ -77,7 +77,7 @@ def _of_type(view: View, spec: PodSpec) -> Iterator[Condition]:
 def _lacks(spec: PodSpec, pod: Pod) -> bool:
     """Return whether it needs a move to get encryption, or a key from another source."""
     asked = {volume.path for volume in spec.volumes if volume.encryption}
-    return any(volume.path in asked for volume in not_as_asked(spec, pod.reservation))
+    return any(volume.path in asked for volume in not_as_asked(spec, pod.local_volumes))
 
 
 def plain_retired(view: View, spec: PodSpec) -> list[tuple[str, str]]:

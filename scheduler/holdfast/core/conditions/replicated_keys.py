@@ -7,9 +7,10 @@ from holdfast.core.conditions.codes import CRITICAL, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.conditions.encryption import plain_retired
 from holdfast.core.conditions.naming import some
+from holdfast.core.instances.encryption import missing_source, spec_of_key
 from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.pods import Pod
-from holdfast.core.replicated.encryption import in_use, missing_source, spec_of_key
+from holdfast.core.replicated.encryption import in_use
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 
@@ -41,7 +42,7 @@ def _missing_keys(view: View, pod: Pod) -> Iterator[Condition]:
 
 def _of_type(view: View, spec: PodSpec) -> Iterator[Condition]:
     subject = Subject(About.POD, spec.type)
-    if spec.count and (why := missing_source(view.shortage.keys, spec)):
+    if spec.count and (why := missing_source(view.shortage.keys, spec.all_volumes)):
         text = f"no instance of {spec.type} can be added, replaced or converted: it waits {why}"
         since = view.short_since or view.begun
         yield condition(Code.VOLUME_KEY_MISSING, subject, since, text, "holdfast explain")

@@ -37,4 +37,4 @@ def _corrected(view: View, found: Condition) -> Condition:
 def _shredded(view: View, pod: Pod) -> list[Volume | ReplicatedVolume]:
     keys, replicated = view.shortage.keys, view.replicas.encrypted(pod.replicated)
     gone = (each for each, _ in replicated if (kept := keys.known.get(each.id)) and kept.shredded)
-    return [*shredded_volumes(keys, pod), *gone]
+    return [*shredded_volumes(keys, pod.local_volumes), *gone]

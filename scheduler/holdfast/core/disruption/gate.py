@@ -23,7 +23,6 @@ from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import Writer, possible_writers, unreachable_writers, what_to_do
-from holdfast.core.replicated.encryption import replicated_key_wait
 from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
@@ -245,7 +244,7 @@ class Gate:
                 return self._of_leaders(rule, request, now) if applies else None
             case Rule.SECRETS if then:
                 short = self.shortage.of(then.spec, then.tasks)
-                return short or self._key_wait(pod, then.spec)
+                return short or key_wait(ledger, pod, then.spec)
             case Rule.UNLOCKED:
                 return locked_out(ledger.keys, pod)
             case Rule.RECOVERY | Rule.SECRETS | Rule.ACTIVE if not self._starts_again(pod):
@@ -264,7 +263,7 @@ class Gate:
                 spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
                 tasks = (task.name for task in (spec if new else pod).tasks)
                 short = self.shortage.of(spec, tasks)
-                return short or self._key_wait(None if new else pod, spec)
+                return short or key_wait(ledger, None if new else pod, spec)
             case Rule.GUARDRAILS:
                 return self._forbidden(request) if ledger.rank(pod.name) is not None else None
             case Rule.STORAGE if request.action is Action.FAILOVER:
@@ -322,11 +321,6 @@ class Gate:
             ignored.append(Activity.SWITCHOVER)
         asker = request.activity or _ACTIVITIES[request.action]
         return obstacle(self._ledger, asker, pod.name, but=ignored)
-
-    def _key_wait(self, pod: Pod | None, spec: PodSpec) -> str | None:
-        return key_wait(self._ledger.keys, pod, spec) or replicated_key_wait(
-            self._ledger, pod, spec
-        )
 
     def _forbidden(self, request: StopRequest) -> str:
         ledger, spec = self._ledger, self._ledger.service.pod(request.pod.type)

@@ -1,17 +1,20 @@
 """What is asked, recorded and proven of an instance's encryption, and when it waits for a key."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from enum import StrEnum
+from typing import TypeVar
 
 from holdfast.core.effects import KeepKey
-from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.encryption import Encryption, Keys
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Volume
-from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.service.model import PodSpec
+from holdfast.service.model import EncryptionSpec, PodSpec, ReplicatedVolumeSpec, VolumeSpec
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
+from holdfast_executor.contract.replicated import mount_points, replicated_ids
+
+V = TypeVar("V", bound=AnyVolume)
 
 
 class EncryptionState(StrEnum):
@@ -24,62 +27,82 @@ class EncryptionState(StrEnum):
     """An executor has read the policy with its key from the folder."""
 
 
-def state_of(volume: Volume | ReplicatedVolume) -> EncryptionState:
+def state_of(volume: AnyVolume) -> EncryptionState:
     """Return what is known of a volume, in use or retired."""
     if volume.encryption is None:
         return EncryptionState.PLAIN
-    has_vanished = isinstance(volume, Volume) and volume.vanished is not None
-    proven = volume.encryption.proven is not None and not has_vanished
+    proven = volume.encryption.proven is not None and volume.vanished is None
     return EncryptionState.ENCRYPTED if proven else EncryptionState.UNPROVEN
 
 
-def not_as_asked(spec: PodSpec, held: Reservation | None) -> list[Volume]:
-    """Return the volumes whose encryption only a move makes what `spec` asks for."""
-    asked = {volume.path: volume.encryption for volume in spec.volumes}
-    volumes = held.volumes if held is not None else ()
-    return [v for v in volumes if v.path in asked and v.spec.encryption != asked[v.path]]
+def spec_of_key(its: Encryption | None) -> EncryptionSpec | None:
+    """Return what svc.yml would have to ask for to get such a volume."""
+    return EncryptionSpec(its.secret) if its is not None else None
+
+
+def not_as_asked(spec: PodSpec, volumes: Iterable[V]) -> list[V]:
+    """Return the volumes whose encryption only a copy makes what `spec` asks for."""
+    asked = spec.encryptions
+    return [v for v in volumes if v.path in asked and spec_of_key(v.encryption) != asked[v.path]]
 
 
 def is_left_plain(spec: PodSpec, held: Reservation) -> bool:
-    """Return whether a volume has no encryption although `spec` asks for one."""
-    return any(volume.encryption is None for volume in not_as_asked(spec, held))
+    """Return whether a volume is plain, although `spec` asks for an encrypted local one."""
+    return bool(spec.volumes) and any(
+        v.encryption is None for v in not_as_asked(spec, held.volumes)
+    )
 
 
-def to_unlock(held: Reservation, spec: PodSpec | None) -> Iterator[tuple[Volume, Encryption]]:
-    """Yield the volumes whose keys each launch on the reservation has.
+def to_unlock(volumes: Iterable[V], spec: PodSpec | None) -> Iterator[tuple[V, Encryption]]:
+    """Yield the volumes whose keys a launch of `spec` needs.
 
-    One that was added and taken back before it was set up keeps no launch from starting.
+    A volume on the agent's disk is mounted even if `spec` lacks it. But one that was added and
+    taken back before it was set up keeps no launch from starting.
     """
-    for volume in held.volumes:
-        if (its := volume.encryption) is None:
+    for volume in volumes:
+        if (its := volume.encryption) is None or not volume.created:
             continue
-        if not its.new or spec is None or volume.path in spec.volume_paths:
+        is_asked = spec is None or volume.path in spec.volume_paths
+        if is_asked or not (its.new or volume.outlives_agent):
             yield volume, its
 
 
-def missing_key(keys: Keys, held: Reservation | None, spec: PodSpec | None = None) -> str:
-    """Return which key of the reservation is missing and why, after "it waits"; "" if none is."""
-    for volume, its in to_unlock(held, spec) if held is not None else ():
+def missing_key(keys: Keys, volumes: Iterable[AnyVolume], spec: PodSpec | None = None) -> str:
+    """Return which of their keys is missing and why, after "it waits"; "" if none is."""
+    for volume, its in to_unlock(volumes, spec):
         if why := keys.why_missing(volume.id, its):
             return f"for the key of volume {volume.path}: {why}"
     return ""
 
 
-def missing_source(keys: Keys, spec: PodSpec, held: Reservation | None = None) -> str:
-    """Return why a volume that is not `held` yet cannot get a key, after "it waits"."""
-    there = {volume.path for volume in held.volumes} if held is not None else ()
-    for volume in spec.volumes:
-        new = volume.encryption if volume.path not in there else None
-        if new is not None and (why := keys.why_no_new(new.secret)):
+def missing_source(
+    keys: Keys, asked: Iterable[VolumeSpec | ReplicatedVolumeSpec], has: Collection[AnyVolume] = ()
+) -> str:
+    """Return why a volume beside those that it `has` cannot get a key, after "it waits"."""
+    for volume in asked:
+        if volume.encryption is None or any(each.path == volume.path for each in has):
+            continue
+        if why := keys.why_no_new(volume.encryption.secret):
             return f"for a key for volume {volume.path}: {why}"
     return ""
 
 
-def key_wait(keys: Keys, pod: Pod | None, spec: PodSpec) -> str | None:
+def key_wait(ledger: Ledger, pod: Pod | None, spec: PodSpec) -> str | None:
     """Return why the instance cannot be launched for want of a key; None if it can."""
-    held = pod.reservation if pod is not None else None
-    why = missing_key(keys, held, spec) or missing_source(keys, spec, held)
+    keys, has = ledger.keys, volumes_of(ledger, pod)
+    if pod is not None and pod.has_live_tasks and (path := _unknown_key(pod, has)):
+        return f"it waits for its storage, which tells which key volume {path} has"
+    why = missing_key(keys, has, spec) or missing_source(keys, spec.all_volumes, has)
     return f"it waits {why}" if why else None
+
+
+def _unknown_key(pod: Pod, has: Iterable[AnyVolume]) -> str:
+    """Return the path of an encrypted mount without a record, as just after `--rebuild`."""
+    unknown = set(pod.volume_ids).difference(volume.id for volume in has)
+    if not unknown:
+        return ""
+    ids, points = replicated_ids(pod.executor or {}), mount_points(pod.executor or {})
+    return next((path for path in ids if ids[path] in unknown and points[path] != path), "")
 
 
 def unproven_secret(ledger: Ledger, spec: PodSpec) -> str:
@@ -103,18 +126,17 @@ def unproven_secret(ledger: Ledger, spec: PodSpec) -> str:
 
 def locked_out(keys: Keys, pod: Pod) -> str | None:
     """Return why the instance may be down only because of a key, so that no policy replaces it."""
-    volumes = pod.reservation.volumes if pod.reservation is not None else ()
-    if lost := shredded_volumes(keys, pod):
+    volumes = pod.local_volumes
+    if lost := shredded_volumes(keys, volumes):
         return f"the key of its volume {lost[0].path} was shredded, so that data is lost"
     if any(each.encryption and each.encryption.fault for each in volumes):
         return "its executor could not unlock its volumes, and they may have all its data"
-    why = missing_key(keys, pod.reservation)
+    why = missing_key(keys, volumes)
     return f"it waits {why}, and its data is kept" if why else None
 
 
-def shredded_volumes(keys: Keys, pod: Pod) -> list[Volume]:
-    """Return its volumes that nobody can read any more."""
-    volumes = pod.reservation.volumes if pod.reservation is not None else ()
+def shredded_volumes(keys: Keys, volumes: Iterable[V]) -> list[V]:
+    """Return the volumes that nobody can read any more."""
     return [each for each in volumes if (kept := keys.known.get(each.id)) and kept.shredded]
 
 
@@ -140,7 +162,7 @@ def refused_volumes(pod: Pod) -> list[Volume]:
     task has started on this agent."""
     return [
         each
-        for each in (pod.reservation.volumes if pod.reservation is not None else ())
+        for each in pod.local_volumes
         if (its := each.encryption) and its.new and its.from_start and its.fault == CANNOT_ENCRYPT
     ]
 

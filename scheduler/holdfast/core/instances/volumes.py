@@ -10,9 +10,10 @@ answer the same questions, so most code needs neither their kind nor a copy of t
 The volumes that an instance uses are all of one kind.
 """
 
+from collections.abc import Iterator, Mapping
 from typing import Protocol
 
-from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Volume
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 
 AnyVolume = Volume | ReplicatedVolume
@@ -23,6 +24,10 @@ class KnowsVolumes(Protocol):
 
     @property
     def replicas(self) -> Replicas: ...
+    @property
+    def retired(self) -> Mapping[str, Retired]: ...
+    @property
+    def intents(self) -> Mapping[str, DestroyIntent]: ...
 
 
 def volumes_of(known: KnowsVolumes, pod: Pod | None) -> tuple[AnyVolume, ...]:
@@ -36,3 +41,12 @@ def volumes_of(known: KnowsVolumes, pod: Pod | None) -> tuple[AnyVolume, ...]:
     if pod.replicated:
         return (*pod.local_volumes, *filter(None, map(known.replicas.volumes.get, pod.replicated)))
     return pod.local_volumes
+
+
+def retired_volumes(known: KnowsVolumes) -> Iterator[tuple[str, AnyVolume]]:
+    """Yield the volumes that instances have left and that are kept, each after its instance."""
+    for left in known.retired.values():
+        yield from ((left.pod, v) for v in left.reservation.volumes if v.id not in known.intents)
+    for volume in sorted(known.replicas.volumes.values(), key=lambda each: each.id):
+        if volume.left and volume.used and not (volume.destroy or volume.foreign):
+            yield volume.pod, volume

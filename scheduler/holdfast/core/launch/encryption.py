@@ -17,7 +17,7 @@ UNPROVEN = "0" * 32
 
 def volume_keys(held: Reservation, spec: PodSpec | None) -> tuple[VolumeKey, ...]:
     """Return the keys of any launch on the reservation, without their values."""
-    return tuple(_key(volume.id, volume.path, its) for volume, its in to_unlock(held, spec))
+    return tuple(_key(v.id, v.path, its) for v, its in to_unlock(held.volumes, spec))
 
 
 def mounted_keys(known: Replicas, executor: Mapping[str, Any]) -> tuple[VolumeKey, ...]:
@@ -46,7 +46,9 @@ def as_mounted(
     """Return the volumes for an ExecutorInfo. An encrypted whole disk is mounted at another path,
     and the executor links a folder on it."""
     paths = {
-        v.id: disk_path(v.path) for v, _ in to_unlock(held, spec) if v.kind is VolumeKind.MOUNT
+        v.id: disk_path(v.path)
+        for v, _ in to_unlock(held.volumes, spec)
+        if v.kind is VolumeKind.MOUNT
     }
     mounted = [dict(volume) for volume in volumes]
     for each in mounted if paths else ():

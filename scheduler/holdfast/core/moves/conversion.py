@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from holdfast.agent.ceph.rules.state import FILES_PER_MB, OVERHEAD, OVERHEAD_MB
 from holdfast.core.errors import Conflict
-from holdfast.core.instances import new_volumes
+from holdfast.core.instances import encryption, new_volumes
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves.target import SPARE, target_spec
 from holdfast.core.records.causes import HALF_COPY
@@ -19,7 +19,6 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Left, ReplicatedVolume
-from holdfast.core.replicated import encryption
 from holdfast.core.replicated.copies import is_only_a_copy, used_later, why_in_doubt
 from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.supply import (
@@ -38,7 +37,8 @@ def is_needed(ledger: Ledger, pod: Pod, storage: str, new_key: bool = False) -> 
 
     Only a copy gives a replicated volume another `encryption` or a `new_key`, also in its class.
     """
-    spec, has = ledger.service.pod(pod.type), encryption.in_use(ledger.replicas, pod)
+    spec = ledger.service.pod(pod.type)
+    has = [volume for volume in volumes_of(ledger, pod) if volume.outlives_agent]
     recrypts = encryption.not_as_asked(spec, has) or (new_key and any(v.encryption for v in has))
     is_there = not has_other_kind(spec, pod, ledger.replicas) and storage in storages_of(spec)
     if is_there and not recrypts:
@@ -56,7 +56,7 @@ def is_needed(ledger: Ledger, pod: Pod, storage: str, new_key: bool = False) -> 
         )
     if why := why_no_new_volume(ledger.replicas, spec) or why_unusable(ledger.replicas, pod) or "":
         raise Conflict(f"{pod.name} cannot move: {why}. Nothing was changed")
-    if why := encryption.missing_source(ledger.keys, spec):
+    if why := encryption.missing_source(ledger.keys, spec.replicated_volumes):
         raise Conflict(f"{pod.name} cannot move: it waits {why}. Nothing was changed")
     return True
 
@@ -137,7 +137,7 @@ def prepare(ledger: Ledger, move: Move, pod: Pod, new_id: Callable[[], str], now
     if move.storage and spec.replicated_volumes and not move.images:
         if why := why_no_new_volume(ledger.replicas, spec):
             return why
-        if why := encryption.missing_source(ledger.keys, spec):
+        if why := encryption.missing_source(ledger.keys, spec.replicated_volumes):
             return f"it waits {why}"
         ids = []
         for wanted in spec.replicated_volumes:

@@ -5,11 +5,11 @@ from collections.abc import Mapping
 from holdfast.core.instances.activity import OF_PEERS, REFUSE, WAIT, Activity, obstacle
 from holdfast.core.instances.activity_signs import Records
 from holdfast.core.instances.encryption import missing_key, missing_source, unproven_secret
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod
-from holdfast.core.replicated import encryption as replicated
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import VolumeKind
 from holdfast_executor.contract import features
@@ -54,11 +54,10 @@ def why_not_copied(records: Records, pod: Pod) -> str:
 def lacks_key(ledger: Ledger, pod: Pod, move: Move | None = None) -> str:
     """Return which key the copy waits for: that of a volume, or one for the target; "" if none."""
     keys, target = ledger.keys, move.target if move is not None and move.copies else None
-    why = missing_key(keys, pod.reservation, ledger.spec_of(pod) if pod.tasks else None)
-    why = why or replicated.missing_key(keys, replicated.in_use(ledger.replicas, pod))
-    why = why or missing_key(keys, target)
-    why = why or missing_source(keys, ledger.service.pod(pod.type), target)
-    why = why or unproven_secret(ledger, ledger.service.pod(pod.type))
+    made, asked = target.volumes if target else (), ledger.service.pod(pod.type)
+    launched = ledger.spec_of(pod) if pod.tasks and pod.local_volumes else None
+    why = missing_key(keys, volumes_of(ledger, pod), launched) or missing_key(keys, made)
+    why = why or missing_source(keys, asked.volumes, made) or unproven_secret(ledger, asked)
     return f"it waits {why}" if why else ""
 
 

@@ -66,7 +66,6 @@ from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.writers import possible_writers, what_to_do
-from holdfast.core.replicated.encryption import replicated_key_wait
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
@@ -423,12 +422,9 @@ class PlanCoordinator:
             return WorkResult(Reason(short))
         if short := self._gate.shortage.of_own(job.work.spec, move.tasks):
             return WorkResult(Reason(short))
-        if short := key_wait(self._ledger.keys, pod, job.work.spec):
+        if short := key_wait(self._ledger, pod, job.work.spec):
             return WorkResult(Reason(short))
-        if short := replicated_key_wait(self._ledger, pod, job.work.spec):
-            return WorkResult(Reason(short))
-        has = len(volumes_of(self._ledger, pod)) if pod is not None else 0
-        lacks_volumes = has < len(job.work.spec.volume_paths)
+        lacks_volumes = len(volumes_of(self._ledger, pod)) < len(job.work.spec.volume_paths)
         if lacks_volumes and (short := unproven_secret(self._ledger, job.work.spec)):
             return WorkResult(Reason(f"it waits {short}"))
         if pod is not None and move.join and cannot_encrypt(pod):

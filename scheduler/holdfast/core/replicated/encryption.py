@@ -1,10 +1,9 @@
-"""Gives replicated volumes their keys, and says when an instance waits for one.
+"""Gives replicated volumes their keys.
 
 The record of a volume decides whether it is encrypted, and its claim repeats that for lost records.
 A clone gets a copy of its original's key under its own id, so either can be destroyed alone.
 """
 
-from collections.abc import Iterable
 from dataclasses import replace
 
 from holdfast.agent.ceph.rules.claim import Claim, KeyName
@@ -15,20 +14,12 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import EncryptionSpec, PodSpec, ReplicatedVolumeSpec
-from holdfast_executor.contract.replicated import mount_points, replicated_ids
-
-# -- keys -------------------------------------------------------------------------------------
+from holdfast.service.model import EncryptionSpec, ReplicatedVolumeSpec
 
 
 def asked_for(ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec) -> EncryptionSpec | None:
     """What svc.yml wants encrypted is so also for an instance with a former definition."""
     return ledger.service.encryption_of(type_of(name), wanted.path) or wanted.encryption
-
-
-def spec_of_key(its: Encryption | None) -> EncryptionSpec | None:
-    """Return what svc.yml would have to ask for to get such a volume."""
-    return EncryptionSpec(its.secret) if its is not None else None
 
 
 def with_key(
@@ -114,58 +105,6 @@ def drop_key(ledger: Ledger, id_: str) -> None:
         ledger.key_orders.append(DropKey(id_, shred=is_shared))
 
 
-# -- waiting ----------------------------------------------------------------------------------
-
-
-def missing_key(keys: Keys, volumes: Iterable[ReplicatedVolume]) -> str:
-    """Return which of their keys is missing and why, after "it waits"; "" if none is."""
-    for volume in volumes:
-        its = volume.encryption if volume.created else None
-        if its is not None and (why := keys.why_missing(volume.id, its)):
-            return f"for the key of volume {volume.path}: {why}"
-    return ""
-
-
-def missing_source(keys: Keys, spec: PodSpec, has: Iterable[ReplicatedVolume] = ()) -> str:
-    """Return why a volume beside those that it `has` cannot get a key, after "it waits"."""
-    there = {volume.path for volume in has}
-    for wanted in spec.replicated_volumes:
-        new = wanted.encryption if wanted.path not in there else None
-        if new is not None and (why := keys.why_no_new(new.secret)):
-            return f"for a key for volume {wanted.path}: {why}"
-    return ""
-
-
 def in_use(known: Replicas, pod: Pod | None) -> list[ReplicatedVolume]:
     """Return the records of the volumes that the instance has."""
     return [known.volumes[id_] for id_ in (pod.replicated if pod else ()) if id_ in known.volumes]
-
-
-def replicated_key_wait(ledger: Ledger, pod: Pod | None, spec: PodSpec) -> str | None:
-    """Return why the instance cannot be launched for want of a key; None if it can."""
-    if not spec.replicated_volumes:
-        return None
-    keys, has = ledger.keys, in_use(ledger.replicas, pod)
-    if pod is not None and pod.has_live_tasks and (path := _unknown_key(ledger.replicas, pod)):
-        return f"it waits for its storage, which tells which key volume {path} has"
-    asked = (volume for volume in has if volume.path in spec.volume_paths)
-    why = missing_key(keys, asked) or missing_source(keys, spec, has)
-    return f"it waits {why}" if why else None
-
-
-def _unknown_key(known: Replicas, pod: Pod) -> str:
-    """Return the path of an encrypted mount without a record, as just after `--rebuild`."""
-    if all(id_ in known.volumes for id_ in pod.mounted):
-        return ""
-    ids, points = replicated_ids(pod.executor or {}), mount_points(pod.executor or {})
-    lacking = (path for path in ids if ids[path] not in known.volumes and points[path] != path)
-    return next(lacking, "")
-
-
-# -- changes of svc.yml -----------------------------------------------------------------------
-
-
-def not_as_asked(spec: PodSpec, volumes: Iterable[ReplicatedVolume]) -> list[ReplicatedVolume]:
-    """Return those whose encryption only a copy makes what `spec` asks for."""
-    asked = spec.encryptions
-    return [v for v in volumes if v.path in asked and spec_of_key(v.encryption) != asked[v.path]]

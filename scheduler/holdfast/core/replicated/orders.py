@@ -10,6 +10,7 @@ from holdfast.agent.ceph.rules.manage import FOR_CLONE, too_many_snapshots
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS, ImageState
 from holdfast.core.errors import Conflict, Invalid, NotFound
+from holdfast.core.instances.encryption import missing_key
 from holdfast.core.instances.replace import (
     CREATE,
     has_served,
@@ -28,7 +29,6 @@ from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of, stamp
 from holdfast.core.replicated.copies import is_half_copy, is_target
-from holdfast.core.replicated.encryption import missing_key
 from holdfast.core.replicated.foreign import later_than
 from holdfast.core.replicated.guardrails import forbidden_return
 from holdfast.core.replicated.returning import returning_with, staying

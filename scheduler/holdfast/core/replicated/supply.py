@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.agent.ceph.rules.claim import FORGOTTEN
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.agent.ceph.rules.state import why_unfit
+from holdfast.core.instances.encryption import spec_of_key
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.records.causes import Cause, CauseCode
@@ -14,7 +15,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.preparation import on_data
 from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
 from holdfast.core.replicated.copies import is_half_copy, left_local
-from holdfast.core.replicated.encryption import asked_for, spec_of_key, with_key
+from holdfast.core.replicated.encryption import asked_for, with_key
 from holdfast.core.replicated.foreign import choice
 from holdfast.core.replicated.guardrails import forbidden_volume
 from holdfast.core.replicated.hanging import is_full

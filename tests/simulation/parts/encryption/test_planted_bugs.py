@@ -54,7 +54,7 @@ def takes_a_failed_removal_for_done(patch):
 
 def replaces_what_waits_for_its_key(patch):
     patch.setattr(gate, "locked_out", lambda keys, pod: None)
-    patch.setattr(gate, "key_wait", lambda keys, pod, spec: None)
+    patch.setattr(gate, "key_wait", lambda ledger, pod, spec: None)
 
 
 def stores_no_proof(patch):

@@ -8,7 +8,6 @@ import pytest
 
 from holdfast.backup import records
 from holdfast.core.backups import choice, run_book, schedule
-from holdfast.core.commands import restore
 from holdfast.core.conditions import guardrails as conditions
 from holdfast.core.moves import offers, target
 from holdfast.core.offers import evaluator, near
@@ -17,6 +16,7 @@ from holdfast.core.replicated import guardrails as replicated
 from holdfast.core.replicated import runner, supply
 from holdfast.core.updates import images
 from holdfast.core.view import View
+from holdfast.core.volumes import give_back
 from holdfast.daemon.policy_file import PolicyFile
 from holdfast.service.admission import guardrails as admission
 from holdfast.service.model import PodSpec
@@ -81,8 +81,8 @@ def rebalances_anywhere(patch):
 
 
 def returns_to_a_volume_outside(patch):
-    patch.setattr(restore, "forbidden_reservation", nothing)
-    patch.setattr(restore.VolumeRestores, "_must_be_seen", nothing)  # its offer is judged, too
+    patch.setattr(give_back, "forbidden_reservation", nothing)
+    patch.setattr(give_back.VolumeRestores, "_must_be_seen", nothing)  # its offer is judged, too
 
 
 def replicates_in_any_storage(patch):

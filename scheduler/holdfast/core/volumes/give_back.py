@@ -92,7 +92,7 @@ class VolumeRestores:
             _refuse_half_restored(each)
             if breach := forbidden_reservation(self._ledger.guardrails, each.reservation):
                 raise Conflict(_cannot_return(each, breach))
-            if lacks := missing_key(self._ledger.keys, each.reservation):
+            if lacks := missing_key(self._ledger.keys, each.reservation.volumes):
                 raise Conflict(_cannot_return(each, f"it would wait {lacks}"))
             if len(returning) == 1:
                 self._refuse_unwanted(each)
