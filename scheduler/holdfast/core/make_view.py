@@ -1,6 +1,6 @@
 """Makes the snapshot of a service's core that the API reads."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 
@@ -16,7 +16,7 @@ from holdfast.core.plans.explain import (
     Reasons,
     first_down,
 )
-from holdfast.core.progress.last_copy import last_copies
+from holdfast.core.progress.last_copy import LastCopy, last_copies
 from holdfast.core.records.plan import Plan
 from holdfast.core.view import Link, Upkeep, View
 from holdfast.core.volumes.in_the_way import how_to_make_room
@@ -25,7 +25,8 @@ from holdfast.core.volumes.in_the_way import how_to_make_room
 def make_view(parts: Parts, session: Session, now: float) -> View:
     """What takes a look at every pod instance is left to whoever reads the view."""
     ledger = parts.ledger
-    view = View(
+    view = partial(
+        View,
         service=ledger.service,
         target_id=ledger.target_id,
         configs=dict(ledger.configs),
@@ -50,7 +51,6 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         settings=parts.settings,
         signer=parts.gate.shortage.signer,
         former_ids=ledger.framework.former,
-        notes=tuple(ledger.observed.unrecorded.notes),
         backups=dict(ledger.backups),
         runs=ledger.runs,
         results=ledger.results,
@@ -89,11 +89,10 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
     )
     if parts.uninstall.begun:
         plan, blocked = parts.uninstall.plan(now), parts.uninstall.blocked(now)
-        return replace(view, plans=(plan,), notes=(), uninstall_blocked=blocked)
+        return view(plans=(plan,), uninstall_blocked=blocked)
     plans, explanations = _explained(parts, view, now)
     findings = (*parts.schedule.findings, *parts.repositories.findings(ledger.service))
-    return replace(
-        view,
+    return view(
         plans=plans,
         explanations=explanations,
         verdicts=parts.recovery.verdicts,
@@ -104,7 +103,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         triggers=ledger.triggers,
         plan_waits=parts.triggers.waits,
         repositories_checked=parts.repositories.checked if parts.has_repositories else None,
-        notes=(*view.notes, *(each.text for each in findings)),
+        notes=(*ledger.observed.unrecorded.notes, *(each.text for each in findings)),
     )
 
 
@@ -134,20 +133,24 @@ def _link(parts: Parts, session: Session, now: float) -> Link:
 
 
 def _explained(
-    parts: Parts, view: View, now: float
+    parts: Parts, plain_view: Callable[[], View], now: float
 ) -> tuple[Sequence[Plan], Mapping[str, Explanation]]:
     """Return the plans, and why pod instances wait."""
-    ledger, pods = parts.ledger, view.pods
+    ledger, pods = parts.ledger, parts.ledger.index.snapshot
     quotas = QuotaLimits(parts.quotas.known, ledger.service, pods, parts.settings.executor)
     absent = AbsentAgents(ledger.service, pods, parts.unreachable.away, parts.unreachable.left)
     noted = parts.gate.down
     down = first_down(noted.by_type, noted.names, pods, parts.unreachable.silent)
 
-    last = cache(partial(last_copies, view))
+    @cache
+    def with_last_copies() -> tuple[View, Mapping[str, LastCopy]]:
+        view = plain_view()
+        return view, last_copies(view)
 
     def make_room(refusals: Mapping[str, str]) -> str:
+        view, last = with_last_copies()
         retired, gone = view.retired.values(), view.intents
-        return how_to_make_room(retired, gone, refusals, may_return=True, last_copies=last())
+        return how_to_make_room(retired, gone, refusals, may_return=True, last_copies=last)
 
     explanations = parts.waits.explanations(down, now, quotas, absent, make_room)
     plans = LazyPlans(

@@ -20,10 +20,10 @@ def without_secrets(event: ev.Event, mask: Callable[[str], str]) -> ev.Event:
     Messages of Mesos itself lose only credentials: the core knows some by their other words.
     """
     match event:
-        case ev.StatusReceived(status) if status.source == "SOURCE_EXECUTOR" and status.message:
-            return ev.StatusReceived(replace(status, message=mask(status.message)))
         case ev.StatusReceived(status) if status.message:
-            return ev.StatusReceived(replace(status, message=without_logins(status.message)))
+            hide = mask if status.source == "SOURCE_EXECUTOR" else without_logins
+            if (message := hide(status.message)) != status.message:
+                return ev.StatusReceived(replace(status, message=message))
         case ev.DisruptionAnswered():
             return replace(event, reason=mask(event.reason))
         case ev.ChecksReported(tasks):
