@@ -102,6 +102,7 @@ nav:
       - API routes: reference/routes.md
       - Running the scheduler: reference/operations.md
       - Scheduler options: reference/options.md
+      - Concurrent operations: reference/concurrent-operations.md
       - Timers: reference/timers.md
       - Support matrix: reference/support-matrix.md
       - Compatibility with dcos-commons: reference/dcos-commons.md

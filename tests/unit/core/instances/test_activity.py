@@ -1,0 +1,117 @@
+"""The table of which operations may meet, and what a new row needs."""
+
+import pytest
+
+from holdfast.core.instances import activity
+from holdfast.core.instances.activity import (
+    CANCEL,
+    GO,
+    REFUSE,
+    REST,
+    WAIT,
+    Activity,
+    Anywhere,
+    Row,
+    activities,
+    announce,
+    cells,
+)
+from holdfast.core.orders import Verb
+from holdfast.core.records.ledger import Ledger
+from tests.unit.core.test_plan_engine import DATA, build, deployed, task, with_pod
+
+ROWS = {each.name: each.value for each in Activity}
+SPEC = build(task("node", volumes=DATA), count=2, allow_decommission=True)
+
+
+def test_a_new_row_fills_its_cells_in_both_directions_and_changes_no_other():
+    new = Row("scrub", does={CANCEL: "MOVE", GO: REST}, others={REFUSE: "RESTART", WAIT: REST})
+    table = cells({**ROWS, "SCRUB": new})
+    assert table.items() >= activity.TABLE.items()
+    assert (table["SCRUB", "MOVE"], table["SCRUB", "BACKUP"]) == (CANCEL, GO)
+    assert (table["RESTART", "SCRUB"], table["BACKUP", "SCRUB"]) == (REFUSE, WAIT)
+
+
+@pytest.mark.parametrize(
+    ("row", "fault"),
+    [
+        (Row("", does={WAIT: "MOVE"}), "empty.*'NEW', 'BACKUP'"),
+        (Row("", does={GO: REST}, others={WAIT: "MOVE"}), "empty.*'BACKUP', 'NEW'"),
+        (Row("", does={WAIT: "MOOVE", GO: REST}), "MOOVE.*does not exist"),
+        (Row("", does={WAIT: "MOVE", REFUSE: "MOVE", GO: REST}), "two answers"),
+        (Row("", does={CANCEL: "RESTORE", GO: REST}), "RESTORE cannot be cancelled"),
+    ],
+)
+def test_a_faulty_row_is_refused(row, fault):
+    with pytest.raises(ValueError, match=fault):
+        cells({**ROWS, "NEW": row})
+
+
+def test_a_view_tells_what_was_under_way_when_it_was_made():
+    world = deployed(SPEC, agents=3)
+    before = world.core.view(world.now)
+    announce(world.core.ledger, Activity.FILLED, {"db-1": "{it} is full"})
+    world.order(Verb.POD_REPLACE, "db-1")
+    found = activities(world.core.view(world.now), "db-1")
+    assert [each.about("db-1") for each in found] == ["db-1 is being replaced", "db-1 is full"]
+    assert found == activities(world.core.ledger, "db-1")
+    assert activities(before, "db-1") == activities(world.core.ledger, "db-0") == []
+
+
+@pytest.fixture
+def blocked(monkeypatch):
+    """Return a function that deploys a service in which db-1 holds up that operation."""
+
+    def deploy(asker, answer):
+        monkeypatch.setitem(activity.TABLE, (asker, "FILLED"), answer)
+        activity.met_with.cache_clear()
+        world = deployed(SPEC, agents=3)
+        begin_anew = Ledger.begin_anew
+
+        def fill(ledger):
+            announce(ledger, Activity.FILLED, {"db-1": "{it} is full"})
+
+        fill(world.core.ledger)  # and a new scheduler announces it again
+        monkeypatch.setattr(Ledger, "begin_anew", lambda ledger: (begin_anew(ledger), fill(ledger)))
+        return world
+
+    yield deploy
+    activity.met_with.cache_clear()
+
+
+@pytest.mark.parametrize("asker", ["RESTART", "REPLACE", "PAUSE", "MOVE"])
+def test_one_cell_refuses_a_command(blocked, asker):
+    world = blocked(asker, REFUSE)
+    assert world.order(Verb[f"POD_{asker}"], "db-1") == 409
+    assert "it is full" in world.answer
+    assert world.order(Verb[f"POD_{asker}"], "db-0") == 200
+
+
+STOPS = {
+    "DECOMMISSION": lambda world: world.start(with_pod(SPEC, count=1)),
+    "UPDATE": lambda world: world.start(build(task("node", volumes=DATA, env={"A": "b"}), count=2)),
+    "RESIZE": lambda world: world.order(Verb.VOLUMES_GROW, "db-1", size=500),
+    "MAINTENANCE": lambda w: w.order(Verb.MAINTENANCE_START, w.pod("db-1").reservation.hostname),
+}
+
+
+@pytest.mark.parametrize("asker", STOPS)
+def test_one_cell_makes_a_stop_wait_until_the_other_operation_ends(blocked, asker):
+    world = blocked(asker, WAIT)
+    STOPS[asker](world)
+    assert "db-1-node" not in world.settle(30).killed
+    assert "it is full" in world.core.view(world.now).explanations["db-1"].reason
+    announce(world.core.ledger, Activity.FILLED, {})
+    assert "db-1-node" in world.settle(30).killed
+
+
+def test_an_operation_on_the_whole_service_reads_only_instances_that_have_changed(monkeypatch):
+    world, read = deployed(SPEC, agents=3), []
+    anywhere = Anywhere(world.core.ledger, Activity.DRILL_END)
+    assert anywhere.obstacle() == ""
+    world.order(Verb.POD_REPLACE, "db-1")
+    monkeypatch.setattr(activity, "activities", lambda *a: read.append(a[1]) or activities(*a))
+    assert anywhere.obstacle() == anywhere.obstacle() == "db-1 is being replaced"
+    assert read == ["db-1"]
+    world.settle(30)
+    assert anywhere.obstacle() == ""
