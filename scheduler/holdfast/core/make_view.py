@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 
-from holdfast.core.offers.guardrails import barred_moves
+from holdfast.core.moves.target import barred_moves
 from holdfast.core.offers.quotas import QuotaLimits
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import deploy_spec, takes_turns

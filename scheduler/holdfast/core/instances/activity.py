@@ -44,7 +44,8 @@ class Row:
     `does` is what it does about the others; without it, it never asks. `others` is what they do
     about it; without it, it is never under way. Both list names of rows, with spaces between.
     `sign` finds it in the records; without one, it is under way where it was announced.
-    It `keeps_down` its instance on purpose. It is `cancellable` if it asks `cancelled_by`.
+    It `keeps_down` its instance on purpose. With `new_data` the instance has left its data, and
+    gets other data. It is `cancellable` if it asks `cancelled_by`.
     """
 
     title: str
@@ -52,6 +53,7 @@ class Row:
     does: Mapping[Answer, str] | None = None
     others: Mapping[Answer, str] | None = None
     keeps_down: bool = False
+    new_data: bool = False
     cancellable: bool = False
 
 
@@ -70,12 +72,14 @@ class Activity(Enum):
         signs.restore,
         does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
         others={GO: REST},
+        new_data=True,
     )
     REPLACE = Row(
         "replacement",
         signs.replace,
         does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
         others={GO: REST},
+        new_data=True,
     )
     BACKUP = Row(
         "backup", signs.backup, does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}, others={GO: REST}
@@ -199,7 +203,7 @@ def _entries(rows: Mapping[str, Row]) -> Iterator[tuple[tuple[str, str], Answer,
 TABLE = cells({each.name: each.value for each in Activity})
 LASTING = tuple(each for each in Activity if each.value.others is not None)
 KEEPING_DOWN = tuple(each for each in Activity if each.value.keeps_down)
-NEW_DATA = (Activity.RESTORE, Activity.REPLACE)
+NEW_DATA = tuple(each for each in Activity if each.value.new_data)
 OF_PEERS = (Activity.SWITCHOVER, Activity.DRILL)
 """These hold up only the stop of an instance that serves, so they are left to the gate."""
 

@@ -6,12 +6,7 @@ from holdfast.core.instances.pod_plans import replace_steps
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
-from holdfast.core.records.step_status import (
-    any_plan_tasks,
-    keeps_failing,
-    planned_tasks,
-    serves,
-)
+from holdfast.core.records.step_status import any_plan_tasks, keeps_failing, planned_tasks, serves
 from holdfast.service.model import Goal
 
 PATIENCE_SECONDS = 300.0
@@ -21,7 +16,7 @@ PATIENCE_SECONDS = 300.0
 def is_down(ledger: Ledger, pod: Pod) -> bool:
     """Return whether a wanted instance that was launched does not serve now."""
     if not pod.tasks:  # `deployed` does not outlast a restart of the plan, or lost records
-        return pod.deployed is not None or pod.replaced is not None or pod.hook != CREATE
+        return pod.was_installed or pod.hook != CREATE
     if pod.replaced is None and all(task.running for task in pod.tasks):
         return False
     if _is_being_filled(ledger, pod) or _has_yet_to_take_over(ledger, pod):

@@ -14,7 +14,7 @@ from holdfast.core.placement.difference import Json
 from holdfast.core.records.pods import Pod
 from holdfast.mesos import operations
 from holdfast.mesos.parse import parse_labels
-from holdfast.service.model import PodSpec, ResourceSetSpec, TaskSpec, backup_task
+from holdfast.service.model import PodSpec, ResourceSetSpec, TaskSpec
 
 LABEL = "holds_idle_cpus"
 LEAST_CPUS = 0.001
@@ -26,7 +26,7 @@ _Part = TypeVar("_Part", TaskSpec, ResourceSetSpec)
 def with_idle_cpus(executor: Json, wanted: Requirement, pod: Pod) -> Json:
     """Return a new executor, with the CPUs of the other tasks if these wait for its work."""
     spec = wanted.spec
-    restores = pod.source is not None and wanted.tasks == (backup_task(pod.source.backup),)
+    restores = wanted.tasks == (pod.restore_task,)
     if not restores and not spec.stops_for((wanted.run or "").rpartition("/")[0]):
         return executor
     labels = operations.as_labels({**parse_labels(executor["labels"]), LABEL: "true"})

@@ -11,7 +11,7 @@ from holdfast.core.instances.replace import known_pod
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves import conversion
 from holdfast.core.moves.obstacles import lacks_key, source_full, source_lost, why_not_copied
-from holdfast.core.offers.guardrails import forbidden_target
+from holdfast.core.moves.target import forbidden_target
 from holdfast.core.placement.guardrails import forbidden_anywhere
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.kept_kind import has_other_kind, with_kept_kind

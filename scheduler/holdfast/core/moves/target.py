@@ -6,14 +6,16 @@ from dataclasses import replace
 from typing import Protocol
 
 from holdfast.core.disruption.cordon import closed
-from holdfast.core.placement.constraints import first_refusal
+from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import amounts
 from holdfast.core.placement.guardrails import forbidden_place, forbidden_reservation
 from holdfast.core.placement.owner import USUAL_SHARE
+from holdfast.core.records.index import Place
 from holdfast.core.records.kept_kind import with_kept_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Volume
 from holdfast.core.records.replicated import Replicas
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import Operator, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
 from holdfast_executor.contract.volume_use import VolumeUse
 
@@ -102,4 +104,22 @@ def outgrown(source: Reservation, target: Reservation, converts: bool) -> bool:
         volume.path not in room
         or (volume.kind is not VolumeKind.MOUNT and volume.size_mb > room[volume.path])
         for volume in source.volumes
+    )
+
+
+def forbidden_target(ledger: Ledger, name: str, at: Place) -> Refusal | None:
+    """Return why the instance must not move there, as long as the others stay where they are."""
+    pod_type = type_of(name)
+    peers = ledger.index.peers_of(name, pod_type)
+    return forbidden_place(ledger.guardrails, ledger.service.pod(pod_type), at, peers)
+
+
+def barred_moves(ledger: Ledger) -> frozenset[str]:
+    """Return the instances whose last move names a host that the policy forbids."""
+    return frozenset(
+        name
+        for name, move in ledger.moves.items()
+        if (at := ledger.observed.named_hosts.get(move.to)) is not None
+        and ledger.rank(name) is not None
+        and forbidden_target(ledger, name, at)
     )

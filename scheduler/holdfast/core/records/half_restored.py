@@ -12,7 +12,6 @@ from datetime import datetime
 from holdfast.agent.backup.rules.work import LATEST
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.mesos.parse import labels_of
-from holdfast.service.model import backup_task
 
 RESTORE_LABEL = "holdfast_restore"
 """On a disk it says what the volume was created for. It stays after the restore has ended."""
@@ -29,9 +28,9 @@ _SERVICE = re.compile(r"/?\w[\w.-]*(/\w[\w.-]*)*")
 
 def is_half_restored(pod: Pod) -> bool:
     """Return whether the volumes of the instance are to get a backup, and lack some of it."""
-    if pod.source is None:
+    if pod.restore_task is None:
         return False
-    task = pod.task(backup_task(pod.source.backup))
+    task = pod.task(pod.restore_task)
     return task is None or task.reached is None
 
 

@@ -102,6 +102,8 @@ class Index:
         """By resource id the retired reservation."""
         self.targets: dict[str, str] = {}
         """By resource id the pod instance whose move has reserved it."""
+        self.asked_for: Counter[str] = Counter()
+        """By host, how many moves an operator has sent there."""
         self.transfers: dict[str, str] = {}
         """By task id the pod instance whose volumes the task copies."""
         self.reached: dict[str, None] = {}
@@ -208,6 +210,7 @@ class Index:
             del self._numbers[retired.id]
 
     def add_move(self, move: Move) -> None:
+        self.asked_for[move.to] += 1
         self.transfers.update((task.id, move.pod) for task in move.tasks)
         if move.target is not None:
             self.targets.update((id_, move.pod) for id_ in move.target.resource_ids)
@@ -215,6 +218,7 @@ class Index:
                 self._peers[type_of(move.pod)].add(_target_of(move.pod), move.target)
 
     def remove_move(self, move: Move) -> None:
+        self.asked_for -= Counter([move.to])
         _forget(self.transfers, (task.id for task in move.tasks), move.pod)
         if move.target is not None:
             _forget(self.targets, move.target.resource_ids, move.pod)

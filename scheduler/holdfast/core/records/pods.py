@@ -24,6 +24,7 @@ from holdfast.service.model import (
     ServiceSpec,
     VolumeKind,
     VolumeSpec,
+    backup_task,
 )
 from holdfast_executor.contract.replicated import replicated_ids
 
@@ -460,6 +461,16 @@ class Pod:
     def source(self) -> BackupSource | None:
         """The backup that its new volumes are being filled from, if any."""
         return self.replaced.source if self.replaced is not None else None
+
+    @property
+    def restore_task(self) -> str | None:
+        """The name of the task that fills its new volumes from a backup, if any."""
+        return backup_task(self.source.backup) if self.source is not None else None
+
+    @property
+    def was_installed(self) -> bool:
+        """Whether it was deployed, or takes over from another instance."""
+        return self.deployed is not None or self.replaced is not None
 
     @property
     def home(self) -> Home | None:

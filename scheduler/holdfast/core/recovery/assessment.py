@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from math import inf
 
 from holdfast.core.disruption.gate import Gate
+from holdfast.core.instances.activity import NEW_DATA, activities
 from holdfast.core.instances.copies import has_copy, only_copy
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
@@ -263,7 +264,7 @@ class Assessment:
             self._failures[name] = failure
         else:
             self._failures.pop(name, None)
-        if pod is not None and wanted and pod.replaced is not None:
+        if pod is not None and wanted and activities(self._ledger, name, NEW_DATA):
             self._replacing.setdefault(pod.type, set()).add(name)
         else:
             self._replacing.get(type_of(name), set()).discard(name)

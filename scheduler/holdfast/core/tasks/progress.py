@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.tasks.transfers import live_transfers
 from holdfast_executor.contract.progress import Progress
 
 
@@ -28,7 +29,7 @@ class Reports:
             self.latest = {**others, task_id: Report(progress, now)}
 
     def _is_live(self, task_id: str) -> bool:
-        if (moving := self._ledger.index.transfers.get(task_id)) is not None:
-            return any(t.id == task_id and t.live for t in self._ledger.moves[moving].tasks)
+        if task_id in self._ledger.index.transfers:
+            return task_id in live_transfers(self._ledger)
         pod = self._ledger.pods.get(self._ledger.index.owners.get(task_id, ""))
         return pod is not None and any(task.id == task_id and task.live for task in pod.tasks)

@@ -31,7 +31,12 @@ from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
-from holdfast.core.tasks.transfers import move_after, note_current, note_missed_receiver
+from holdfast.core.tasks.transfers import (
+    live_transfers,
+    note_current,
+    note_missed_receiver,
+    note_transfer,
+)
 from holdfast.core.tasks.unsettled import other_unsettled_tasks, unsettled_tasks
 from holdfast.core.tasks.volume_faults import note_missing
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -229,11 +234,8 @@ class TaskTracker:
             )
 
     def _of_transfer(self, status: TaskStatus, now: float) -> None:
-        old = self._ledger.moves[self._ledger.index.transfers[status.task_id]]
-        new = move_after(old, status, now)
-        if new != old:
-            self._ledger.put_move(new)
-        if runs(status) and not any(t.live for t in new.tasks if t.id == status.task_id):
+        note_transfer(self._ledger, status, now)
+        if runs(status) and status.task_id not in live_transfers(self._ledger):
             self.kill(status.task_id, status.agent_id, now)
 
     def _unowned(self, status: TaskStatus, now: float) -> None:

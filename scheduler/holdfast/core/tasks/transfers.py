@@ -1,5 +1,6 @@
 """Takes what Mesos says of the tasks that copy volumes into the records of their moves."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.records.ledger import Ledger
@@ -14,7 +15,20 @@ from holdfast_executor.contract.transfer import DIFFERENT, TARGET_FULL, fault_in
 LONGEST_MESSAGE = 1000
 
 
-def move_after(move: Move, status: TaskStatus, now: float) -> Move:
+def live_transfers(ledger: Ledger, agent_id: str | None = None) -> Iterator[str]:
+    """Yield the ids of the live tasks of moves: all, or those on one agent."""
+    tasks = (task for move in ledger.moves.values() for task in move.tasks if task.live)
+    yield from (task.id for task in tasks if agent_id in (None, task.agent_id))
+
+
+def note_transfer(ledger: Ledger, status: TaskStatus, now: float) -> None:
+    """Take in the status of a task that copies."""
+    old = ledger.moves[ledger.index.transfers[status.task_id]]
+    if (new := _move_after(old, status, now)) != old:
+        ledger.put_move(new)
+
+
+def _move_after(move: Move, status: TaskStatus, now: float) -> Move:
     """Return the move once the status of one of its tasks is known."""
     assert move.session is not None
     before = next(task for task in move.tasks if task.id == status.task_id)

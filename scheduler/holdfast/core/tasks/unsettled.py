@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD, Pod, Task
 from holdfast.core.records.writers import unfenced_volumes
+from holdfast.core.tasks.transfers import live_transfers
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal
 
@@ -22,7 +23,7 @@ def other_unsettled_tasks(ledger: Ledger) -> list[str]:
     ids: list[str] = []
     for left in ledger.retired.values():
         ids += (t.id for t in left.tasks if not t.dead or _holds(ledger, left.former, t))
-    ids += _copying(ledger)
+    ids += live_transfers(ledger)
     return ids
 
 
@@ -34,19 +35,13 @@ def unsettled_on(ledger: Ledger, agent_id: str) -> Iterator[str]:
     for id_ in ledger.index.left_on(agent_id):
         former = ledger.retired[id_].former
         yield from (task.id for task in former.tasks if unfenced_volumes(ledger, former, task))
-    yield from _copying(ledger, agent_id)
+    yield from live_transfers(ledger, agent_id)
 
 
 def live_tasks_on(ledger: Ledger, agent_id: str) -> Iterator[str]:
     for name in ledger.index.on_agent(agent_id):
         yield from (task.id for task in ledger.pods[name].tasks if not task.dead)
-    yield from _copying(ledger, agent_id)
-
-
-def _copying(ledger: Ledger, agent_id: str | None = None) -> Iterator[str]:
-    """Yield the live tasks of moves: all, or those on one agent."""
-    tasks = (task for move in ledger.moves.values() for task in move.tasks if task.live)
-    yield from (task.id for task in tasks if agent_id in (None, task.agent_id))
+    yield from live_transfers(ledger, agent_id)
 
 
 def _holds(ledger: Ledger, pod: Pod, task: Task) -> bool:

@@ -5,6 +5,7 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from holdfast.core.instances.activity import NEW_DATA, activities
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec, TaskSpec
@@ -54,7 +55,7 @@ def data_mark(ledger: Ledger) -> tuple[str, ...]:
     """
     parts: list[str] = []
     for name, pod in ledger.pods.items():
-        if pod.replaced is not None:
+        if activities(ledger, name, NEW_DATA):
             return ()
         parts += pod.replicated
         parts += (each.id for each in pod.reservation.volumes) if pod.reservation else ()

@@ -40,15 +40,13 @@ def absent(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[st
                     yield name
 
 
-def growth_at_work(ledger: Ledger) -> str:
-    """Return which task the instance that leaves waits for; "" if none.
+def growth_at_work(ledger: Ledger, pod_type: str) -> str:
+    """Return which task an instance of the type waits for before it leaves; "" if none.
 
     A cleanup would remove the data that this one hands over, as not belonging there yet.
     """
-    if (leaving := ledger.leaving()) is None:
-        return ""
     for name, plan in ledger.service.triggered.items():
-        if plan.triggers is None or leaving.type not in plan.triggers.after_growth:
+        if plan.triggers is None or pod_type not in plan.triggers.after_growth:
             continue
         for pod, task, _ in launched_by(ledger, name):
             stays = ledger.rank(pod.name) is not None

@@ -84,7 +84,7 @@ class TriggerRunner:
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
-        cleanup = growth_at_work(ledger)
+        cleanup = growth_at_work(ledger, leaving.type) if (leaving := ledger.leaving()) else ""
         announce(ledger, Activity.CLEANUP, {EVERY: cleanup} if cleanup else {})
         after = ledger.orders, ledger.holds, ledger.announced
         return before != after or pods is not ledger.index.snapshot

@@ -93,7 +93,7 @@ def goes_on_during_an_update(patch):
 
 
 def hands_over_during_a_cleanup(patch):
-    patch.setattr(runner, "growth_at_work", lambda ledger: "")
+    patch.setattr(runner, "growth_at_work", lambda ledger, pod_type: "")
 
 
 def overlooks_the_instance_that_left(patch):
