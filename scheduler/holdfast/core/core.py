@@ -30,7 +30,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
 from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.pacing import SLICE
-from holdfast.core.parts import Parts, Session
+from holdfast.core.parts import Memory, Parts, Session
 from holdfast.core.plans.derive import stopped_words
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.policy import PolicyInForce
@@ -55,10 +55,14 @@ class Core:
         errors: Sequence[str] = (),
         conduct: CoreSettings = USUAL,
         echo: Echo | None = None,
+        memory: Memory | None = None,
     ) -> None:
-        """`errors` say why a changed svc.yml was refused; the plan shows them."""
+        """`errors` say why a changed svc.yml was refused. `memory` is that of the former core."""
         self.ledger = ledger
-        self._parts = Parts(ledger, settings, new_id, errors, conduct, echo or Echo())
+        self.memory = memory or Memory(ledger, conduct, echo or Echo())
+        self._inherited = self.memory.hand_over()
+        """The last picture of the former core, until this one has looked at all instances."""
+        self._parts = Parts(ledger, settings, new_id, errors, conduct, self.memory)
         self._session = Session()
         self.drills = self._parts.drills
         self._deferred: list[od.Command] = []
@@ -70,21 +74,8 @@ class Core:
         self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
         """Whether changes are left to be taken in. Until they are, nothing is decided."""
         self._was_whole = False
-        self._viewed: View | None = None
-        self._inherited: View | None = None
-        """The last picture of the former core, until this one has looked at all instances."""
 
     # -- the way in ---------------------------------------------------------------------------
-
-    def succeed(self, former: "Core") -> None:
-        """Take the place of a core with another definition. An update is no news of any task."""
-        if former._session.subscribed_at is not None:
-            self._parts.reconciler.take_over(former._parts.reconciler)
-        self._parts.gate.leaders.switchovers.take_over(former._parts.gate.leaders.switchovers)
-        self._parts.gate.overdue.take_over(former._parts.gate.overdue)
-        self._parts.tasks.take_over(former._parts.tasks)
-        self._inherited = former._viewed
-        self._parts.news.take_over(former._parts.news)
 
     def know_roles(self, roles: Mapping[str, Role]) -> None:
         """Take in who leads the endpoints with a `role`, for the next step."""
@@ -123,7 +114,7 @@ class Core:
             view = with_findings_of(view, self._inherited)
         elif self._behind and not self._was_whole:
             view = replace(view, upkeep=replace(view.upkeep, down=DownOnRecord(self.ledger)))
-        self._viewed = view
+        self.memory.view = view
         return view
 
     def impossible_backups(self) -> Iterable[str]:

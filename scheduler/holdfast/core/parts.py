@@ -15,7 +15,8 @@ from holdfast.core.disruption.disruption_check import DisruptionChecks
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.inverse_offers import InverseOffers
 from holdfast.core.disruption.leaders.known import KnownRoles
-from holdfast.core.disruption.leaders.switchovers import Switchovers
+from holdfast.core.disruption.leaders.switchovers import Switchovers, Watch
+from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.runner import MoveRunner
@@ -31,9 +32,7 @@ from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.claims import recovery_pause
 from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.plans.explain import (
-    Waits,
-)
+from holdfast.core.plans.explain import Waits
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery.countdown import Countdown
@@ -50,6 +49,7 @@ from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.triggers.runner import TriggerRunner
 from holdfast.core.uninstall import Uninstall
+from holdfast.core.view import View
 from holdfast.core.volumes.give_back import VolumeRestores
 from holdfast.core.volumes.rule import GrowthRules
 
@@ -70,6 +70,24 @@ class Session:
     short_since: float = 0.0
 
 
+class Memory:
+    """All that a core hands to the core of the next definition, beside the ledger."""
+
+    def __init__(self, ledger: Ledger, conduct: CoreSettings, echo: Echo) -> None:
+        reconciler = Reconciler(conduct.reconciliation)
+        self.news = News(reconciler, ledger.observed.unrecorded, echo, ledger.service.name)
+        self.overdue = OverdueReports(ledger)
+        self.switchovers: dict[str, Watch] = {}
+        self.view: View | None = None
+
+    def hand_over(self) -> View | None:
+        """A new core begins. Return the last view of the former one."""
+        self.news.begin_anew()
+        self.overdue.follow()
+        view, self.view = self.view, None
+        return view
+
+
 class Parts:
     """All that decides for one ledger. `Core` calls them in order."""
 
@@ -80,21 +98,20 @@ class Parts:
         new_id: Callable[[], str],
         errors: Sequence[str],
         conduct: CoreSettings,
-        echo: Echo,
+        memory: Memory,
     ) -> None:
         self.ledger = ledger
         self.out = Outbox()
         self.settings = settings
         self.errors = tuple(errors)
         self.offers = HeldOffers(ledger)
-        self.reconciler = Reconciler(conduct.reconciliation)
+        self.news, self.reconciler = memory.news, memory.news.reconciler
         self.failed_calls = FailedCalls()
         self.reports = Reports(ledger)
         self.demand = Demand(self.out, conduct.suppress)
         self.has_repositories = bool(conduct.repositories)
         self.waits = Waits(ledger, self.demand)
         self.readiness = Readiness(ledger)
-        self.news = News(self.reconciler, ledger.observed.unrecorded, echo, ledger.service.name)
         checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, self.out, new_id)
         self.inspections = Inspections(self.out)
@@ -102,8 +119,9 @@ class Parts:
         paused = partial(recovery_pause, ledger)
         self.gate = Gate(
             *(ledger, checks, self.headroom.refusal, paused, self.backup_checks.refusal),
-            Switchovers(ledger, self.out, KnownRoles(ledger), new_id),
+            Switchovers(ledger, self.out, KnownRoles(ledger), new_id, memory.switchovers),
             self.news,
+            memory.overdue,
         )
         if settings.runtimes is not None:
             self.gate.shortage = Shortage(runtimes=frozenset(settings.runtimes.digests))

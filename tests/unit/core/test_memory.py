@@ -22,7 +22,8 @@ def test_nothing_keeps_the_former_core_after_an_update():
     world = deployed()
     world.scheduler.view(world.now)
     parts = (part for part in vars(world.core._parts).values() if hasattr(part, "__dict__"))
-    former = [weakref.ref(part) for part in parts if part is not world.core.ledger]
+    handed_over = world.core.ledger, world.core.memory.news
+    former = [weakref.ref(part) for part in parts if part not in handed_over]
     spec = replace(world.core.ledger.service, web_url="http://example.org")
     world.step(od.DefineService("update", Hosted(spec.name, "", {}, {}), spec))
     world.scheduler.view(world.now)

@@ -176,6 +176,7 @@ class Gate:
         repository: Callable[[Pod, str, float], str | None],
         switchovers: Switchovers,
         news: News,
+        overdue: OverdueReports,
     ) -> None:
         """`room` says why an instance cannot grow, `paused` what holds up its recovery, and
         `repository` why the task of a backup may not get its data there."""
@@ -183,7 +184,7 @@ class Gate:
         self._ledger, self._room, self._paused = ledger, room, paused
         self.checks, self.news = checks, news
         self.down = DownInstances(ledger)
-        self.overdue = OverdueReports(ledger)
+        self.overdue = overdue
         self._unready = UnreadyInstances(ledger)
         self._doubts = Doubts(ledger, frozenset(), {})
         self._obstacles: dict[tuple[str, int], tuple[tuple[object, ...], str]] = {}

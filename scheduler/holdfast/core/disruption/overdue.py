@@ -24,17 +24,14 @@ class OverdueReports:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changed = ledger.changes.follow_reports()
-        self._changed.clear()
+        self._changed: dict[str, None] = {}
         self._alarms = Alarms()
         self._overdue: Map[str, float] = Map()
         self._listening: float | None = None
 
-    def take_over(self, former: "OverdueReports") -> None:
-        """Go on where the core of the former definition was."""
-        self._changed.update(former._changed)
-        self._alarms = former._alarms
-        self._overdue, self._listening = former._overdue, former._listening
+    def follow(self) -> None:
+        """Follow the changes of the ledger. Repeat that after its `begin_anew`."""
+        self._ledger.changes.follow_reports(self._changed)
 
     def instances(self, now: float) -> Map[str, float]:
         """Return these instances, each with when it was last heard of."""

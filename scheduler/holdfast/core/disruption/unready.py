@@ -14,11 +14,9 @@ class UnreadyInstances:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changed = ledger.changes.follow_reports()
-        self._changed.clear()
-        self._changed.update(
-            dict.fromkeys(filter(None, map(ledger.owner_of, ledger.observed.evidence.failing)))
-        )
+        failing = ledger.observed.evidence.failing
+        self._changed = dict.fromkeys(filter(None, map(ledger.owner_of, failing)))
+        ledger.changes.follow_reports(self._changed)
         self._alarms = Alarms()
         self._unready: frozenset[str] = frozenset()
 

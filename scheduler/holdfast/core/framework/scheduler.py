@@ -35,6 +35,7 @@ from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView, with_removed
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.batch import OfferBatch, OffersByRole
+from holdfast.core.parts import Memory
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
 from holdfast.core.records.handover import why_in_doubt
 from holdfast.core.records.ledger import Ledger
@@ -113,8 +114,8 @@ class FrameworkScheduler:
         clashes = StoredClashes(settings.domains)
         self._views = ServiceViews(services, self._drills, clashes)
 
-        def new_core(ledger: Ledger, refused: Sequence[str]) -> Core:
-            return Core(ledger, settings, new_id, refused, conduct, self._echo)
+        def new_core(ledger: Ledger, refused: Sequence[str], memory: Memory | None) -> Core:
+            return Core(ledger, settings, new_id, refused, conduct, self._echo, memory)
 
         self._hosting = Hosting(
             stored, services, self._cores, out, clashes, new_core, framework.policy

@@ -13,6 +13,7 @@ from holdfast.core import orders as od
 from holdfast.core.core import Core
 from holdfast.core.errors import CommandRefused, Outcome
 from holdfast.core.offers.revive import subscribed_roles
+from holdfast.core.parts import Memory
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored
 from holdfast.core.records.starts import SchedulerStart
@@ -48,7 +49,7 @@ RECORD_FOLDERS = (
 )
 """Where a service may have had records; they stay, empty, in a store that has folders."""
 
-MakeCore = Callable[[Ledger, Sequence[str]], Core]
+MakeCore = Callable[[Ledger, Sequence[str], Memory | None], Core]
 """Makes the core of a service; the texts say why a changed definition was refused."""
 
 
@@ -98,15 +99,13 @@ class HostedService:
             return replace(taken, text=f"{taken.text}. {lost}", warning=True)
         return taken
 
-    def _begin(self, former: Core | None) -> None:
+    def _begin(self, memory: Memory | None) -> None:
         """Go on with the definition that the records have now."""
         self.ledger.begin_anew()
         self._leaders.follow()
         self._refused = self._refusals()
         self._target_id = self.ledger.target_id
-        self.core = self._make(self.ledger, self._refused)
-        if former is not None:
-            self.core.succeed(former)
+        self.core = self._make(self.ledger, self._refused, memory)
         self.roles = subscribed_roles(self.ledger)
         self._left_roles = set(self.ledger.index.left_roles)
         self._note_difference()
@@ -266,7 +265,7 @@ class HostedService:
         known: list[ev.Event] = []
         if (self.ledger.target_id, self._refusals()) != (self._target_id, self._refused):
             deferred = self.core.take_deferred()
-            self._begin(self.core)
+            self._begin(self.core.memory)
             known = [*self._known(), *deferred]
         self._note_difference()
         yield from self._step(known, now)

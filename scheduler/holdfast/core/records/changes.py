@@ -33,11 +33,10 @@ class Changes:
         self._followers.append(names)
         return names
 
-    def follow_reports(self) -> dict[str, None]:
-        """As `follow`, and also those with a change of their `evidence`."""
-        names = self.follow()
+    def follow_reports(self, names: dict[str, None]) -> None:
+        """From now on add the instances that `follow` would, and those with new `evidence`."""
+        self._followers.append(names)
         self._listeners.append(names)
-        return names
 
     def reported(self, name: str) -> None:
         """The `evidence` of the pod instance has changed."""

@@ -27,6 +27,8 @@ class Observed:
         self.cannot_encrypt: dict[tuple[str, str], tuple[float, str]] = {}
         """By agent id and pod type, until when the agent is left out, and why."""
         self.policy_changed = 0.0
+        self.has_own_times = False
+        """Whether the times in the records fit the clock of this process."""
 
     def forget_volume(self, id_: str) -> None:
         if id_ in self.used:

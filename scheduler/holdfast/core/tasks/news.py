@@ -21,7 +21,7 @@ class News:
         self, reconciler: Reconciler, unrecorded: Unrecorded, echo: Echo, service: str
     ) -> None:
         self._echo, self._service = echo, service
-        self._reconciler, self._unrecorded = reconciler, unrecorded
+        self.reconciler, self._unrecorded = reconciler, unrecorded
         self._connected = False
         self._awaits_answers = False
         self._continues = False
@@ -30,10 +30,11 @@ class News:
         self.backlog_since: float | None = None
         """When the backlog began, if this step has one, however short."""
 
-    def take_over(self, former: "News") -> None:
-        """Go on after an update, which misses no event."""
-        self._continues = former._connected and not former._awaits_answers
-        self._awaits_answers = former._awaits_answers
+    def begin_anew(self) -> None:
+        """Go on with a new core. An update misses no event, and is no news of any task."""
+        self._continues = self._connected and not self._awaits_answers
+        self.reconciler = self.reconciler.successor(same_master=self._connected)
+        self._connected, self._behind_at = False, -inf
 
     def subscribed(self) -> None:
         self._connected, self._awaits_answers, self._continues = True, not self._continues, False
@@ -46,7 +47,7 @@ class News:
 
     def was_behind(self, since: float, until: float, now: float) -> None:
         """Events of the master have waited unread during that time."""
-        self._reconciler.was_behind(since, until)
+        self.reconciler.was_behind(since, until)
         self.backlog_since = since if until == now else None
         if until - since > BACKLOG_SECONDS:
             self._behind_at = until
@@ -55,12 +56,12 @@ class News:
         """The core has taken in the events of this step."""
         if self.backlog_since is None:
             self._unrecorded.read_all(now)
-        if not any(self._reconciler.silent(now)):
+        if not any(self.reconciler.silent(now)):
             self.silence_counted(now)
 
     def silence_counted(self, now: float) -> None:
         """The instances of which the master says nothing count as down from now on."""
-        if self._connected and self._reconciler.is_settled(now):
+        if self._connected and self.reconciler.is_settled(now):
             self._awaits_answers = False
 
     @property
@@ -83,4 +84,4 @@ class News:
 
     def is_complete(self, now: float) -> bool:
         """Return whether, besides, no question about a task is open. Plans wait for that."""
-        return self._connected and not self.is_missing(now) and self._reconciler.is_settled(now)
+        return self._connected and not self.is_missing(now) and self.reconciler.is_settled(now)

@@ -43,10 +43,13 @@ class Reconciler:
         self._meanwhile: list[str] | None = None
         """What was asked for since `prepare`, until the round starts."""
 
-    def take_over(self, former: "Reconciler") -> None:
-        """In the first round, count the silence from when `former` asked the same master."""
-        self._taken_over = dict(former._taken_over or former._asked)
-        self._behind, self._behind_until = former._behind, former._behind_until
+    def successor(self, same_master: bool) -> "Reconciler":
+        """Its first round counts the silence from when this one asked the same master."""
+        new = Reconciler(self._period)
+        if same_master:
+            new._taken_over = dict(self._taken_over or self._asked)
+            new._behind, new._behind_until = self._behind, self._behind_until
+        return new
 
     def was_behind(self, since: float, until: float) -> None:
         """Do not count that time."""

@@ -78,12 +78,6 @@ class TaskTracker:
         self._listed: list[str] = []
         """The instances and the tasks of the round that is about to begin."""
         self._connected = False
-        self._has_own_times = False
-        """Whether the times in the records fit the clock of this process."""
-
-    def take_over(self, former: "TaskTracker") -> None:
-        """Go on after an update."""
-        self._has_own_times = former._has_own_times
 
     def subscribed(self, now: float) -> None:
         """Begin to ask for all tasks."""
@@ -178,11 +172,11 @@ class TaskTracker:
 
     def _list_tasks(self, now: float) -> None:
         names = take(self._unlisted, MOST_LISTED)
-        if not self._has_own_times:
+        if not self._ledger.observed.has_own_times:
             self._correct_times(names, now)
         self._listed += unsettled_tasks(self._ledger, names)
         if not self._unlisted:
-            listed, self._listed, self._has_own_times = self._listed, [], True
+            listed, self._listed, self._ledger.observed.has_own_times = self._listed, [], True
             self._ask_for_all(listed, now)
 
     def _ask_for_all(self, listed: Iterable[str], now: float) -> None:

@@ -114,7 +114,7 @@ def test_an_inverse_offer_is_answered_after_the_echo():
 def test_one_echo_lets_a_wide_update_stop_all_that_it_may():
     definition = situations.Definition(300, pod="max-unavailable: 100")
     stepper = situations.deployed(definition)
-    stepper.scheduler._echo = Echo(is_required=True)
+    stepper.scheduler._echo.__init__(is_required=True)
     assert situations.update(stepper, definition) == 0
     stepper.now += AGAIN_SECONDS
     (question,) = filter(asks_for_echo, stepper.tell([ev.Tick()]))

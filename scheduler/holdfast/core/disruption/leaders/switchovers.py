@@ -33,7 +33,7 @@ Fit = Callable[[Role, float], Sequence[str]]
 
 
 @dataclass(slots=True)
-class _Watch:
+class Watch:
     """What this scheduler knows of a switchover that it has seen `since` then: whether it has
     `sent` the command, when that has `ended`, and how it has failed."""
 
@@ -51,14 +51,15 @@ class Switchovers:
     """Begins and ends the switchovers in the ledger."""
 
     def __init__(
-        self, ledger: Ledger, out: Outbox, known: KnownRoles, new_id: Callable[[], str]
+        self,
+        ledger: Ledger,
+        out: Outbox,
+        known: KnownRoles,
+        new_id: Callable[[], str],
+        watches: dict[str, Watch],
     ) -> None:
         self._ledger, self._out, self.known, self._new_id = ledger, out, known, new_id
-        self._watches: dict[str, _Watch] = {}
-
-    def take_over(self, former: "Switchovers") -> None:
-        """Go on with the commands that the core of another definition has sent."""
-        self._watches = former._watches
+        self._watches = watches
 
     def running(self, pod_type: str) -> Switchover | None:
         """Return the switchover that is under way among the instances of that type."""
@@ -78,7 +79,7 @@ class Switchovers:
         )
         self._put(new)
         self._out.log(new.words + (f" before it stops: {before}" if before else ""))
-        self._watches[new.id] = _Watch(now)
+        self._watches[new.id] = Watch(now)
         self._send(new, spec, candidates, now)
         return new
 
@@ -92,7 +93,7 @@ class Switchovers:
         """End the switchovers whose result is known. Without `fit` no command can be sent."""
         specs = {each.name: each for each in self._ledger.service.endpoints}
         for each in [each for each in self._ledger.switchovers if each.is_running]:
-            watch = self._watches.setdefault(each.id, _Watch(now))
+            watch = self._watches.setdefault(each.id, Watch(now))
             role = self.known.roles.get(each.endpoint)
             if role is None or role.pod != type_of(each.former):
                 text = "an update has changed the endpoint or its pod, so its result is not known"
@@ -104,7 +105,7 @@ class Switchovers:
         if not any(spec.switchover for spec in specs.values()) and not self._watches:
             self._ledger.put_switchovers(())  # so that earlier releases can read the records again
 
-    def _judge(self, each: Switchover, watch: _Watch, role: Role, now: float) -> bool:
+    def _judge(self, each: Switchover, watch: Watch, role: Role, now: float) -> bool:
         """End the switchover if its result is known, and return whether it has ended."""
         # The clock of the scheduler that began it may have been ahead.
         is_late = abs(now - each.began) >= each.timeout
@@ -182,7 +183,7 @@ class Switchovers:
         self._ledger.put_switchovers(with_switchover(self._ledger.switchovers, switchover))
 
 
-def _cause(each: Switchover, watch: _Watch) -> str:
+def _cause(each: Switchover, watch: Watch) -> str:
     if not watch.sent:
         return "the scheduler has changed, and the new one could not complete it"
     if watch.runs:
