@@ -4,7 +4,6 @@ Each sign returns a sentence, in which `{it}` stands for the instance, or "" if 
 """
 
 from collections.abc import Container, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
 from holdfast.core.instances.pod_plans import LEAVE, leave_steps
@@ -18,22 +17,33 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec, trial_plan
 
 
-@dataclass(frozen=True)
 class Records(Protocol):
     """What signs read. Both the ledger and the view have it."""
 
-    service: ServiceSpec
-    configs: Mapping[str, ServiceSpec]
-    target_id: str
-    deployed: str | None
-    pods: Mapping[str, Pod]
-    paused: Container[str]
-    cordons: Container[str]
-    evacuations: Container[str]
-    moves: Mapping[str, Move]
-    switchovers: Sequence[Switchover]
-    results: AllResults
-    announced: Mapping[str, Mapping[str, str]]
+    @property
+    def service(self) -> ServiceSpec: ...
+    @property
+    def configs(self) -> Mapping[str, ServiceSpec]: ...
+    @property
+    def target_id(self) -> str: ...
+    @property
+    def deployed(self) -> str | None: ...
+    @property
+    def pods(self) -> Mapping[str, Pod]: ...
+    @property
+    def paused(self) -> Container[str]: ...
+    @property
+    def cordons(self) -> Container[str]: ...
+    @property
+    def evacuations(self) -> Container[str]: ...
+    @property
+    def moves(self) -> Mapping[str, Move]: ...
+    @property
+    def switchovers(self) -> Sequence[Switchover]: ...
+    @property
+    def results(self) -> AllResults: ...
+    @property
+    def announced(self) -> Mapping[str, Mapping[str, str]]: ...
 
 
 def decommission(records: Records, pod: Pod) -> str:

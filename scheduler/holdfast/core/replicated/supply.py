@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.agent.ceph.rules.claim import FORGOTTEN
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.agent.ceph.rules.state import why_unfit
+from holdfast.core.instances.activity import NEW_DATA, Activity, activities
 from holdfast.core.instances.encryption import spec_of_key
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
@@ -274,7 +275,7 @@ def _source(ledger: Ledger, pod: Pod, wanted: ReplicatedVolumeSpec) -> Source | 
     """Only the first volume of an instance is a clone."""
     had = (v for v in ledger.replicated.of_pod(pod.name) if v.path == wanted.path and not v.foreign)
     former = (each.left.reason for each in had if each.left is not None)
-    is_first = pod.replaced is None and all(
+    is_first = not activities(ledger, pod.name, NEW_DATA) and all(
         each.code is CauseCode.NEVER_STARTED and each.subject == _ANEW for each in former
     )
     clone = wanted.clone if is_first else None
@@ -333,8 +334,7 @@ def _found_later(
     ledger: Ledger, name: str, path: str, own: ReplicatedVolume | None
 ) -> ReplicatedVolume | None:
     """Return the volume that the instance has really used last, if its records are old or lost."""
-    pod = ledger.pods.get(name)
-    if own is None and pod is not None and pod.source is not None:
+    if own is None and activities(ledger, name, [Activity.RESTORE]):
         return None  # the backup goes onto a new one
     there = [v for v in ledger.replicated.of_pod(name) if v.path == path and not v.foreign]
     there = [each for each in there if not is_half_copy(each)]
