@@ -16,6 +16,7 @@ from holdfast.state.format import SCHEMA_PATH, read_schema
 from holdfast.upgrade.migration import plan_upgrade
 from tests.collecting import some
 from tests.commands import command_for
+from tests.made_up_master import step_with_echo
 from tests.unit.core.world import MASTER, SETTINGS
 
 
@@ -97,7 +98,7 @@ class Reopened:
         return self._statuses.get(task_id) or replace(unknown, task_id=task_id, agent_id=agent_id)
 
     def _step(self, *events):
-        effects = self.core.step(events, self.now)
+        effects = step_with_echo(self.core, events, self.now)
         self.effects += effects
         answers = []
         for effect in effects:

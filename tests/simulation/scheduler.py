@@ -14,7 +14,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.starts import SchedulerStart
-from holdfast.core.settings import CoreSettings
+from holdfast.core.settings import USUAL
 from holdfast.core.tasks.readiness import PAUSE_SECONDS
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
@@ -55,7 +55,6 @@ FRAMEWORK = Framework("many", "root", PRINCIPAL, "zk")
 LIMIT = 2
 
 SETTINGS = LaunchSettings("http://scheduler/executor.pyz", "scheduler", 8080, "0" * 64)
-CONDUCT = CoreSettings(echoes=True)
 SILENCE_SECONDS = 75.0
 """Five heartbeats: how long a scheduler believes in a silent stream."""
 
@@ -302,7 +301,7 @@ class Scheduler(MadeUpMaster):
         return FRAMEWORK if self.started is None else framework_of(self.started.definition)
 
     def _core_options(self, stored: Mapping[str, Any]) -> dict[str, Any]:
-        return {"conduct": CONDUCT}
+        return {"conduct": USUAL}
 
     def _keyring(self, core: Any) -> Keyring | None:
         return None

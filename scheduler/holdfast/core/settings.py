@@ -14,8 +14,7 @@ class CoreSettings:
     Without `suppress` offers come also when nothing is to be done. `renew_before` is how many
     seconds before a certificate ends its instance is restarted for a new one; None is never.
     `repositories` are those for backups, each with the services that may use it, None for all.
-    `storages` are the storage classes, in the same way. With `echoes`, nothing is stopped on
-    purpose without an `Echo`.
+    `storages` are the storage classes, in the same way.
     """
 
     backoff: CrashBackoff = DEFAULT_BACKOFF
@@ -24,7 +23,6 @@ class CoreSettings:
     renew_before: float | None = None
     repositories: Mapping[str, Collection[str] | None] | None = None
     storages: Mapping[str, Collection[str] | None] | None = None
-    echoes: bool = False
 
 
 USUAL = CoreSettings()

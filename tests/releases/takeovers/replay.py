@@ -15,6 +15,7 @@ from holdfast.core.records.policy import POLICY_PATH, POLICY_TEXT
 from holdfast.daemon.policy_file import PolicyFile
 from holdfast.mesos.parse import parse_offer, parse_task_status
 from holdfast.service.encode import from_json
+from tests.made_up_master import step_with_echo
 from tests.releases.samples import classes
 from tests.releases.takeovers.effects import new_ids
 from tests.unit.core.world import SETTINGS
@@ -80,7 +81,7 @@ class Replay:
             text = text.replace(theirs, own)
         kinds = vars(ev) | vars(od)
         heard = [_value(each, kinds[each["type"]]) for each in json.loads(text)]
-        effects = self.core.step(heard, now)
+        effects = step_with_echo(self.core, heard, now)
         self.effects += effects
         for what, own in new_ids(effects):
             if self._their_ids[what]:

@@ -20,6 +20,7 @@ from holdfast.api.routes import hosts
 from holdfast.api.routes.hosts import CATCH_UP_SECONDS
 from holdfast.core import events as ev
 from holdfast.core.conditions.summary import conditions
+from holdfast.core.settings import CoreSettings
 from holdfast.daemon.vitals import Monitor
 from holdfast.discovery import announcer
 from holdfast.discovery.leader_watch import LeaderWatch
@@ -41,7 +42,7 @@ from tests.simulation.part import Part
 from tests.simulation.parts.backups.part import Backups
 from tests.simulation.parts.backups.services import REPOSITORY
 from tests.simulation.parts.backups.services import definition as backed_up
-from tests.simulation.scheduler import CONDUCT, Scheduler
+from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import World
 
 NAME = "sim"
@@ -122,7 +123,7 @@ class _Process(Scheduler):
         return replace(super()._config(), allowed_commands=self._stage.allowed)
 
     def _core_options(self, stored):
-        return {"conduct": replace(CONDUCT, repositories=self._stage.repositories)}
+        return {"conduct": CoreSettings(repositories=self._stage.repositories)}
 
     def _time(self):
         return START + self._clock.now + self._stage.ahead

@@ -15,6 +15,7 @@ from holdfast.mesos.parse import parse_offers, parse_task_status
 from holdfast.service.hosted import split_path
 from holdfast.upgrade.formats import converted
 from tests.commands import status_of
+from tests.made_up_master import step_with_echo
 from tests.releases.captured import Capture
 from tests.simulation.rewording.simulated import without_words
 from tests.unit.core.world import SETTINGS
@@ -86,7 +87,7 @@ def decide(name, rewrite):
     scheduler, now, decisions = _scheduler(capture, records), capture.about["at"], []
     for event, seconds in _steps(capture, scheduler):
         now += seconds
-        effects = scheduler.step([event], now)
+        effects = step_with_echo(scheduler, [event], now)
         decisions += [repr(_decision(each)) for each in effects if not isinstance(each, ef.Log)]
         decisions.append(repr(sorted(alerts(scheduler.view(now)).items())))
     views = scheduler.view(now).services.values()

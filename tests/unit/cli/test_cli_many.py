@@ -23,9 +23,10 @@ from holdfast.engine.event_log import Kind
 from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore
 from holdfast_cli.main import main
-from tests.made_up_master import MadeUpMaster
+from tests.made_up_master import MadeUpMaster, answer
 from tests.unit.api.documents import ONE_OF_MANY, document_of
 from tests.unit.api.serving import multi_app, serving
+from tests.unit.core.world import MASTER
 
 SVC_YML = """
 name: /team/web
@@ -53,7 +54,13 @@ def engine() -> Iterator[Engine]:
     def ask(question: ef.Question) -> None:
         raise AssertionError("there are neither agents nor checks")
 
-    engine = Engine(core, MemoryStore(), MadeUpMaster(), lambda: next(ids), ask)
+    class WithoutTasks(MadeUpMaster):
+        def call(self, message):
+            for task in message.get("reconcile", {}).get("tasks", ()):
+                engine.post(answer(task["task_id"]["value"]))
+            return super().call(message)
+
+    engine = Engine(core, MemoryStore(), WithoutTasks(), lambda: next(ids), ask)
     thread = threading.Thread(target=engine.run)
     thread.start()
     yield engine
@@ -188,7 +195,8 @@ def test_at_the_framework_a_command_shows_each_service(run: Run, command: str) -
     assert below.output.splitlines()[-1] in all_.output
 
 
-def test_a_no_for_one_service_is_none_for_the_next(run: Run) -> None:
+def test_a_no_for_one_service_is_none_for_the_next(run: Run, engine: Engine) -> None:
+    engine.post(ev.Subscribed("framework", MASTER))
     Path("other.yml").write_text(SVC_YML.replace("/team/web", "another"))
     for file, service in (("svc.yml", "team__web"), ("other.yml", "another")):
         assert run("service", "add", file).exit_code == 0

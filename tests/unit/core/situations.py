@@ -32,6 +32,7 @@ from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast_executor.contract.report import READINESS, CheckState
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
+from tests.made_up_master import step_with_echo
 
 SVC_YML = """\
 name: {name}
@@ -103,7 +104,7 @@ class Stepper:
     def step(self, events: Batch) -> list[ef.Effect]:
         """Make one step and one view."""
         self.now += STEP_SECONDS
-        effects = self.scheduler.step(events, self.now)
+        effects = step_with_echo(self.scheduler, events, self.now)
         self.scheduler.view(self.now)
         return effects
 

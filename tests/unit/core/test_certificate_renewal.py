@@ -19,7 +19,7 @@ from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
 from tests.commands import status_of
-from tests.unit.core.tasks.test_echo import answer
+from tests.made_up_master import answer
 from tests.unit.core.test_plan_engine import build, task, with_pod
 from tests.unit.core.world import World
 
@@ -83,7 +83,7 @@ def test_nothing_is_restarted_early_or_without_being_asked_to() -> None:
 
 def test_a_renewal_waits_for_the_echo_and_no_longer(monkeypatch):
     world = Renewing()
-    world.conduct = replace(world.conduct, echoes=True)
+    world.echoes_at_once = False
     world.start(world.core.ledger.service, signed_by(OURS))
     world.settle(20)
     monkeypatch.setattr(world, "_call_the_roll", list)  # it would answer at once

@@ -33,6 +33,7 @@ from holdfast.state.seal import Handover
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.report import READINESS
 from tests.commands import command_for, status_of
+from tests.made_up_master import step_with_echo
 from tests.made_up_reports import Reports
 from tests.unit.core.made_up_offers import offer
 
@@ -213,6 +214,7 @@ class Process:
     scheduler: FrameworkScheduler
     store: MemoryStore
     now: float
+    echoes_at_once = True
 
     @property
     def core(self) -> Core:
@@ -234,7 +236,8 @@ class Process:
     def step(self, *events: ev.Event, after: float = 0.0) -> list[ef.Effect]:
         """Take the events in, and store what comes of them."""
         self.now += after
-        effects = self.scheduler.step([self._addressed(event) for event in events], self.now)
+        step = step_with_echo if self.echoes_at_once else FrameworkScheduler.step
+        effects = step(self.scheduler, [self._addressed(event) for event in events], self.now)
         writes = [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if writes:
             self.store.commit(writes)

@@ -93,7 +93,7 @@ class FrameworkScheduler:
         self._failed_calls = FailedCalls()
         self._strays = StrayTasks(stored)
         self._registration = Registration()
-        self._echo = Echo(conduct.echoes)
+        self._echo = Echo()
         self.may_lag = False
         """Whether the next step need not wait until the last one is stored and sent."""
         services = self._services = Services()

@@ -33,9 +33,8 @@ _UNANSWERED = (
 class Echo:
     """One for all services of a framework. It asks only while somebody needs the proof."""
 
-    def __init__(self, is_required: bool = False) -> None:
-        self._is_required = is_required
-        self._proven = self.heard_until = -inf if is_required else inf
+    def __init__(self) -> None:
+        self._proven = self.heard_until = -inf
         """Each service has taken in all that the master had told by then."""
         self._number = self._unanswered = 0
         self._asked: float | None = None
@@ -92,9 +91,8 @@ class Echo:
         self._not_before = min(self._not_before, now + RETRY_SECONDS)
 
     def disconnected(self) -> None:
-        if self._is_required:
-            self._proven = self.heard_until = self._not_before = -inf
-            self._asked, self._behind = None, {}
+        self._proven = self.heard_until = self._not_before = -inf
+        self._asked, self._behind = None, {}
 
 
 def is_echo(task_id: str) -> bool:

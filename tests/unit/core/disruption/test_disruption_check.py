@@ -149,24 +149,36 @@ def test_what_is_stopped_makes_answers_about_its_type_void() -> None:
     assert world.asked[-1].id != question.id
 
 
-def test_one_of_a_type_is_asked_about_at_a_time() -> None:
-    spec = build(
+def three_at_once():
+    return build(
         task("node"),
         count=3,
         strategy=Strategy.PARALLEL,
         max_unavailable=3,
         disruption_check=CHECK,
     )
-    world = updating(spec)
+
+
+def test_one_of_a_type_is_asked_about_at_a_time() -> None:
+    world = updating(three_at_once())
     assert [q.question["pod"] for q in world.asked] == ["db-0"]
     assert "waits for the disruption check of db-0" in world.reason("db-1")
     world.tell(False, "not now")
     world.settle(2)
     assert [q.question["pod"] for q in world.asked] == ["db-1"]
+    world.step(ev.EchoWanted())
     world.tell(True)
     world.settle(2)
     assert world.killed == ["db-1-node"]
     assert [q.question["pod"] for q in world.asked] == ["db-2"]
+
+
+def test_a_question_from_while_another_stop_awaited_its_echo_is_asked_again():
+    world = updating(three_at_once())
+    world.tell(True)
+    assert world.tell(True).question["pod"] == "db-1"
+    assert world.settle(2).killed == ["db-0-node"]
+    assert [q.question["pod"] for q in world.asked] == ["db-1"]
 
 
 def test_an_answer_that_never_comes_is_a_no() -> None:

@@ -142,6 +142,7 @@ def test_a_switchover_is_refused_in_the_step_in_which_the_server_of_the_leader_e
     agent = world.pod("db-0").reservation.agent_id
     ended = TaskStatus(world.task("db-0", "server").id, TaskState.FAILED, agent_id=agent, uuid="u")
     order = command_for(od.Verb.SWITCHOVER, "primary", id="c")
+    world.step(ev.EchoWanted())  # or the order would wait for a later step
     effects = world.step(ev.StatusReceived(ended), order)
     (reply,) = (each for each in effects if isinstance(each, ef.Reply))
     assert (status_of(reply), world.commands) == (409, [])

@@ -15,6 +15,8 @@ from holdfast.state.memory import MemoryStore
 from tests.commands import COMMAND_TYPES, reply_with
 from tests.unit.core.backups.saved import listed, saved
 from tests.unit.core.commands.test_state import new_core
+from tests.unit.core.made_up_offers import service
+from tests.unit.core.world import World
 from tests.unit.made_up_backups import backup_of
 
 
@@ -100,8 +102,7 @@ def test_a_command_is_stored_with_its_change_and_read_again() -> None:
 
 
 def test_a_refused_command_is_journalled_too() -> None:
-    core = new_core(MemoryStore())
-    effects = core.step([od.RestartPod("nothing-0", id="1", by="bob")], 7.0)
+    effects = World(service(1)).settle().step(od.RestartPod("nothing-0", id="1", by="bob"))
     (told,) = [effect for effect in effects if isinstance(effect, ef.Journalled)]
     assert (told.by, told.what, told.status) == ("bob", "pod restart nothing-0", 404)
     assert "no pod instance nothing-0" in told.text

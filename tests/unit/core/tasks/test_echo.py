@@ -7,8 +7,7 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
 from holdfast.core.errors import Outcome
-from holdfast.core.framework import cores
-from holdfast.core.settings import CoreSettings
+from holdfast.core.framework import cores, scheduler
 from holdfast.core.tasks.echo import (
     AGAIN_SECONDS,
     VALID_SECONDS,
@@ -16,24 +15,21 @@ from holdfast.core.tasks.echo import (
     asks_for_echo,
     is_echo,
 )
-from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
+from holdfast.mesos.messages import InverseOffer, Unavailability
+from tests.made_up_master import answer
 from tests.unit.core import situations
 from tests.unit.core.tasks.test_backlog import version
 from tests.unit.core.world import World
 
 
-def answer(task_id):
-    return ev.StatusReceived(TaskStatus(task_id, TaskState.UNKNOWN))
-
-
 class Stuck(World):
     """An echo comes only when the test says so."""
+
+    echoes_at_once = False
 
     def __init__(self):
         self.asked = []
         super().__init__(version("old", 0), 3)
-        self.conduct = CoreSettings(echoes=True)
-        self.start(version("old", 0))
         self.settle(20)
 
     def _call_the_roll(self, task_ids):
@@ -111,10 +107,10 @@ def test_an_inverse_offer_is_answered_after_the_echo():
     assert answers(world.echo()) == [ef.AcceptInverse]
 
 
-def test_one_echo_lets_a_wide_update_stop_all_that_it_may():
+def test_one_echo_lets_a_wide_update_stop_all_that_it_may(monkeypatch):
     definition = situations.Definition(300, pod="max-unavailable: 100")
     stepper = situations.deployed(definition)
-    stepper.scheduler._echo.__init__(is_required=True)
+    monkeypatch.setattr(situations, "step_with_echo", scheduler.FrameworkScheduler.step)
     assert situations.update(stepper, definition) == 0
     stepper.now += AGAIN_SECONDS
     (question,) = filter(asks_for_echo, stepper.tell([ev.Tick()]))
@@ -123,7 +119,7 @@ def test_one_echo_lets_a_wide_update_stop_all_that_it_may():
 
 
 def asked():
-    echo = Echo(is_required=True)
+    echo = Echo()
     echo.want(1.0)
     (question,) = echo.end_step(1.0)
     return echo, question.tasks[0][0]

@@ -20,6 +20,7 @@ from holdfast.service.hosted import Hosted
 from holdfast.service.model import Goal, ServiceSpec, VolumeSpec
 from holdfast.state.memory import MemoryStore
 from tests.commands import status_of
+from tests.made_up_master import step_with_echo
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task, with_pod
 from tests.unit.core.world import MASTER, SETTINGS, World
 
@@ -56,7 +57,7 @@ class Service:
 
     def step(self, *events: ev.Event) -> list[ef.Effect]:
         self.now += 1.0
-        effects = self.framework.step(events, self.now)
+        effects = step_with_echo(self.framework, events, self.now)
         self.store.commit([(e.path, e.data) for e in effects if isinstance(e, ef.Write)])
         return effects
 
