@@ -156,7 +156,6 @@ def load_core(
                 renew_before=leader.options.secrets.renew_before,
                 repositories=(leader.prepared.repositories or NONE).allowed(start is None),
                 storages=leader.storage.allowed(),
-                echoes=True,
             ),
             removal_timeout=leader.settings.removal_timeout,
             uninstall=leader.options.uninstall,
