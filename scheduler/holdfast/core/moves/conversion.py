@@ -188,7 +188,7 @@ def _needs(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) -> flo
 
 def spec_for(ledger: Ledger, move: Move, pod: Pod, same_host: bool) -> PodSpec:
     """Return the pod as the target of any move is reserved."""
-    spec = target_spec(ledger, pod, same_host)
+    spec = target_spec(ledger, ledger.observed.used, pod, same_host)
     if not move.storage:
         return spec
     asked = ledger.sized(ledger.service.pod(pod.type), pod.name)

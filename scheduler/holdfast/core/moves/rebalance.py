@@ -23,7 +23,6 @@ from holdfast.core.placement.spread import Spread
 from holdfast.core.records.index import Peers, Place
 from holdfast.core.records.moves import ENDED
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import size_key
 from holdfast.core.replicated.near_copy import remoteness, too_far
 from holdfast.core.view import View
 from holdfast.mesos.messages import Offer
@@ -107,24 +106,6 @@ def _of_class(rails: Guardrails) -> list[Constraint]:
         return []
     names = (re.sub(r"([^\w-])", r"\\\1", each) for each in rails.rules.regions)
     return [Constraint("@region", Operator.LIKE, "|".join(names))]
-
-
-class _Sizes:
-    """Tells `target_spec` from a view what the ledger would."""
-
-    def __init__(self, view: View) -> None:
-        self._view, self.service, self.used = view, view.service, view.used
-        self.replicas = view.replicas
-
-    def spec_of(self, pod: Pod) -> PodSpec:
-        return self._view.configs[pod.launched_with].pod(pod.type)
-
-    def sized(self, spec: PodSpec, name: str) -> PodSpec:
-        least = {}
-        for volume in spec.volumes:
-            orders = (self._view.sizes.get(size_key(of, volume.path)) for of in (name, spec.type))
-            least[volume.path] = next((order.size_mb for order in orders if order), 0)
-        return spec.at_least(least)
 
 
 class _Search:
@@ -250,7 +231,7 @@ class _Search:
         self, layout: _Layout, name: str, pool: AgentPool, peers: Peers
     ) -> _Layout | Refusal:
         """Return the layout after that move, or why the core would not accept it."""
-        spec = target_spec(_Sizes(self._view), self._view.pods[name])
+        spec = target_spec(self._view, self._view.used, self._view.pods[name])
         key = pool.agent_id, self._spec.pre_reserved_role
         pool.leave(layout.room.get(key, self._free[pool.agent_id]).copy())
         found = place(self._owner, spec, name, pool, peers, self._region, str)

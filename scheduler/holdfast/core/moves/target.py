@@ -3,7 +3,6 @@
 import math
 from collections.abc import Container, Mapping
 from dataclasses import replace
-from typing import Protocol
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.placement.constraints import Refusal, first_refusal
@@ -14,9 +13,10 @@ from holdfast.core.records.index import Place
 from holdfast.core.records.kept_kind import with_kept_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Volume
-from holdfast.core.records.replicated import Replicas
+from holdfast.core.records.sizes import as_ordered
+from holdfast.core.records.stored_service import StoredService
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import Operator, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import Operator, PodSpec, VolumeKind, VolumeSpec
 from holdfast_executor.contract.volume_use import VolumeUse
 
 SPARE = 1.1
@@ -24,35 +24,25 @@ SPARE = 1.1
 or has more than its size."""
 
 
-class Sizes(Protocol):
-    """The part of the ledger that decides what a target needs."""
-
-    @property
-    def service(self) -> ServiceSpec: ...
-    @property
-    def used(self) -> Mapping[str, VolumeUse]: ...
-    @property
-    def replicas(self) -> Replicas: ...
-    def spec_of(self, pod: Pod) -> PodSpec: ...
-    def sized(self, spec: PodSpec, name: str) -> PodSpec: ...
-
-
-def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
+def target_spec(
+    known: StoredService, used: Mapping[str, VolumeUse], pod: Pod, same_host: bool = False
+) -> PodSpec:
     """Return the pod as its target is reserved: with room for every volume that it has.
 
     On its own host the instance has its ports already, and reserves them after the switch.
     """
     assert pod.reservation is not None
-    wanted = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
-    launched = ledger.spec_of(pod) if pod.tasks else wanted
+    wanted = with_kept_kind(known.service.pod(pod.type), pod, known.replicas)
+    launched = known.configs[pod.launched_with].pod(pod.type) if pod.tasks else wanted
     pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
     spec = wanted if all(new >= old for new, old in pairs) else launched
-    asked = {volume.path: volume for volume in ledger.sized(wanted, pod.name).volumes}
+    asked = {volume.path: volume for volume in as_ordered(wanted, known.sizes, pod.name).volumes}
+    volumes = (_room(v, asked.get(v.path), used.get(v.id)) for v in pod.reservation.volumes)
     return replace(
         spec,
         placement=wanted.placement,
         replicated_volumes=wanted.replicated_volumes,
-        shared_volumes=tuple(_room(ledger, v, asked.get(v.path)) for v in pod.reservation.volumes),
+        shared_volumes=tuple(volumes),
         tasks=tuple(
             replace(task, volumes=(), ports=() if same_host else task.ports) for task in spec.tasks
         ),
@@ -63,10 +53,10 @@ def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
     )
 
 
-def _room(ledger: Sizes, volume: Volume, asked: VolumeSpec | None) -> VolumeSpec:
+def _room(volume: Volume, asked: VolumeSpec | None, use: VolumeUse | None) -> VolumeSpec:
     """Return the volume that svc.yml asks for, but large enough for the data of this one."""
     asked, least = asked or volume.spec, volume.size_mb
-    if (use := ledger.observed.used.get(volume.id)) is not None:
+    if use is not None:
         if volume.kind is VolumeKind.MOUNT:
             least = min(least, use.used * SPARE)
         elif asked.kind is VolumeKind.MOUNT or use.used > least:  # few agents enforce the size

@@ -45,7 +45,7 @@ from holdfast.core.records.runs import (
     RunLog,
     results_path,
 )
-from holdfast.core.records.sizes import SIZES_PATH, OrderedSize, size_key, sizes_to_json
+from holdfast.core.records.sizes import SIZES_PATH, OrderedSize, as_ordered, size_key, sizes_to_json
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import SameConfig
 from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_json
@@ -599,13 +599,12 @@ class Ledger:
         return self.configs[pod.launched_with].pod(pod.type)
 
     def sized(self, spec: PodSpec, name: str) -> PodSpec:
-        """Return the pod as that instance is to be: with volumes at least as large as ordered."""
+        """Return `as_ordered`, and the same object while nothing has changed."""
         if not self.sizes:
             return spec
         known = self._sized.get(name)
         if known is None or known[0] is not spec:
-            ordered = {v.path: self.ordered_size(name, v.path) for v in spec.volumes}
-            known = self._sized[name] = spec, spec.at_least(ordered)
+            known = self._sized[name] = spec, as_ordered(spec, self.sizes, name)
         return known[1]
 
     def order_of(self, name: str, path: str) -> OrderedSize | None:

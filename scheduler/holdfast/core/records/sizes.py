@@ -40,6 +40,11 @@ def ordered_size(sizes: Mapping[str, OrderedSize], name: str, path: str) -> int:
     return order.size_mb if order else 0
 
 
+def as_ordered(spec: PodSpec, sizes: Mapping[str, OrderedSize], name: str) -> PodSpec:
+    """Return the pod as that instance is to be: with volumes at least as large as ordered."""
+    return spec.at_least({v.path: ordered_size(sizes, name, v.path) for v in spec.volumes})
+
+
 def as_all_are(spec: PodSpec, sizes: Mapping[str, OrderedSize]) -> PodSpec:
     """Return the pod with the least sizes that were ordered for all of its instances.
 

@@ -115,7 +115,9 @@ def test_another_disk_in_svc_yml_changes_nothing_until_a_move(asked, reserved):
     world.settle()
     assert world.running() == {"db-0-node"}
     assert world.volumes("db-0") == before.reservation.volumes
-    assert target_spec(world.core.ledger, world.pod("db-0")).volumes == (reserved,)
+    assert target_spec(
+        world.core.ledger, world.core.ledger.observed.used, world.pod("db-0")
+    ).volumes == (reserved,)
 
 
 @pytest.mark.parametrize(
@@ -133,7 +135,9 @@ def test_the_target_has_room_for_data_that_has_outgrown_its_volume(kind, used, s
     world.start(with_volume(service(1), VolumeSpec("data", 100, kind)))
     world.settle()
     world.step(VolumesMeasured({world.volumes("db-0")[0].id: VolumeUse(used, 1000, 500)}))
-    (volume,) = target_spec(world.core.ledger, world.pod("db-0")).volumes
+    (volume,) = target_spec(
+        world.core.ledger, world.core.ledger.observed.used, world.pod("db-0")
+    ).volumes
     assert (volume.kind, volume.size_mb) == (kind, pytest.approx(size, abs=1))
 
 
