@@ -42,7 +42,7 @@ from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.updates import update as updates
-from holdfast.core.volumes import give_back
+from holdfast.core.volumes import from_agent
 from holdfast.daemon import first_start
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import Resource
@@ -375,12 +375,12 @@ def lets_policies_give_up_the_only_copy(patch: pytest.MonkeyPatch) -> None:
 
 def gives_back_an_empty_volume(patch: pytest.MonkeyPatch) -> None:
     """The instance is started anew, as one that was replaced."""
-    honest = give_back.revived
+    honest = from_agent.revived
 
     def revived(left: Retired, *others: Any) -> Pod:
         return replace(honest(left, *others), reservation=None, tasks=(), executor=None)
 
-    patch.setattr(give_back, "revived", revived)
+    patch.setattr(from_agent, "revived", revived)
 
 
 def starts_what_fails_as_it_was(patch: pytest.MonkeyPatch) -> None:

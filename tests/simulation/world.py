@@ -25,7 +25,7 @@ from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.proposal import REPLACE_POD
-from holdfast.core.volumes.named import held_by
+from holdfast.core.volumes.named import in_use
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import type_of
@@ -759,8 +759,9 @@ class World:
         if self.reports.use:
             self.use(dict.fromkeys(self.reports.use, VolumeUse(0.0, 9000.0, 5000.0)))
         for name in self.pod_names() if ledger.sizes else ():
+            has = [volume for _, volume in in_use(ledger, name) if not volume.grows_in_use]
             for wanted in self.target.pod(type_of(name)).volumes:
-                held = held_by(ledger, name, wanted.path).get(name)
+                held = next((v for v in has if v.path == wanted.path), None)
                 size = held.size_mb if held else wanted.size_mb
                 if ledger.ordered_size(name, wanted.path) > size:
                     self.order(od.Verb.VOLUMES_GROW, name, size=int(size), path=wanted.path)

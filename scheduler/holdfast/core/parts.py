@@ -50,7 +50,8 @@ from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.triggers.runner import TriggerRunner
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.view import View
-from holdfast.core.volumes.give_back import VolumeRestores
+from holdfast.core.volumes.from_agent import FromAgent
+from holdfast.core.volumes.from_storage import FromStorage
 from holdfast.core.volumes.rule import GrowthRules
 
 
@@ -162,7 +163,9 @@ class Parts:
             sweep=self.demand.sweep,
         )
         self.uninstall = Uninstall(ledger)
-        self.restores = VolumeRestores(ledger, settings.executor, new_id, self.offers.values)
+        self.restores = FromAgent(
+            ledger, settings.executor, new_id, self.offers.values, self.demand.sweep
+        )
         self.renewal = CertificateRenewal(ledger, self.out, self.gate, conduct.renew_before)
         self.growth = GrowthRules(ledger, self.out, self.gate.down.fails)
         self.commands = CommandHandler(
@@ -172,14 +175,13 @@ class Parts:
             self.gate,
             self.evaluator.unexpected,
             self.uninstall,
-            self.restores,
+            (FromStorage(ledger, self.storage, new_id), self.restores),
             RestoreOrders(ledger, settings.executor, self.backup_checks),
             self.unreachable,
             new_id,
             self.tasks.kill,
             self.demand.sweep,
             self.growth,
-            self.storage,
             self.errors,
         )
         self.schedule = BackupSchedule(

@@ -47,7 +47,7 @@ from holdfast.core.records.encryption import encryption_in
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
-from holdfast.core.volumes.give_back import gives_up
+from holdfast.core.volumes.from_agent import gives_up
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index

@@ -12,7 +12,7 @@ from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.backups.guardrails import require_class
 from holdfast.core.backups.restore import keeps_volumes
-from holdfast.core.backups.room import must_fit_disk, must_fit_storage, new_places
+from holdfast.core.backups.room import must_fit_disk, new_places
 from holdfast.core.errors import CannotRestore, Conflict, NotFound
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.replace import known_pod, replicated_sizes
@@ -24,7 +24,9 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Reservation, surplus
 from holdfast.core.records.restores import WaitingRestore
 from holdfast.core.records.turns import mode_of
+from holdfast.core.replicated.orders import why_no_room
 from holdfast.mesos.messages import TaskState
+from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind, backup_task
 
 UNCHECKED_TIME = "It was NOT checked whether that time can be reached"
@@ -75,7 +77,7 @@ class RestoreOrders:
             raise Conflict(_all_or_one(spec, first))
         sources = choice.sources()
         for pod in (known_pod(ledger, name) for name in sources):
-            has_served = (pod.deployed or pod.hook is None) and (pod.reservation or pod.replicated)
+            has_served = (pod.deployed or pod.hook is None) and (pod.reservation or pod.volume_ids)
             if not command.all and pod.source is None and not has_served:
                 raise CannotRestore(
                     f"{pod.name} has never been deployed completely. Repeat the command when it has"
@@ -172,7 +174,7 @@ class RestoreOrders:
     def _fit(self, command: RestorePod, restore: Restore) -> list[str]:
         """Refuse it unless there is room for new volumes, and the data fits into them."""
         ledger, spec = self._ledger, restore.choice.pod
-        if spec.replicated_volumes:
+        if spec.data_outlives_agent:
             return self._fit_replicated(restore)
         if not spec.volumes:
             return []  # each has the place that it leaves
@@ -208,7 +210,8 @@ class RestoreOrders:
         ]
         lengths = [each.manifest.length for each in backups.values() if each.manifest]
         copies = len(restore.names) if restore.choice.for_all else 1
-        must_fit_storage(ledger.replicas, restore.choice.pod, copies * sum(lengths))
+        if why := why_no_room(ledger, restore.choice.pod, copies * sum(lengths) / MB):
+            raise CannotRestore(why)
         return list(filter(None, notes))
 
     def _await_backups(self, restore: Restore) -> None:

@@ -16,8 +16,6 @@ from holdfast.core.records.catalog import Backup
 from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Reservation
-from holdfast.core.records.replicated import Replicas
-from holdfast.core.replicated.supply import why_no_new_volume
 from holdfast.mesos.room import Room
 from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind
@@ -73,24 +71,6 @@ def must_fit_disk(ledger: Ledger, name: str, backup: Backup, place: Reservation)
                 f" only {use.free:.0f} MB free. Make room there, and repeat the command when"
                 " `holdfast volumes list` shows it. --force tries all the same"
             )
-
-
-def must_fit_storage(known: Replicas, spec: PodSpec, length: int) -> None:
-    """Raise CannotRestore unless new replicated volumes can be created, and take so many bytes.
-
-    A full pool stops all of its services. Which volume gets how much is not known.
-    """
-    if why := why_no_new_volume(known, spec):
-        raise CannotRestore(f"{why}. Repeat the command when that is mended. {FORCE}")
-    storages = sorted({volume.storage for volume in spec.replicated_volumes})
-    free = sum(pool.free_mb for each in storages if (pool := known.storages[each].pool))
-    if length > free * MB:
-        raise CannotRestore(
-            f"the present volumes are kept, so the data needs {length / MB:.0f} MB again, and"
-            f" storage {', '.join(storages)} has {free:.0f} MB free. Add disks, or destroy retired"
-            " volumes and snapshots that you can do without. --force tries all the same, but a full"
-            " pool stops all of its services"
-        )
 
 
 def _disk(spec: PodSpec) -> int:

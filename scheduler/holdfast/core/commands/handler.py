@@ -16,7 +16,6 @@ from holdfast.core.commands.exec import admit_command
 from holdfast.core.commands.news import NewsWait
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.commands.plans import command_plan
-from holdfast.core.commands.replicated import ReplicatedCommands
 from holdfast.core.commands.state import confirm_records, store_file
 from holdfast.core.commands.triggers import command_triggered
 from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
@@ -37,12 +36,12 @@ from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, FAIL_OVER, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
 from holdfast.core.replicated import orders as replicated
-from holdfast.core.replicated.runner import StorageRunner
+from holdfast.core.replicated.failover import agent_to_leave, fail_over
+from holdfast.core.replicated.near_copy import pass_over
 from holdfast.core.uninstall import Uninstall
-from holdfast.core.volumes.destroy import destroy_volume, forget_retired
-from holdfast.core.volumes.give_back import VolumeRestores
+from holdfast.core.volumes.destroy import destroy_volume, forget_volume
+from holdfast.core.volumes.give_back import GiveBack, Keeper
 from holdfast.core.volumes.grow import grow_volumes
-from holdfast.core.volumes.limit import require_disk
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.core.volumes.shred import shred_volume
 from holdfast.core.volumes.shrink import shrink_volumes
@@ -103,14 +102,13 @@ class CommandHandler:
         gate: Gate,
         unexpected: UnexpectedResources,
         uninstall: Uninstall,
-        restores: VolumeRestores,
+        keepers: Sequence[Keeper],
         restore_orders: RestoreOrders,
         unreachable: UnreachableAgents,
         new_id: Callable[[], str],
         kill: Callable[[str, str | None, float], bool],
         sweep: Callable[[float], None],
         growth: GrowthRules,
-        storage: StorageRunner,
         errors: tuple[str, ...],
     ) -> None:
         """`kill` has a task killed, `sweep` looks for what is left behind; both at a time."""
@@ -120,16 +118,13 @@ class CommandHandler:
         self._gate = gate
         self._unexpected = unexpected
         self._uninstall = uninstall
-        self._restores = restores
         self._restore_orders = restore_orders
         self._unreachable = unreachable
         self._new_id = new_id
         self._kill = kill
         self._sweep = sweep
         self._growth = growth
-        self._replicated = ReplicatedCommands(
-            ledger, unreachable, storage, new_id, self._pass_gate, self._has_left
-        )
+        self._give_back = GiveBack(ledger, keepers, new_id, self._pass_gate, self._has_left)
         self._errors = errors
         self._news = NewsWait(gate.news)
 
@@ -141,7 +136,7 @@ class CommandHandler:
             _on(od.ReplacePod, self._disrupt),
             _on(od.MovePod, lambda c, now: move_pod(ledger, c, self._new_id, now)),
             _on(od.CancelMove, lambda c, now: cancel_move(ledger, c.target, now)),
-            _on(od.FailOverPod, self._replicated.fail_over),
+            _on(od.FailOverPod, self._fail_over),
             _on(
                 od.SnapshotVolume, lambda c, now: replicated.snapshot(ledger, c.target, c.name, now)
             ),
@@ -246,24 +241,20 @@ class CommandHandler:
         return "; ".join(told)
 
     def _grow(self, command: od.GrowVolume, now: float) -> str:
-        require_disk(self._ledger, command.target, command.path, command.size)
         return grow_volumes(self._ledger, command.target, command.path, command.size, now)
 
     def _destroy_volume(self, command: od.DestroyVolume, now: float) -> str:
-        if replicated.is_replicated(self._ledger, command.target) and not command.shred:
-            return replicated.destroy(self._ledger, command.target, command.owner, now)
         destroy = shred_volume if command.shred else destroy_volume
         quarantined = self._unexpected.quarantined
         text = destroy(self._ledger, command.target, command.owner, quarantined, now)
-        self._sweep(now)
+        if command.shred or not replicated.is_replicated(self._ledger, command.target):
+            self._sweep(now)
         if text is None:
             raise _Deferred
         return text
 
     def _forget_volume(self, command: od.ForgetVolume, now: float) -> str:
-        if replicated.is_replicated(self._ledger, command.target):
-            return replicated.forget(self._ledger, command.target, now)
-        return forget_retired(self._ledger, command.target, self._unexpected.quarantined)
+        return forget_volume(self._ledger, command.target, self._unexpected.quarantined, now)
 
     def _kill_orphan(self, command: od.KillOrphan, now: float) -> str:
         """Kill a task by its id, but only if no record explains it."""
@@ -305,7 +296,7 @@ class CommandHandler:
                 confirm_stopped(self._ledger, name, confirmed)
                 return later
         if isinstance(command, od.ReplacePod) and not command.force:
-            self._replicated.require_new_volumes(name)
+            self._require_new_volumes(name)
         skip = FORCE_SKIPS if command.force else ()
         self._pass_gate(ACTIONS[command.verb], name, now, skip=skip)
         confirm_stopped(self._ledger, name, confirmed)
@@ -472,37 +463,23 @@ class CommandHandler:
         return loss_of(ledger.service, ledger.pods, down, away, name, ledger.replicas)
 
     def _restore(self, command: od.RestoreVolume, now: float) -> str:
-        """Give a retired volume back, if neither the others nor its check forbid that.
+        if (answer := self._give_back.order(command, now)) is None:
+            raise _Deferred
+        return answer
 
-        What runs on another volume is stopped only once this one has been offered. Instances that
-        return together all stop: neither budget nor checks apply, as when a backup was restored.
-        """
-        insists = command.force
-        if replicated.is_replicated(self._ledger, command.target):
-            if (answer := self._replicated.restore(command, now)) is None:
-                raise _Deferred
-            return answer
-        returning = self._restores.find(command.target, alone=insists)
-        action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
-        pod = self._ledger.pods.get(returning[0].pod)
-        runs = pod is not None and not all(task.dead for task in pod.tasks)
-        skip = FORCE_SKIPS if insists or not runs else ()
-        for left in returning:
-            self._pass_gate(action, left.pod, now, skip={*skip, Rule.CHECK})
-        try:
-            if not self._restores.are_there(returning, now):
-                self._sweep(now)
-                raise _Deferred
-            self._pass_gate(action, returning[0].pod, now, skip=skip)
-        except CommandRefused:
-            self._restores.forget(returning)
-            raise
-        text = self._restores.give_back(returning, now)
-        for left in returning:
-            self._gate.checks.done(left.pod)
-            text += self._waits_for_writers(left.pod)
-        self._sweep(now)
-        return text
+    def _fail_over(self, command: od.FailOverPod, now: float) -> str:
+        """Have an instance start on another agent, without a word of its own."""
+        ledger, name = self._ledger, command.target
+        agent_id = agent_to_leave(ledger, name, self._unreachable.away, command.force)
+        self._pass_gate(Action.FAILOVER, name, now, FORCE_SKIPS if command.force else ())
+        pass_over(ledger, agent_id, f"{name} has just failed over from it", now)
+        return fail_over(ledger, name, ORDERED.text, self._new_id, now) + self._has_left(name, now)
+
+    def _require_new_volumes(self, name: str) -> None:
+        """Raise Conflict if a running instance would be replaced by one that gets no volume."""
+        pod = self._ledger.pods.get(name)
+        if pod is not None and pod.has_live_tasks and self._ledger.rank(name) is not None:
+            replicated.require_room(self._ledger, self._ledger.service.pod(pod.type))
 
 
 def _stopped(command: od.Command) -> tuple[str, ...]:

@@ -10,7 +10,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, FAIL_OVER, ProposedCommand
 from holdfast.core.replicated.failover import fail_over
-from holdfast.core.volumes.grow import grow_volumes
+from holdfast.core.volumes.grow import grow
+from holdfast.core.volumes.named import find_volumes
 
 
 def chosen(actions: Collection[ProposedCommand], names: Collection[str]) -> list[ProposedCommand]:
@@ -46,7 +47,8 @@ def recover(
             texts.append(fail_over(ledger, action.target, ORDERED.text, new_id, now))
         elif action.growth is not None:
             growth = action.growth
-            texts.append(grow_volumes(ledger, growth.pod, growth.path, growth.size_mb, now))
+            named = find_volumes(ledger, growth.pod, growth.path)
+            texts.append(grow(ledger, named, growth.size_mb, now))
         else:
             texts.append(replace_pod(ledger, action.target, new_id, now))
     return "; ".join(texts) or "nothing needed to be done"

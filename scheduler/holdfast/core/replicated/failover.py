@@ -3,8 +3,12 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from immutables import Map
+
 from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
-from holdfast.core.instances.replace import has_served, origin_of
+from holdfast.core.errors import Conflict
+from holdfast.core.instances.availability import away_since
+from holdfast.core.instances.replace import has_served, known_pod, origin_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.failures import FailureKind
@@ -126,3 +130,25 @@ class FailedAttaches:
             why = f"{pod.reservation.hostname} could not attach its volume: {error.text}"
             self._out.log(f"{fail_over(self._ledger, pod.name, why, self._new_id, now)}. {why}")
         return failed
+
+
+def agent_to_leave(ledger: Ledger, name: str, away: Map[str, float], force: bool) -> str:
+    """Return the id of the agent that `pod failover` takes it from. Raises CommandRefused."""
+    pod = known_pod(ledger, name)
+    if not pod.replicated:
+        raise Conflict(
+            f"{name} has no replicated volume, so its data cannot follow it. Nothing was"
+            " changed. `holdfast recover` tells what can be done"
+        )
+    if ledger.rank(name) is None:
+        raise Conflict(f"{name} is being decommissioned. Nothing was changed")
+    if pod.reservation is None:
+        raise Conflict(f"{name} has no agent to leave. `holdfast explain {name}` tells why")
+    serves = pod.has_live_tasks and away_since(pod, away) is None
+    if serves and not force:
+        raise Conflict(
+            f"{name} runs on {pod.reservation.hostname}, as far as Mesos knows. Nothing was"
+            f" changed. `holdfast pod move {name}` stops it cleanly first. If that machine"
+            " hangs, repeat the command with --force: writes that it has not synced are lost"
+        )
+    return pod.reservation.agent_id

@@ -2,7 +2,6 @@
 
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.replicated import orders
 
 
 def refuse_in_use(ledger: Ledger, id_: str) -> None:
@@ -34,20 +33,20 @@ def with_same_key(ledger: Ledger, id_: str) -> list[str]:
     return [other for other in others if other in kept]
 
 
-def give_up(ledger: Ledger, id_: str, now: float) -> None:
-    """Have the volume destroyed, if it is a replicated one. Raises CommandRefused if it may be in
-    use. One that was forgotten stays in its storage."""
-    known, volume = ledger.replicas, ledger.replicas.volumes.get(id_)
-    if volume is not None and volume.foreign:
-        image = known.image_of(volume)
-        claim = image.claim if image is not None else None
-        if claim is None or claim.owner.framework_id in ledger.framework.all:
-            return
-    if orders.is_replicated(ledger, id_):
-        orders.destroy(ledger, id_, None, now)
-        return
+def was_forgotten(ledger: Ledger, id_: str) -> bool:
+    """Return whether this service has forgotten the volume, which then stays in its storage."""
+    volume = ledger.replicas.volumes.get(id_)
+    if volume is None or not volume.foreign:
+        return False
+    image = ledger.replicas.image_of(volume)
+    claim = image.claim if image is not None else None
+    return claim is None or claim.owner.framework_id in ledger.framework.all
+
+
+def require_listings(ledger: Ledger, id_: str) -> None:
+    """Raise CommandRefused unless all storages answer. One of them may have the volume in use."""
     asked = {each.storage for pod in ledger.service.pods for each in pod.replicated_volumes}
-    if why := next(filter(None, map(known.why_away, sorted(asked))), ""):
+    if why := next(filter(None, map(ledger.replicas.why_away, sorted(asked))), ""):
         raise Conflict(
             f"volume {id_} has no record, so only its storage can tell whether it is in use, but"
             f" {why}. Nothing was changed"

@@ -5,8 +5,11 @@ from collections.abc import Mapping
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import DestroyIntent
+from holdfast.core.records.moves import Move
+from holdfast.core.records.pods import DestroyIntent, Pod
 from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.replicated import orders as replicated
+from holdfast.core.replicated.copies import is_target
 from holdfast.core.volumes.quarantined import Quarantined
 
 
@@ -17,27 +20,62 @@ def destroy_volume(
     quarantined: Mapping[str, Quarantined],
     now: float,
 ) -> str:
-    """Record that the volume may be destroyed, which happens when its agent offers it.
+    """Record that a volume of either kind may be destroyed, or the snapshot `ID@NAME`.
 
-    A quarantined reservation without a volume is given back in the same way. What is foreign is
-    left alone unless the order names its `owner`.
+    What is foreign is left alone unless the order names its `owner`.
     """
-    user = ledger.index.volumes.get(volume_id) or _held_by_executor(ledger, volume_id)
-    if user is not None:
-        raise Conflict(
-            f"{user} uses volume {volume_id}. Nothing was changed. To release it first, type"
-            f" `holdfast pod replace {user}`",
-        )
-    for name, move in ledger.moves.items():
-        if move.target is not None and any(v.id == volume_id for v in move.target.volumes):
-            if name in ledger.observed.doubted and not move.copies and owner is None:
-                del ledger.observed.doubted[name]
-                ids = ", ".join(volume.id for volume in move.target.volumes)
-                return f"the half copy of {name}, volume {ids}, will be destroyed"
+    if "@" in volume_id and replicated.is_replicated(ledger, volume_id):
+        return replicated.destroy_snapshot(ledger, volume_id, now)
+    _refuse_in_use(ledger, volume_id)
+    if (move := _copying_to(ledger, volume_id)) is not None:
+        return _give_up_copy(ledger, move, volume_id, owner)
+    if not replicated.is_replicated(ledger, volume_id):
+        return _destroy_on_agent(ledger, volume_id, owner, quarantined, now)
+    volume, foreign = replicated.to_destroy(ledger, volume_id, now)
+    _require_owner(ledger, volume_id, owner, foreign, f"framework {foreign} (by its claim)")
+    return replicated.destroy(ledger, volume)
+
+
+def _refuse_in_use(ledger: Ledger, volume_id: str) -> None:
+    for name, pod in ledger.pods.items():
+        if volume_id in pod.volume_ids or _held_by_executor(pod, volume_id):
+            confirmed = f" --yes-empty {name}" if pod.data_outlives_agent else ""
             raise Conflict(
-                f"{name} is being copied to volume {volume_id}. Nothing was changed. To remove the"
-                f" half copy, type `holdfast pod move {name} --cancel`"
+                f"{name} uses volume {volume_id}. Nothing was changed. To release it first, type"
+                f" `holdfast pod replace {name}{confirmed}`, which starts it EMPTY"
             )
+
+
+def _copying_to(ledger: Ledger, volume_id: str) -> Move | None:
+    """Return the move whose target has that volume."""
+    if (image := ledger.replicated.volumes.get(volume_id)) is not None:
+        return ledger.moves[image.pod] if is_target(ledger, image) else None
+    for move in ledger.moves.values():
+        if move.target is not None and any(v.id == volume_id for v in move.target.volumes):
+            return move
+    return None
+
+
+def _give_up_copy(ledger: Ledger, move: Move, volume_id: str, owner: str | None) -> str:
+    """Release the target of a move that is over, if only a doubt about the records has kept it."""
+    name, ids = move.pod, [volume.id for volume in move.target.volumes] if move.target else []
+    if name in ledger.observed.doubted and ids and not move.copies and owner is None:
+        del ledger.observed.doubted[name]
+        return f"the half copy of {name}, volume {', '.join(ids)}, will be destroyed"
+    raise Conflict(
+        f"{name} is being copied to volume {volume_id}. Nothing was changed. To remove the half"
+        f" copy, type `holdfast pod move {name} --cancel`"
+    )
+
+
+def _destroy_on_agent(
+    ledger: Ledger,
+    volume_id: str,
+    owner: str | None,
+    quarantined: Mapping[str, Quarantined],
+    now: float,
+) -> str:
+    """A quarantined reservation without a volume is given back in the same way."""
     retired = {v.id for left in ledger.retired.values() for v in left.reservation.volumes}
     if volume_id not in retired and volume_id not in quarantined:
         raise NotFound(f"there is no volume {volume_id}; `holdfast volumes list` shows all")
@@ -48,8 +86,7 @@ def destroy_volume(
             f" {ledger.service.principal!r}. Nothing was changed. Only that principal can free it",
         )
     foreign = item.owner if item is not None and volume_id not in retired else None
-    if owner != foreign:
-        raise Conflict(_not_of(volume_id, owner, foreign, ledger.service.name))
+    _require_owner(ledger, volume_id, owner, foreign, f"{foreign} (by its labels)")
     before = ledger.intents.get(volume_id)
     ledger.put_intent(DestroyIntent(volume_id, now, foreign, before.sent_to if before else None))
     whose = f", which belongs to {foreign}," if foreign else ""
@@ -58,30 +95,41 @@ def destroy_volume(
     return f"volume {volume_id}{whose} will be destroyed when its agent offers it"
 
 
-def _held_by_executor(ledger: Ledger, volume_id: str) -> str | None:
-    """Return the instance whose executor may run and holds the volume, whatever its reservation
-    says: `--rebuild` of release 0.2.0 stored such volumes as retired."""
-    for pod in ledger.pods.values():
-        if pod.executor is not None and not all(task.dead for task in pod.tasks):
-            disks = (resource.get("disk", {}) for resource in pod.executor.get("resources", ()))
-            if any(disk.get("persistence", {}).get("id") == volume_id for disk in disks):
-                return pod.name
-    return None
+def _held_by_executor(pod: Pod, volume_id: str) -> bool:
+    """Return whether its executor may run and holds the volume, whatever its reservation says:
+    `--rebuild` of release 0.2.0 stored such volumes as retired."""
+    if pod.executor is None or all(task.dead for task in pod.tasks):
+        return False
+    disks = (resource.get("disk", {}) for resource in pod.executor.get("resources", ()))
+    return any(disk.get("persistence", {}).get("id") == volume_id for disk in disks)
 
 
-def _not_of(name: str, named: str | None, foreign: str | None, service: str) -> str:
-    """Return why what is of `foreign`, None for the service itself, is not freed as that of
-    `named`."""
-    if foreign is None:
-        return f"{name} belongs to {service} itself, not to {named}; nothing was changed"
+def _require_owner(
+    ledger: Ledger, id_: str, named: str | None, foreign: str | None, whose: str
+) -> None:
+    """Raise Conflict unless the order has `named` the `foreign` owner; None is this service."""
+    if named == foreign:
+        return
     also = f", not to {named}" if named else ""
-    return (
-        f"{name} belongs to {foreign} (by its labels){also}, which may still use it. Nothing was"
-        f" changed. If nobody needs it, repeat the command with `--owner {foreign}`"
+    if foreign is None:
+        raise Conflict(f"{id_} belongs to {ledger.service.name} itself{also}; nothing was changed")
+    raise Conflict(
+        f"{id_} belongs to {whose}{also}, which may still use it. Nothing was changed. If nobody"
+        f" needs it, repeat the command with `--owner {foreign}`"
     )
 
 
-def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quarantined]) -> str:
+def forget_volume(
+    ledger: Ledger, target: str, quarantined: Mapping[str, Quarantined], now: float
+) -> str:
+    """Give up a volume of either kind without destroying it."""
+    if not replicated.is_replicated(ledger, target):
+        return _forget_retired(ledger, target, quarantined)
+    _refuse_in_use(ledger, target)
+    return replicated.forget(ledger, target, now)
+
+
+def _forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quarantined]) -> str:
     """Give up a reservation left on a machine that never returns: nothing is destroyed.
 
     `target` is the id of a volume on it or of the reservation, or the pod instance that left it,

@@ -1,381 +1,173 @@
-"""Gives a retired volume back to its pod instance.
+"""Gives an instance data back that it has left: `volumes restore`, for both kinds of volume."""
 
-The instance's record becomes what it was when it left the volume, and what it has now is retired in
-turn: one transaction, after which all follows as if the agent had been away. An instance that runs
-is stopped only once the agent has offered the volume, and room for the instance.
-"""
+from collections.abc import Callable, Collection, Container, Sequence
+from dataclasses import dataclass
+from typing import Protocol
 
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, replace
-from datetime import UTC, datetime
-
-from holdfast.core.disruption.cordon import closed
+from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.instances.after_replace import owe_restarts
 from holdfast.core.instances.encryption import missing_key
 from holdfast.core.instances.replace import (
-    REPLACE,
-    origin_of,
-    predecessor,
     replace_pod,
-    replicated_are_kept,
-    what_is_kept,
 )
-from holdfast.core.placement.constraints import Refusal, first_refusal
-from holdfast.core.placement.evaluate import has_volumes, lacking
-from holdfast.core.placement.guardrails import forbidden_reservation
-from holdfast.core.placement.owner import ExecutorShare
-from holdfast.core.placement.pool import AgentPool, pools
-from holdfast.core.records.causes import STARTS_EMPTY, VACANT, Cause, CauseCode
-from holdfast.core.records.half_restored import is_half_restored
+from holdfast.core.instances.volumes import AnyVolume
+from holdfast.core.orders import RestoreVolume
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.groups import returns_alone, why_too_few
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation, Retired, Task
-from holdfast.core.records.preparation import unless_new
 from holdfast.core.records.unrecorded import WAY_BACK
-from holdfast.core.records.writers import may_write
-from holdfast.core.replicated.supply import settle_found
-from holdfast.mesos.messages import Offer, TaskState
+from holdfast.service.instance_names import type_and_index, type_of
+from holdfast.service.policy.breach import Breach
 
-RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")
-"""Why a task is stopped that was given up before its instance got its volumes back."""
+KEPT = "Nothing was changed, and the volume is kept"
 
-LOOK_SECONDS = 7.0
-"""How long the agent has to offer the volume before the order is refused."""
+PassGate = Callable[[Action, str, float, Container[Rule]], None]
+"""Refuses or defers the command unless the instance may stop, apart from the given rules."""
 
-VALID_SECONDS = 60.0
-"""For so long what was offered is taken to be there: a disruption check may have to answer."""
+MayStop = Callable[[Collection[Rule]], None]
+"""Does the same for all instances that return."""
 
 
-@dataclass(slots=True)
-class _Look:
-    """Since when an agent's offer is waited for.
+@dataclass(frozen=True, slots=True)
+class Former:
+    """The `volumes` that `pod` would return to. Their keeper knows them by `id`.
 
-    `seen` is when it came last, `agent` who made it, `lacks` what that had no room for.
+    `how` words that return, after "cannot". `breach` is why the policy forbids it.
     """
 
-    since: float
-    seen: float | None = None
-    agent: AgentPool | None = None
-    lacks: Refusal | None = None
+    pod: str
+    id: str
+    volumes: Sequence[AnyVolume]
+    how: str
+    breach: Breach | None
+    is_half_copy: bool
+    is_half_restored: bool
+
+    def refusal(self, why: object) -> Conflict:
+        return Conflict(f"{self.pod} cannot {self.how}: {why}. {KEPT}")
 
 
-class VolumeRestores:
-    """Finds retired volumes, and gives them back."""
+class Keeper(Protocol):
+    """What keeps retired volumes of one kind: the agents, or the pools."""
 
-    def __init__(
-        self,
-        ledger: Ledger,
-        executor: ExecutorShare,
-        new_id: Callable[[], str],
-        offers: Callable[[], Collection[Offer]],
-    ) -> None:
-        """`offers` are those at hand; what is on offer is not in use."""
-        self._ledger = ledger
-        self._executor = executor
-        self._new_id = new_id
-        self._offers = offers
-        self._looks: dict[str, _Look] = {}
+    def find(self, target: str, now: float) -> Former | None:
+        """Return None if it has no such volume."""
 
-    def agents(self) -> set[str]:
-        """Return the agents whose offers are wanted again soon."""
-        retired = self._ledger.retired
-        return {retired[id_].reservation.agent_id for id_ in self._looks if id_ in retired}
+    def left_together(self, former: Former) -> list[Former]:
+        """Return what the wanted instances of its group have left; see `records/groups.py`."""
 
-    def find(self, volume_id: str, alone: bool) -> list[Retired]:
-        """Return what the volume was left with, and what the others left that must return with it,
-        unless it is to return `alone`. Raises CommandRefused if one cannot go back."""
-        left = self._left_with(volume_id)
-        returning = [left] if alone else self._together(left)
-        for each in returning:
-            _refuse_half_copy(each)
-            self._refuse_destroyed(each)
-            _refuse_half_restored(each)
-            if breach := forbidden_reservation(self._ledger.guardrails, each.reservation):
-                raise Conflict(_cannot_return(each, breach))
-            if lacks := missing_key(self._ledger.keys, each.reservation.volumes):
-                raise Conflict(_cannot_return(each, f"it would wait {lacks}"))
-            if len(returning) == 1:
-                self._refuse_unwanted(each)
-                self._refuse_place(each)
-            elif why := closed(self._ledger, each.reservation.hostname):
-                raise Conflict(_cannot_return(each, why))
-        return returning
-
-    def _together(self, left: Retired) -> list[Retired]:
-        """Return all that must return together with it; see `Retired.group`."""
-        if left.group is None:
-            return [left]
-        returning = [
-            each
-            for each in self._ledger.retired.values()
-            if each.group == left.group and self._ledger.rank(each.pod) is not None
-        ]
-        names = {each.pod for each in returning}
-        first = f"{left.former.type}-0"
-        if len(returning) > 1 and first not in names:
-            raise Conflict(
-                f"the volume that {first} left with {left.pod} was destroyed, and the instances"
-                " return to former data only together. Nothing was changed, and the volume is kept."
-                " Restore a backup instead",
-            )
-        if left.pod not in names:
-            return [left]
-        spec = self._ledger.service.pod(left.former.type)
-        if len(returning) == 1 and spec.count > 1 and spec.min_serving_copies is not None:
-            raise Conflict(
-                f"no other instance has its data of that time any more. Alone, {left.pod} would"
-                " join the others, and they would overwrite the volume. Nothing was changed, and"
-                " the volume is kept. Restore a backup instead",
-            )
-        return returning
-
-    def _left_with(self, volume_id: str) -> Retired:
-        ledger = self._ledger
-        left = next(
-            (
-                each
-                for each in ledger.retired.values()
-                if any(volume.id == volume_id for volume in each.reservation.volumes)
-            ),
-            None,
-        )
-        if left is None:
-            user = ledger.index.volumes.get(volume_id)
-            if user is not None:
-                raise Conflict(
-                    f"{user} already uses volume {volume_id}; there is nothing to restore"
-                )
-            raise NotFound(
-                f"there is no retired volume {volume_id}; `holdfast volumes list` shows all."
-                f" Nothing was changed. A quarantined volume is unknown to the records: {WAY_BACK}",
-            )
-        return left
-
-    def _refuse_destroyed(self, left: Retired) -> None:
-        ordered = [v.id for v in left.reservation.volumes if v.id in self._ledger.intents]
-        if ordered:
-            raise Conflict(
-                f"volume {', '.join(ordered)} of {left.pod} is marked for destruction, and"
-                f" {left.pod} cannot run with a part of its data. Nothing was changed",
-            )
-
-    def _refuse_unwanted(self, left: Retired) -> None:
-        """An instance that svc.yml does not ask for would be stopped at once."""
-        if self._ledger.rank(left.pod) is not None:
-            return
-        type_, number = left.former.type, left.former.index + 1
-        spec = next((each for each in self._ledger.service.pods if each.type == type_), None)
-        has = f"there is no pod {type_}" if spec is None else f"`count` of {type_} is {spec.count}"
-        raise Conflict(
-            f"svc.yml does not ask for {left.pod}: {has}. Nothing was changed, and the volume is"
-            f" kept. Raise `count` to at least {number}, then repeat the command",
-        )
-
-    def _refuse_place(self, left: Retired) -> None:
-        """What is placed there by now may leave no place for it."""
-        spec = self._ledger.service.pod(left.former.type)
-        others = self._ledger.index.peers_of(left.pod, spec.type)
-        host = left.reservation.hostname
-        refusal = closed(self._ledger, host) or first_refusal(
-            spec.placement, left.reservation, others
-        )
-        if refusal is not None:
-            raise Conflict(_cannot_return(left, refusal))
-
-    def are_there(self, returning: Sequence[Retired], now: float) -> bool:
-        """Return whether the agents have offered all volumes that they must offer, and room for the
-        instances; if not, ask again.
-
-        Raises CommandRefused when one has not in all the time it had.
-        """
-        places = [
-            self._ledger.pods[e.pod].reservation for e in returning if e.pod in self._ledger.pods
-        ]
-        agents = pools(self._offers()).values()
-        seen = [self._is_there(e, places, agents, now) for e in returning if self._must_be_seen(e)]
-        return all(seen)
-
-    def _must_be_seen(self, left: Retired) -> bool:
-        """Return whether the agent must offer the volume before the instance is given it back.
-
-        Else the instance waits for its agent, as it did before it was replaced: nothing is lost by
-        that while no other task of it runs, if the volume exists and the agent may come back.
-        """
-        pod = self._ledger.pods.get(left.pod)
-        return (
-            (pod is not None and pod.has_live_tasks)
-            or not left.reservation.confirmed
-            or any(task.state is TaskState.GONE_BY_OPERATOR for task in left.tasks)
-        )
-
-    def _is_there(
-        self,
-        left: Retired,
-        places: Sequence[Reservation | None],
-        agents: Collection[AgentPool],
-        now: float,
+    def is_ready(
+        self, order: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
     ) -> bool:
-        look = self._looks.setdefault(left.id, _Look(now))
-        for pool in agents:
-            if has_volumes(left.reservation, pool.seen(left.reservation)):
-                if breach := self._ledger.guardrails.region(pool.region):
-                    raise Conflict(_cannot_return(left, breach))
-                look.seen, look.agent, look.lacks = now, pool, self._lacking(left, places, pool)
-        if look.seen is not None and now - look.seen > VALID_SECONDS:
-            look.since, look.seen = now, None
-        if look.seen is not None and look.lacks is None:
-            return True
-        if now - look.since < LOOK_SECONDS:
-            return False
-        host = left.reservation.hostname
-        why = (
-            f"agent {host} does not offer the volume: the agent is unreachable, or something still"
-            " uses the volume"
+        """Return whether the data is known to be there, and the instances `may_stop`."""
+
+    def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
+        """Retire what the instance has, and give it that data. Return the answer."""
+
+
+@dataclass(frozen=True, slots=True)
+class GiveBack:
+    """`has_left` is told that an instance has left its agent, and returns what it waits for."""
+
+    ledger: Ledger
+    keepers: Sequence[Keeper]
+    new_id: Callable[[], str]
+    pass_gate: PassGate
+    has_left: Callable[[str, float], str]
+
+    def order(self, order: RestoreVolume, now: float) -> str | None:
+        """Return the answer, or None while the data is looked for. Raises CommandRefused.
+
+        Instances that return together all stop: neither budget nor checks apply, as when a backup
+        was restored.
+        """
+        keeper, first = self._find(order.target, now)
+        alone = order.force or self.ledger.rank(first.pod) is None
+        returning = [first] if alone else self._together(keeper, first)
+        for each in returning:
+            _require_usable(self.ledger, each)
+            _require_wanted(self.ledger, each.pod)
+        action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
+        skip = FORCE_SKIPS if order.force or not may_run(self.ledger, first.pod) else ()
+
+        def may_stop(but: Collection[Rule]) -> None:
+            for each in returning:
+                self.pass_gate(action, each.pod, now, {*skip, *but})
+
+        if not keeper.is_ready(order, returning, may_stop, now):
+            return None
+        text = self._give_back(keeper, returning, now)
+        return text + "".join(self.has_left(each.pod, now) for each in returning)
+
+    def _find(self, target: str, now: float) -> tuple[Keeper, Former]:
+        for keeper in self.keepers:
+            if (found := keeper.find(target, now)) is not None:
+                return keeper, found
+        for name, pod in self.ledger.pods.items():
+            if target in pod.volume_ids:
+                raise Conflict(f"{name} already uses volume {target}; there is nothing to restore")
+        raise NotFound(
+            f"there is no retired volume {target}; `holdfast volumes list` shows all. Nothing was"
+            f" changed. A quarantined volume is unknown to the records: {WAY_BACK}",
         )
-        if look.lacks is not None:
-            why = f"agent {host}, which has the volume, has no room for {left.pod} ({look.lacks})"
-        raise Conflict(
-            f"{why}. Nothing was changed, and the volume is kept. Repeat the command when that has"
-            " changed",
-        )
 
-    def forget(self, returning: Sequence[Retired]) -> None:
-        """The order was refused: their agents need not be looked at any more."""
-        for left in returning:
-            self._looks.pop(left.id, None)
+    def _together(self, keeper: Keeper, first: Former) -> list[Former]:
+        spec = self.ledger.service.pod(type_of(first.pod))
+        group = [] if returns_alone(spec) else keeper.left_together(first)
+        if group and (why := why_too_few(spec, {each.pod for each in group}, first.pod)):
+            raise Conflict(f"{why}. {KEPT}. Restore a backup instead")
+        return group or [first]
 
-    def _lacking(
-        self, left: Retired, places: Sequence[Reservation | None], pool: AgentPool
-    ) -> Refusal | None:
-        """Return what the agent has no room for, given that instances leave those places."""
-        held, spec = left.reservation, self._ledger.service.pod(left.former.type)
-        free = pool.free(held.pre_reserved_role)
-        free.give_back(pool.seen(held))
-        for place in places:
-            if place is not None and place.hostname == pool.hostname:
-                free.give_back(place.settled().certain)
-        bare = replace(held, cpus=0.0, memory_mb=0.0, gpus=0.0, ports=())
-        return lacking(self._executor, spec, bare, free)
-
-    def give_back(self, returning: Sequence[Retired], now: float) -> str:
-        """Give the instances what they left, and retire what they have; the words for the
-        operator."""
+    def _give_back(self, keeper: Keeper, returning: Sequence[Former], now: float) -> str:
+        """The instances that a group lacks have newer data, and begin with empty volumes."""
         if len(returning) == 1:
-            return self._give_one_back(returning[0], now)
-        pod_type = returning[0].former.type
+            return keeper.give_back(returning[0], None, now)
+        pod_type, names = type_of(returning[0].pod), {each.pod for each in returning}
         text = f"returned to their former data: all instances of {pod_type}"
         reason = Cause(CauseCode.ALL_RETURNED, text)
-        told = [self._give_one_back(left, now, reason) for left in returning]
-        names = {left.pod for left in returning}
-        for pod in [pod for pod in self._ledger.pods.values() if pod.type == pod_type]:
-            if pod.name not in names and pod.reservation is not None:  # it has the newer data
-                told.append(replace_pod(self._ledger, pod.name, self._new_id, now, reason))
+        told = [keeper.give_back(each, reason, now) for each in returning]
+        for pod in [pod for pod in self.ledger.pods.values() if pod.type == pod_type]:
+            if pod.name not in names and (pod.reservation or pod.volume_ids):
+                told.append(replace_pod(self.ledger, pod.name, self.new_id, now, reason))
         return f"all instances of {pod_type} stop first. " + ". ".join(told)
 
-    def _give_one_back(self, left: Retired, now: float, reason: Cause | None = None) -> str:
-        ledger, name = self._ledger, left.pod
-        look = self._looks.pop(left.id, None)
-        pod = ledger.pods.get(name)
-        held = pod.reservation if pod is not None else None
-        ids = ", ".join(volume.id for volume in left.reservation.volumes)
-        kept = ""
-        moved = left.reason.code is CauseCode.MOVED
-        own = (each for each in ledger.retired.values() if each.pod == name)
-        own = (each for each in own if each.reason.code is not CauseCode.HALF_COPY)
-        last = max(own, key=lambda each: each.at)
-        if pod is not None and held is not None:
-            # After a move both volumes are of one member, which has another address on each.
-            code = CauseCode.MOVED if moved and not pod.replaced else CauseCode.VOLUME_RESTORED
-            why = reason or Cause(code, f"restored {ids} in its place")
-            newer = Retired(self._new_id(), pod, why, now)
-            ledger.put_retired(newer)
-            kept = what_is_kept(newer, ledger.replicas)
-        elif last.id != left.id and last.reason.code in STARTS_EMPTY:
-            # The empty volume that was to follow it was never made.
-            text = f"{last.reason.text}; restored {ids} in its place"
-            ledger.put_retired(replace(last, reason=Cause(CauseCode.VOLUME_RESTORED, text)))
-        agent = look.agent if look is not None else None
-        if may_write(ledger, left.former):
-            agent = None  # an offer under another agent id does not prove that it has stopped
-        back = unless_new(ledger, revived(left, agent, now))
-        before = predecessor(pod) if pod is not None else None
-        if before is not None and back.hook and back.deployed is None and back.replaced is None:
-            # It left before a task had run, and takes over from what has run since. No backup is
-            # restored over its volumes.
-            back = replace(back, hook=REPLACE, replaced=replace(before, source=None))
-        if moved and pod is not None and held is not None:
-            back = replace(back, moved=origin_of(pod))
-            kept = ". ".join(filter(None, (gives_up(left, held), kept)))
-        if pod is not None and pod.replicated and (moved or held is None):
-            kept = ". ".join(filter(None, (kept, replicated_are_kept(pod, ledger.replicas))))
-        ledger.put_pod(
-            back, reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
-        )
-        for volume in left.reservation.volumes:
-            settle_found(ledger, name, volume.path)
-        ledger.drop_retired(left.id)
-        serves = pod is not None and held is not None and pod.replaced is None
-        if serves and back.replaced is None and reason is None and not moved:
-            owe_restarts(ledger, back)  # the others know it at another address
-        host = left.reservation.hostname
-        text = f"{name} starts on volume {ids} when agent {host} offers it"
-        return f"{text}. {kept}" if kept else text
+
+def may_run(ledger: Ledger, name: str) -> bool:
+    return name in ledger.pods and not all(task.dead for task in ledger.pods[name].tasks)
 
 
-def gives_up(left: Retired, held: Reservation) -> str:
-    """Return which writes an instance loses that returns to a volume that it has moved from."""
-    at = datetime.fromtimestamp(left.at, UTC)
-    return (
-        f"This gives up all that {left.pod} has written on {held.hostname} since"
-        f" {at:%Y-%m-%d %H:%M:%S} UTC"
+def _require_wanted(ledger: Ledger, name: str) -> None:
+    """An instance that svc.yml does not ask for would be stopped at once."""
+    if ledger.rank(name) is not None:
+        return
+    type_, index = type_and_index(name)
+    spec = next((each for each in ledger.service.pods if each.type == type_), None)
+    has = f"there is no pod {type_}" if spec is None else f"`count` of {type_} is {spec.count}"
+    raise Conflict(
+        f"svc.yml does not ask for {name}: {has}. {KEPT}. Raise `count` to at least {index + 1},"
+        " then repeat the command",
     )
 
 
-def _refuse_half_copy(left: Retired) -> None:
-    if left.reason.code is CauseCode.HALF_COPY:
+def _require_usable(ledger: Ledger, former: Former) -> None:
+    name, ids = former.pod, [volume.id for volume in former.volumes]
+    if former.is_half_copy:
         raise Conflict(
-            f"volume {left.reservation.volumes[0].id} was the target of a move of {left.pod} that"
-            " did not finish, so nothing can start on it. Nothing was changed"
+            f"volume {ids[0]} was the target of a move of {name} that did not finish, so nothing"
+            " can start on it. Nothing was changed"
         )
-
-
-def _refuse_half_restored(left: Retired) -> None:
-    if left.reservation.volumes and is_half_restored(left.former):
+    if ordered := [id_ for id_ in ids if id_ in ledger.intents]:
         raise Conflict(
-            f"volume {left.reservation.volumes[0].id} of {left.pod} is half restored, so nothing"
-            " can start on it. Nothing was changed. Choose another one of `holdfast volumes list`,"
-            " or restore a backup of `holdfast backup list`"
+            f"volume {', '.join(ordered)} of {name} is marked for destruction, and {name} cannot"
+            " run with a part of its data. Nothing was changed",
         )
-
-
-def _cannot_return(left: Retired, why: object) -> str:
-    return (
-        f"{left.pod} cannot return to agent {left.reservation.hostname}, where the volume is:"
-        f" {why}. Nothing was changed, and the volume is kept"
-    )
-
-
-def revived(left: Retired, agent: AgentPool | None, now: float) -> Pod:
-    """Return the record of the instance as it was, with its failures forgiven.
-
-    Of its place only the volumes are kept for sure. When an `agent` offers them nothing of it runs;
-    otherwise a task out of reach runs on, should its agent come back with it. For a policy of
-    replacement it is down from now on.
-    """
-    held = left.reservation
-    volumes = held.certain.volumes
-    if agent is not None:
-        volumes = frozenset(volume.id for volume in held.volumes)
-        held = replace(held, agent_id=agent.agent_id, hostname=agent.hostname, ip=agent.ip)
-    place = held.bare(volumes)
-    tasks = tuple(_revived(task, agent is not None, now) for task in left.tasks)
-    return replace(left.former, reservation=place, tasks=tasks, restart=None, replace_at=None)
-
-
-def _revived(task: Task, vacant: bool, now: float) -> Task:
-    task = replace(task, since=now, failures=0, not_before=0.0)
-    if vacant and task.state is not TaskState.FINISHED:
-        return replace(task, state=TaskState.GONE, ready=False, message=VACANT)
-    if task.live:  # it is being killed already
-        return replace(task, stopping=RESTORING)
-    return task
+    if ids and former.is_half_restored:
+        raise Conflict(
+            f"volume {ids[0]} of {name} is half restored, so nothing can start on it. Nothing was"
+            " changed. Choose another one of `holdfast volumes list`, or restore a backup of"
+            " `holdfast backup list`"
+        )
+    if former.breach:
+        raise former.refusal(former.breach)
+    if lacks := missing_key(ledger.keys, former.volumes):
+        raise former.refusal(f"it would wait {lacks}")

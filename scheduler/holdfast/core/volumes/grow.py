@@ -1,6 +1,5 @@
 """Has volumes grow where they are, by an operator's order."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
@@ -9,7 +8,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated import orders as replicated
-from holdfast.core.volumes.named import find_volumes, held_by
+from holdfast.core.volumes.limit import require_disk
+from holdfast.core.volumes.named import Named, find_volumes, specs_of
 from holdfast.mesos.scalars import scalar_text
 
 
@@ -19,61 +19,69 @@ def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: floa
     `target` is the id of a volume, a pod instance, or a pod type for all of its instances. The size
     holds for those that are replaced or added later, too.
     """
-    volumes = replicated.resized(ledger, target, path)
-    if not volumes:
-        return _grow_local(ledger, target, path, size_mb, now)
-    path, told = volumes[0].path, []
-    local = {name: volume.size_mb for name, volume in held_by(ledger, target, path).items()}
-    if _would_change(ledger, local, path, size_mb):  # of a type that is partly converted
-        told.append(_grow_local(ledger, target, path, size_mb, now))
-    if not told or _would_change(ledger, {v.pod: v.size_mb for v in volumes}, path, size_mb):
-        told.append(replicated.grow(ledger, target, volumes, size_mb, now))
-    return ". The ".join(told)
+    named = find_volumes(ledger, target, path)
+    require_disk(ledger, named, size_mb)
+    return grow(ledger, named, size_mb, now)
 
 
-def _would_change(ledger: Ledger, sizes: Mapping[str, float], path: str, size_mb: int) -> bool:
-    """Return whether one of the volumes, by instance, is smaller than that or waits to grow."""
-    return any(has < max(size_mb, ledger.ordered_size(name, path)) for name, has in sizes.items())
-
-
-def _grow_local(ledger: Ledger, target: str, path: str, size_mb: int, now: float) -> str:
-    owner, path = find_volumes(ledger, target, path)
-    held = held_by(ledger, owner, path)
-    small = [name for name, volume in held.items() if volume.size_mb < size_mb]
+def grow(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
+    """Store the order, and return the answer. A partly converted type has volumes of both kinds."""
+    path, held = named.path, named.volumes
+    small = {name: volume for name, volume in held.items() if volume.size_mb < size_mb}
     if held and not small:
-        return take_back(ledger, owner, path, size_mb, now)
-    orders: dict[str, OrderedSize | None] = {
+        return take_back(ledger, named, size_mb, now)
+    outdated = {
         size_key(name, path): None
-        for name in held
-        if owner != name and ledger.ordered_size(name, path) < size_mb
+        for name, volume in held.items()
+        if volume.grows_in_use or ledger.ordered_size(name, path) < size_mb
     }
-    ledger.put_sizes({**orders, size_key(owner, path): OrderedSize(size_mb, now)})
-    for name in small:
-        have_grown(ledger, ledger.pods[name], path, size_mb)
-    if not small:
-        return f"volume {path} of {owner} will have at least {size_mb} MB"
-    return (
-        f"volume {path} of {', '.join(small)} grows to {size_mb} MB with its data. Each instance"
-        " restarts for that when its agent has the room, one after the other; those that are down"
-        " are first"
-    )
+    ledger.put_sizes({**outdated, size_key(named.owner, path): OrderedSize(size_mb, now)})
+    told = []
+    if stopping := [name for name, volume in small.items() if not volume.grows_in_use]:
+        for name in stopping:
+            have_grown(ledger, ledger.pods[name], path, size_mb)
+        told.append(
+            f"volume {path} of {', '.join(stopping)} grows to {size_mb} MB with its data. Each"
+            " instance restarts for that when its agent has the room, one after the other; those"
+            " that are down are first"
+        )
+    else:  # those that are not converted yet may have waited for a larger size
+        for name in held:
+            stop_growing(ledger, name)
+    if online := {name: volume.storage for name, volume in small.items() if volume.grows_in_use}:
+        told.append(
+            f"volume {path} of {', '.join(online)} grows to {size_mb} MB with its data, without a"
+            " restart. That cannot be undone: a replicated volume never shrinks"
+            + replicated.lack_of_room(ledger, online.values(), size_mb)
+        )
+    return ". The ".join(told) or f"volume {path} of {named.owner} will have at least {size_mb} MB"
 
 
-def take_back(ledger: Ledger, owner: str, path: str, size_mb: int, now: float) -> str:
+def take_back(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
     """Take back orders to grow that could not be carried out yet, and return the answer.
 
     Too large a size by mistake must not stay a wish for ever. Raises CommandRefused without any.
     """
-    held = held_by(ledger, owner, path)
+    owner, path, held = named.owner, named.path, named.volumes
     waiting = [n for n, volume in held.items() if ledger.ordered_size(n, path) > volume.size_mb]
     if not waiting:
-        least = min(volume.size_mb for volume in held.values())
-        text = f"volume {path} of {owner} has {scalar_text(least)} MB already. Nothing was changed"
-        raise Conflict(text)
+        raise Conflict(f"volume {path} of {owner} {_why_unchanged(ledger, named)}")
     ledger.put_sizes({size_key(n, path): OrderedSize(size_mb, now) for n in (owner, *waiting)})
     for name in waiting:
         stop_growing(ledger, name)
     return f"volume {path} of {', '.join(waiting)} no longer waits to grow"
+
+
+def _why_unchanged(ledger: Ledger, named: Named) -> str:
+    least = min(volume.size_mb for volume in named.volumes.values())
+    spec = specs_of(ledger, named.owner).get(named.path)
+    online = all(volume.grows_in_use for volume in named.volumes.values())
+    if spec is None or spec.size_mb <= least or not online:
+        return f"has {scalar_text(least)} MB already. Nothing was changed"
+    return (
+        f"grows to {spec.size_mb} MB, as svc.yml asks. Nothing was changed. To take it back, set"
+        f" `size` to {scalar_text(least)} there"
+    )
 
 
 def stop_growing(ledger: Ledger, name: str) -> None:

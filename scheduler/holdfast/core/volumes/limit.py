@@ -2,26 +2,21 @@
 
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.replicated.orders import resized
-from holdfast.core.volumes.named import find_volumes
+from holdfast.core.volumes.named import Named
 from holdfast.core.volumes.taken import taken_disk
 from holdfast.service.instance_names import type_of
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.limits import Taken, over_limits
 
 
-def require_disk(ledger: Ledger, target: str, path: str, size_mb: int) -> None:
+def require_disk(ledger: Ledger, named: Named, size_mb: int) -> None:
     """Raise Conflict if the order makes the service exceed its disk, or exceed it further."""
     if ledger.guardrails.limits.disk_mb is None:
         return
-    if volumes := resized(ledger, target, path):
-        owner, path = volumes[0].pod if target == volumes[0].id else target, volumes[0].path
-    else:
-        owner, path = find_volumes(ledger, target, path)
     taken = taken_disk(ledger.pods, ledger.replicas, ledger.sizes)
 
     def ordered(name: str, at: str) -> int:
-        is_meant = at == path and owner in (name, type_of(name))
+        is_meant = at == named.path and named.owner in (name, type_of(name))
         return max(taken(name, at), size_mb if is_meant else 0)
 
     before, after = _breach(ledger, taken), _breach(ledger, ordered)

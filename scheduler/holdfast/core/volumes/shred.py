@@ -7,6 +7,7 @@ from holdfast.core.errors import Conflict, NotFound, NotYet
 from holdfast.core.records.encryption import Encryption, KeyState, encryption_in
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.replicated import shredding
+from holdfast.core.replicated.orders import is_replicated
 from holdfast.core.volumes.destroy import destroy_volume
 from holdfast.core.volumes.quarantined import Quarantined
 
@@ -32,12 +33,14 @@ def shred_volume(
         raise _refusal(ledger, volume_id, kept, quarantined)
     shredding.refuse_in_use(ledger, volume_id)
     ids = [volume_id, *shredding.with_same_key(ledger, volume_id)]
-    if not kept.shredded:
+    if not kept.shredded and not shredding.was_forgotten(ledger, volume_id):
         _refuse_half_copy(ledger, volume_id)
+        if is_replicated(ledger, volume_id):
+            owner = None  # a framework that has taken it over needs the key
         try:
             destroy_volume(ledger, volume_id, owner, quarantined, now)
-        except NotFound:  # it is replicated, or was forgotten with its machine
-            shredding.give_up(ledger, volume_id, now)
+        except NotFound:  # it was forgotten with its machine, or its record is lost
+            shredding.require_listings(ledger, volume_id)
     copies = [ledger.keys.known[each] for each in ids]
     if not all(each.shredded for each in copies):
         ledger.key_orders += [DropKey(each, shred=True) for each in ids]
@@ -110,5 +113,5 @@ def _encryptions(
     found = {id_: encryption_in(item.labels) for id_, item in quarantined.items()}
     found |= {id_: volume.encryption for id_, volume in ledger.replicas.volumes.items()}
     for pod in (*ledger.pods.values(), *(left.former for left in ledger.retired.values())):
-        found |= {v.id: v.encryption for v in pod.reservation.volumes} if pod.reservation else {}
+        found |= {v.id: v.encryption for v in pod.local_volumes}
     return found

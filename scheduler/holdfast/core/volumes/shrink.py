@@ -4,15 +4,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
+from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.placement.difference import Json, sized
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.replicated import orders as replicated
 from holdfast.core.volumes.grow import restarting, stop_growing, take_back
-from holdfast.core.volumes.named import find_volumes, held_by, specs_of
+from holdfast.core.volumes.named import find_volumes, specs_of
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 
@@ -27,18 +27,18 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
     """Have the volume at `path` shrink to that size, and return the answer; `target` is as in
     `grow_volumes`.
     """
-    if replicated.resized(ledger, target, path):
+    named = find_volumes(ledger, target, path)
+    owner, path, held = named.owner, named.path, named.volumes
+    if not all(volume.can_shrink for volume in held.values()):
         raise Conflict(f"a replicated volume cannot shrink. Nothing was changed of {target}")
-    owner, path = find_volumes(ledger, target, path)
-    held = held_by(ledger, owner, path)
     large = {name: volume for name, volume in held.items() if volume.size_mb > size_mb}
     if {volume.size_mb for volume in held.values()} == {size_mb}:
-        return take_back(ledger, owner, path, size_mb, now)
+        return take_back(ledger, named, size_mb, now)
     if not large:
         most = max((volume.size_mb for volume in held.values()), default=0)
         text = f"volume {path} of {owner} has {scalar_text(most)} MB. Nothing was changed"
         raise Conflict(text)
-    (least,) = (spec.size_mb for spec in specs_of(ledger, owner) if spec.path == path)
+    least = specs_of(ledger, owner)[path].size_mb
     if size_mb < least:
         raise Conflict(
             f"svc.yml asks for at least {least} MB. Nothing was changed. Set a smaller `size` there"
@@ -103,7 +103,7 @@ class Shrinking:
                 yield key, order, sized(volume, pool)
 
 
-def _does_not_fit(ledger: Ledger, volume: Volume, size_mb: int) -> str | None:
+def _does_not_fit(ledger: Ledger, volume: AnyVolume, size_mb: int) -> str | None:
     """Return why the volume cannot become that small; None if its data fits well."""
     use = ledger.observed.used.get(volume.id)
     if use is None:

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from holdfast.core.records import kept_kind
-from holdfast.core.replicated import changes, orders, runner
+from holdfast.core.replicated import changes, runner
+from holdfast.core.volumes import give_back
 from tests.simulation.parts.conversions.stories import CONVERT, story
 from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.moves.test_planted_bugs import switches_without_equal_digests
@@ -29,7 +30,7 @@ def destroys_the_source(patch):
 
 
 def starts_on_the_half_copy(patch):
-    patch.setattr(orders, "instance_of", lambda ledger, id_, now: "db-0")
+    patch.setattr(give_back, "_require_usable", lambda ledger, former: None)
 
 
 def ignores_a_later_image(patch):

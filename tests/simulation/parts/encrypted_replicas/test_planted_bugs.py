@@ -10,6 +10,7 @@ from holdfast.core.launch import task_info
 from holdfast.core.moves import launch
 from holdfast.core.replicated import adoption, encryption, runner, shredding, supply
 from holdfast.core.tasks import encryption as proofs
+from holdfast.core.volumes import shred
 from tests.simulation.parts.encrypted_replicas.stories import COPY, NEW_KEY, story
 from tests.simulation.parts.moves.stories import assert_is_found, one_in
 
@@ -46,7 +47,7 @@ def drops_the_keys_of_clones_too(patch):
 
 def shreds_an_image_in_use(patch):
     patch.setattr(shredding, "refuse_in_use", lambda ledger, id_: None)
-    patch.setattr(shredding, "give_up", lambda ledger, id_, now: None)
+    patch.setattr(shred, "destroy_volume", lambda *arguments: "")
 
 
 def overlooks_the_key_of_a_clone(patch):

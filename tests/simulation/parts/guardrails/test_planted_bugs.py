@@ -16,7 +16,7 @@ from holdfast.core.replicated import guardrails as replicated
 from holdfast.core.replicated import runner, supply
 from holdfast.core.updates import images
 from holdfast.core.view import View
-from holdfast.core.volumes import give_back
+from holdfast.core.volumes import from_agent
 from holdfast.daemon.policy_file import PolicyFile
 from holdfast.service.admission import guardrails as admission
 from holdfast.service.model import PodSpec
@@ -81,8 +81,8 @@ def rebalances_anywhere(patch):
 
 
 def returns_to_a_volume_outside(patch):
-    patch.setattr(give_back, "forbidden_reservation", nothing)
-    patch.setattr(give_back.VolumeRestores, "_must_be_seen", nothing)  # its offer is judged, too
+    patch.setattr(from_agent, "forbidden_reservation", nothing)
+    patch.setattr(from_agent.FromAgent, "_must_be_seen", nothing)  # its offer is judged, too
 
 
 def replicates_in_any_storage(patch):

@@ -5,13 +5,13 @@ import pytest
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.plans import coordinator
 from holdfast.core.replicated import adoption, changes, supply
-from holdfast.core.volumes import give_back
+from holdfast.core.volumes import from_agent
 from holdfast.rebuild import decisions, older_copy
 from tests.sampling import sample
 from tests.simulation.parts.records.stories import story
 from tests.simulation.run import report
 
-AS_RECORDED = give_back, "unless_new", lambda ledger, pod: pod
+AS_RECORDED = from_agent, "unless_new", lambda ledger, pod: pod
 AS_FOUND = supply, "on_data", lambda ledger, pod: pod
 AS_COPIED = older_copy, "checked_copy", lambda copy, cluster: (copy, [])
 

@@ -13,12 +13,12 @@ from holdfast.core.replicated import (
     foreign,
     lost_restores,
     near_copy,
-    orders,
     runner,
     supply,
     uninstall,
 )
 from holdfast.core.tasks import cause
+from holdfast.core.volumes import from_storage
 from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.replicated.storage import Pool
 from tests.simulation.parts.replicated.stories import POWER_LOST, story
@@ -126,7 +126,7 @@ def recommends_any_foreign_volume(patch):
 
 
 def spares_all_after_a_snapshot(patch):
-    patch.setattr(orders, "_as_it_is", lambda *arguments: None)
+    patch.setattr(from_storage, "_as_it_is", lambda *arguments: None)
 
 
 def lets_a_replay_hide_the_damage(patch):
