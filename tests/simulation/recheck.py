@@ -221,7 +221,7 @@ def _compare_indexes(ledger: Ledger) -> None:
         _same(part, getattr(known, part), getattr(fresh, part))
     _same("names", list(ledger.changes.pod_names()), list(ledger.pods))
     _same("kinds", ledger.kinds.samples(), PodKinds(ledger.pods).samples())
-    _same("stopping", known.stopping(), fresh.stopping())
+    _same("stopping", known._stopping, fresh._stopping)
     _same("alive", known.alive(), fresh.alive())
     _same("leaving", ledger.leaving(), next(iter(surplus(ledger.service, ledger.pods)), None))
     for pod in ledger.pods.values():

@@ -380,7 +380,7 @@ class Uninstall:
             Phase(f"{UNRESERVE}{host}", Strategy.PARALLEL, tuple(steps))
             for host, steps in sorted(by_host.items())
         )
-        last = Phase(DEREGISTER, Strategy.SERIAL, (self._last_step(now),))
+        last = Phase(DEREGISTER, Strategy.SERIAL, (self._last_step(),))
         return Plan(
             DEPLOY, Strategy.PARALLEL, (kills, *hosts, *replicated.phases(self._ledger), last)
         )
@@ -474,7 +474,7 @@ class Uninstall:
             if any(task.uncertain for task in left.tasks)
         }
 
-    def _last_step(self, now: float) -> Step:
+    def _last_step(self) -> Step:
         record = self._ledger.uninstalling
         assert record is not None
         status, text = Status.PENDING, "it waits until all reservations are released"

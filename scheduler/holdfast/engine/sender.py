@@ -17,7 +17,7 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.outbox import FOR_ALL
+from holdfast.core.framework.asking_for_all import FOR_ALL
 from holdfast.core.framework.overlap import doubted_by, without_question
 from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.engine.messages import message_of

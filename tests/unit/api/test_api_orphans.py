@@ -87,7 +87,7 @@ STATE = state(
 
 
 def kept(id_: str, kind: str, owner: str | None = None) -> Quarantined:
-    return Quarantined(id_, kind, 2.0, "agent-7", "host-7", {}, 0.0, ROLE, owner=owner)
+    return Quarantined(id_, kind, 2.0, "agent-7", "host-7", {}, 0.0, owner=owner)
 
 
 @pytest.fixture

@@ -72,9 +72,7 @@ def restore_all(
     for index in range(count):
         name = f"{pod_type}-{index}"
         pod = ledger.pods.get(name)
-        ledger.changes.look_again(
-            name
-        )  # one without a place may be about to begin, and must wait now
+        ledger.changes.look_again(name)  # one without a place may be about to begin; it must wait
         if name in sources:
             assert pod is not None
             restore_pod(ledger, pod, sources[name], new_id, now, reason)

@@ -48,7 +48,7 @@ def command_plan(
     outcome = Outcome.DONE
     match command:
         case od.ContinuePlan():
-            new, outcome = of_plans.proceed(known, plan, phase)
+            new, outcome = of_plans.proceed(known, phase)
             text = f"{what} was resumed"
         case od.InterruptPlan():
             new, outcome = of_plans.interrupt(known, plan, phase)
@@ -174,7 +174,7 @@ def _steer(
     if isinstance(command, od.StartPlan):
         if command.parameters:
             raise Invalid(f"{plan.name} takes no parameters. Nothing was changed")
-        new, outcome = of_plans.proceed(known, plan, None)
+        new, outcome = of_plans.proceed(known, None)
         text = f"{plan.name} was resumed; steps that are COMPLETE are not repeated"
     else:
         new, outcome = of_plans.interrupt(known, plan, None)

@@ -15,8 +15,5 @@ class Kind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Obstacle:
-    """`instances` are those that the operator would have to name."""
-
     kind: Kind
     text: str
-    instances: tuple[str, ...] = ()

@@ -121,7 +121,7 @@ def of_the_loss(
         name, because = next(iter(unnamed.items()))
         options = " ".join(f"--only-copy {each}" for each in unnamed)
         text = f"{name} may be the only copy: {because}. To hit it all the same, add {options}"
-        yield Obstacle(Kind.ONLY_COPY, text, tuple(unnamed))
+        yield Obstacle(Kind.ONLY_COPY, text)
 
 
 def outages(view: View, names: Sequence[str]) -> list[Outage]:

@@ -9,35 +9,26 @@ from typing import Protocol
 from holdfast.core.instances.pod_plans import LEAVE, leave_steps
 from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.leading import Switchover
-from holdfast.core.records.moves import ENDED, Move, MovePhase
+from holdfast.core.records.moves import ENDED, MovePhase
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.runs import AllResults
 from holdfast.core.records.step_status import is_stopped_for_backup
+from holdfast.core.records.stored_service import StoredService
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import ServiceSpec, trial_plan
+from holdfast.service.model import trial_plan
 
 
-class Records(Protocol):
+class Records(StoredService, Protocol):
     """What signs read. Both the ledger and the view have it."""
 
     @property
-    def service(self) -> ServiceSpec: ...
-    @property
-    def configs(self) -> Mapping[str, ServiceSpec]: ...
-    @property
     def target_id(self) -> str: ...
-    @property
-    def deployed(self) -> str | None: ...
-    @property
-    def pods(self) -> Mapping[str, Pod]: ...
     @property
     def paused(self) -> Container[str]: ...
     @property
     def cordons(self) -> Container[str]: ...
     @property
     def evacuations(self) -> Container[str]: ...
-    @property
-    def moves(self) -> Mapping[str, Move]: ...
     @property
     def switchovers(self) -> Sequence[Switchover]: ...
     @property

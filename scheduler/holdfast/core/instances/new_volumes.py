@@ -1,29 +1,14 @@
 """Says in what the next volumes of an instance fall short of those that it has."""
 
-from collections.abc import Iterator, Mapping
-from typing import Protocol
+from collections.abc import Iterator
 
 from holdfast.agent.ceph.rules.state import FILES_PER_MB
 from holdfast.core.evidence.known import Evidence
-from holdfast.core.instances.volumes import AnyVolume, KnowsVolumes, volumes_of
+from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.moves import Move
-from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, ordered_size
-from holdfast.service.model import PodSpec, ServiceSpec
-
-
-class Known(KnowsVolumes, Protocol):
-    """What both the ledger and a view know."""
-
-    @property
-    def service(self) -> ServiceSpec: ...
-    @property
-    def pods(self) -> Mapping[str, Pod]: ...
-    @property
-    def sizes(self) -> Mapping[str, OrderedSize]: ...
-    @property
-    def moves(self) -> Mapping[str, Move]: ...
+from holdfast.core.records.sizes import ordered_size
+from holdfast.core.records.stored_service import StoredService
+from holdfast.service.model import PodSpec
 
 
 def files_of(evidence: Evidence, volume: AnyVolume) -> int:
@@ -34,7 +19,9 @@ def files_of(evidence: Evidence, volume: AnyVolume) -> int:
     return measured.inodes - measured.inodes_free
 
 
-def shortfalls(known: Known, evidence: Evidence, name: str, copied: bool = False) -> Iterator[str]:
+def shortfalls(
+    known: StoredService, evidence: Evidence, name: str, copied: bool = False
+) -> Iterator[str]:
     """Yield a sentence for each new volume that would be plain, smaller or short of inodes.
 
     Every command that gives the instance new volumes says these, and so does its question. A

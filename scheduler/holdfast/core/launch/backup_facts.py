@@ -89,11 +89,8 @@ def _replicated(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:
 def _last_run(ledger: Ledger, of: BackupOf) -> int:
     """Return the run whose backup the task should find in its repository; 0 for none."""
     known, record = ledger.results.get(of), ledger.backups.get(of.plan)
-    if (
-        record
-        and of in ledger.observed.elsewhere
-        and ledger.observed.elsewhere[of] == record.made.get(of.owner)
-    ):
+    elsewhere = ledger.observed.elsewhere
+    if record and of in elsewhere and elsewhere[of] == record.made.get(of.owner):
         return 0
     return known.good.run if known and known.good and known.good.backup_id else 0
 

@@ -74,16 +74,14 @@ def _filled(volumes: tuple[Volume, ...]) -> tuple[Volume, ...]:
 
 def _note_last_use(ledger: Ledger, left: Retired, size: int | None) -> None:
     """Nothing measures a retired volume, and an earlier count could make it look empty."""
-    volumes = left.reservation.volumes
+    volumes, observed = left.reservation.volumes, ledger.observed
     for volume in volumes:
-        if (use := ledger.observed.used.get(volume.id)) is None:
+        if (use := observed.used.get(volume.id)) is None:
             continue
         if size is not None and len(volumes) == 1:
-            ledger.observed.used = ledger.observed.used.set(
-                volume.id, use._replace(used=size / 1024**2)
-            )
+            observed.used = observed.used.set(volume.id, use._replace(used=size / 1024**2))
         else:
-            ledger.observed.used = ledger.observed.used.delete(volume.id)
+            observed.used = observed.used.delete(volume.id)
 
 
 def _keeps_its_id(ledger: Ledger, pod: Pod, task: Task) -> bool:

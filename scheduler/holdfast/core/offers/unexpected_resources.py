@@ -241,7 +241,6 @@ class UnexpectedResources:
                 hostname=pool.hostname,
                 labels=dict(resource.labels),
                 since=now,
-                role=pool.role,
                 principal=resource.principal,
                 owner=foreign,
             )

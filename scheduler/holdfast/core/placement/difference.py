@@ -57,11 +57,6 @@ class Placement:
     create: Sequence[Json] = ()
     unreserve: Sequence[Json] = ()
 
-    @property
-    def changes(self) -> bool:
-        """Whether anything of the reservation is to be changed before the launch."""
-        return bool(self.reserve or self.create or self.unreserve)
-
 
 @dataclass(slots=True)
 class _Difference:

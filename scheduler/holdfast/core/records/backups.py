@@ -94,10 +94,6 @@ class BackupRecord:
         return min(made, self.left.get(instance, made))
 
 
-def backup_path(plan: str) -> str:
-    return f"{BACKUPS}{plan}"
-
-
 def _trial_to_json(trial: Trial) -> dict[str, Any]:
     return {"at": trial.at, "fault": cause_to_json(trial.fault) if trial.fault else None}
 

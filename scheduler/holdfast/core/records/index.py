@@ -118,7 +118,7 @@ class Index:
         self._left_on: dict[str, dict[str, None]] = {}
         self._peers: dict[str, Peers] = defaultdict(Peers)
         """By pod type where its instances are, and where former ones still may run."""
-        self._stopping: dict[str, int] = {}
+        self._stopping: set[str] = set()
         self._alive: dict[str, int] = {}
         self.superseded: dict[str, dict[str, None]] = defaultdict(dict)
         """By pod type those of them whose instances have returned to former data together."""
@@ -146,7 +146,7 @@ class Index:
             if task.uncertain:
                 self.uncertain[name] = None
             if task.stopping and task.live:
-                self._stopping[name] = self._numbers[name]
+                self._stopping.add(name)
         if former is not None and former is not held:
             self._remove_place(name, former)
         if held is not None and former is not held:
@@ -162,7 +162,7 @@ class Index:
 
     def _remove_tasks(self, name: str, pod: Pod) -> None:
         _forget(self.owners, [task.id for task in pod.tasks], name)
-        self._stopping.pop(name, None)
+        self._stopping.discard(name)
         self.reached.pop(name, None)
         self.uncertain.pop(name, None)
 
@@ -260,13 +260,8 @@ class Index:
         """Return these pod instances or retired reservations in the order they came."""
         return sorted(owners, key=self._numbers.__getitem__)
 
-    def stopping(self) -> list[str]:
-        """Return the pod instances with a live task that is being stopped, in the order they
-        came."""
-        return self.in_order(self._stopping)
-
     def has_to_kill(self, name: str) -> bool:
-        """Return whether the instance is `stopping`, or has left a reservation behind."""
+        """Return whether a live task of the instance is stopping, or it has left a reservation."""
         return name in self._stopping or name in self._left_by
 
     def alive(self) -> list[str]:

@@ -10,7 +10,7 @@ from immutables import Map
 from holdfast.core.effects import Journalled, KeyOrder, Reply
 from holdfast.core.records import encode as records
 from holdfast.core.records import maintenance, moves
-from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_json
+from holdfast.core.records.backups import BACKUPS, BackupRecord, backup_to_json
 from holdfast.core.records.causes import Cause, CauseCode, may_lose_writes
 from holdfast.core.records.changes import Changes
 from holdfast.core.records.configs import Configs
@@ -52,11 +52,11 @@ from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_
 from holdfast.core.records.turns import Turn
 from holdfast.core.records.uninstall import (
     HOLDING,
+    HOLDINGS,
     UNINSTALLING,
     UNINSTALLING_PATH,
     HeldReservation,
     Uninstalling,
-    holding_path,
 )
 from holdfast.core.records.unrecorded import newest
 from holdfast.service.encode import to_json
@@ -81,18 +81,6 @@ LEFT = Cause(CauseCode.OTHER, "its instance has left it")
 
 def config_path(config_id: str) -> str:
     return f"configs/{config_id}"
-
-
-def paused_path(pod: str) -> str:
-    return f"{PAUSED}{pod}"
-
-
-def orders_path(plan: str) -> str:
-    return f"plans/{plan}"
-
-
-def file_path(name: str) -> str:
-    return f"files/{name}"
 
 
 class Ledger:
@@ -308,7 +296,7 @@ class Ledger:
 
     def put_orders(self, orders: PlanOverrides) -> None:
         self.orders[orders.plan] = orders
-        self._write(orders_path(orders.plan), overrides_to_json(orders))
+        self._write(f"plans/{orders.plan}", overrides_to_json(orders))
 
     def put_last(self, names: tuple[str, ...]) -> None:
         """The update to the target takes these instances last, in that order."""
@@ -324,11 +312,11 @@ class Ledger:
 
     def put_backup(self, record: BackupRecord) -> None:
         self.backups[record.plan] = record
-        self._write(backup_path(record.plan), backup_to_json(record))
+        self._write(f"{BACKUPS}{record.plan}", backup_to_json(record))
 
     def drop_backup(self, plan: str) -> None:
         del self.backups[plan]
-        self._write(backup_path(plan), None)
+        self._write(f"{BACKUPS}{plan}", None)
 
     def put_runs(self, log: RunLog) -> None:
         self.runs = self.runs.set(log.plan, log)
@@ -381,14 +369,14 @@ class Ledger:
 
     def put_file(self, name: str, content: str) -> None:
         self.files[name] = content
-        self._write(file_path(name), {"content": content})
+        self._write(f"files/{name}", {"content": content})
 
     def put_paused(self, pod: str, tasks: frozenset[str]) -> None:
         """These tasks of the instance are paused from now on, and no others."""
         self.paused[pod] = tasks
         if not tasks:
             del self.paused[pod]
-        self._write(paused_path(pod), {"tasks": sorted(tasks)} if tasks else None)
+        self._write(f"{PAUSED}{pod}", {"tasks": sorted(tasks)} if tasks else None)
 
     def journal_command(
         self, by: str, words: Sequence[str], reply: Reply, now: float
@@ -403,7 +391,7 @@ class Ledger:
 
     def put_holding(self, holding: HeldReservation) -> None:
         self.holdings[holding.id] = holding
-        self._write(holding_path(holding.id), HOLDING.to_json(holding))
+        self._write(f"{HOLDINGS}{holding.id}", HOLDING.to_json(holding))
 
     def forget_all(self, record: Uninstalling) -> None:
         """Nothing is to be written any more: the store is about to be wiped."""
@@ -416,21 +404,21 @@ class Ledger:
 
     def put_window(self, window: maintenance.Window) -> None:
         self.windows[window.agent_id] = window
-        self._write(maintenance.window_path(window.agent_id), maintenance.WINDOW.to_json(window))
+        self._write(f"windows/{window.agent_id}", maintenance.WINDOW.to_json(window))
 
     def put_cordon(self, cordon: maintenance.Cordon) -> None:
         self.cordons[cordon.hostname] = cordon
         self._tell_on_host(cordon.hostname)
-        self._write(maintenance.cordon_path(cordon.hostname), maintenance.CORDON.to_json(cordon))
+        self._write(f"cordons/{cordon.hostname}", maintenance.CORDON.to_json(cordon))
 
     def drop_cordon(self, hostname: str) -> None:
         del self.cordons[hostname]
         self._tell_on_host(hostname)
-        self._write(maintenance.cordon_path(hostname), None)
+        self._write(f"cordons/{hostname}", None)
 
     def drop_window(self, agent_id: str) -> None:
         del self.windows[agent_id]
-        self._write(maintenance.window_path(agent_id), None)
+        self._write(f"windows/{agent_id}", None)
 
     def set_deployed(self) -> None:
         """The whole service is deployed under the target."""

@@ -46,20 +46,12 @@ class Answered:
     refusal: str
 
 
-def window_path(agent_id: str) -> str:
-    return f"windows/{agent_id}"
-
-
 @dataclass(frozen=True, slots=True)
 class Cordon:
     """An operator services the host since `at`: what is there is stopped, nothing starts there."""
 
     hostname: str
     at: float
-
-
-def cordon_path(hostname: str) -> str:
-    return f"cordons/{hostname}"
 
 
 WINDOW = Codec(Window)

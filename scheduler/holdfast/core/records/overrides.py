@@ -65,9 +65,7 @@ def awaits_operator(orders: Mapping[str, PlanOverrides]) -> bool:
     return any(each.rebuilt for each in orders.values())
 
 
-def proceed(
-    orders: PlanOverrides, plan: Plan, phase: Phase | None
-) -> tuple[PlanOverrides, Outcome]:
+def proceed(orders: PlanOverrides, phase: Phase | None) -> tuple[PlanOverrides, Outcome]:
     """`plan continue`: let the plan, or the phase, go on; a canary phase takes one step more.
 
     For a whole plan it does not let canaries go: those are named by their phase.

@@ -3,7 +3,8 @@
 from collections.abc import Mapping
 from typing import Protocol
 
-from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.moves import Move
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
@@ -15,13 +16,10 @@ class Records(Protocol):
 
     @property
     def service(self) -> ServiceSpec: ...
-
     @property
     def configs(self) -> Mapping[str, ServiceSpec]: ...
-
     @property
     def pods(self) -> Mapping[str, Pod]: ...
-
     @property
     def retired(self) -> Mapping[str, Retired]: ...
 
@@ -31,12 +29,13 @@ class StoredService(Records, Protocol):
 
     @property
     def deployed(self) -> str | None: ...
-
     @property
     def sizes(self) -> Mapping[str, OrderedSize]: ...
-
     @property
     def replicas(self) -> Replicas: ...
-
     @property
     def uninstalling(self) -> Uninstalling | None: ...
+    @property
+    def intents(self) -> Mapping[str, DestroyIntent]: ...
+    @property
+    def moves(self) -> Mapping[str, Move]: ...

@@ -66,9 +66,5 @@ class HeldReservation:
     resource_ids: Annotated[tuple[str, ...], Field(alias="resources")]
 
 
-def holding_path(id_: str) -> str:
-    return f"{HOLDINGS}{id_}"
-
-
 UNINSTALLING = Codec(Uninstalling)
 HOLDING = Codec(HeldReservation)

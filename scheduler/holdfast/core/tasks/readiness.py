@@ -77,10 +77,8 @@ class Readiness:
             who = f"{how_failed(task)}; it" if task.failures else task.name
             if task.running and task.proving is not None:
                 check = health_check_of(self._ledger, pod, task)
-                if (
-                    check
-                    and self._ledger.observed.evidence.health.get(task.id) is not Health.PASSES
-                ):
+                health = self._ledger.observed.evidence.health.get(task.id)
+                if check and health is not Health.PASSES:
                     text = f"{who} waits for its health check to pass"
                     return Reason(text, since=task.since)
                 text = f"{who} must stay ready for a while (min-ready-secs)"

@@ -29,7 +29,7 @@ from holdfast_executor.contract.volume_use import VolumeState
 
 def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None:
     """Remember the measurements of those volumes that pod instances have."""
-    known = ledger.observed.evidence.volumes
+    observed, known = ledger.observed, ledger.observed.evidence.volumes
     for id_ in {*report.volumes, *report.states}:
         owner = ledger.index.volumes.get(id_)
         use, state = report.volumes.get(id_), report.states.get(id_)
@@ -40,9 +40,7 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
                 note_policy(ledger, replicated.pod, replicated, state, now)
             size_mb = replicated.size_mb
             known = known.set(id_, measured_after(known.get(id_), size_mb, use, state, now))
-            ledger.observed.used = (
-                ledger.observed.used if use is None else ledger.observed.used.set(id_, use)
-            )
+            observed.used = observed.used if use is None else observed.used.set(id_, use)
         if owner is None:
             continue
         ledger.changes.reported(owner)
@@ -53,8 +51,8 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
             volume = note_policy(ledger, owner, volume, state, now)
         known = known.set(id_, measured_after(known.get(id_), volume.size_mb, use, state, now))
         if use is not None and volume.vanished is None:
-            ledger.observed.used = ledger.observed.used.set(id_, use)
-    ledger.observed.evidence = replace(ledger.observed.evidence, volumes=known)
+            observed.used = observed.used.set(id_, use)
+    observed.evidence = replace(observed.evidence, volumes=known)
 
 
 def _is_of_former_executor(pod: Pod | None, id_: str, state: VolumeState | None) -> bool:
@@ -100,15 +98,12 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     of_the_past = status.source == "SOURCE_MASTER"
     if task.ready and id_ not in evidence.ready:
         since = task.since if of_the_past else now
-        evidence = ledger.observed.evidence = replace(
-            evidence, ready=evidence.ready.set(id_, since)
-        )
+        evidence = replace(evidence, ready=evidence.ready.set(id_, since))
     if health_check_of(ledger, pod, task) is not None:
         health = health_after(evidence.health.get(id_), status.healthy)
-        evidence = ledger.observed.evidence = replace(
-            evidence, health=evidence.health.set(id_, health)
-        )
+        evidence = replace(evidence, health=evidence.health.set(id_, health))
     if id_ in evidence.checked:
+        ledger.observed.evidence = evidence
         return
     results = {} if status.healthy is None else {HEALTH: (status.healthy, HEALTH_CHECKED)}
     if status.has_check and task.ready:

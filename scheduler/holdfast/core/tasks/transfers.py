@@ -85,7 +85,5 @@ def note_current(ledger: Ledger, status: TaskStatus) -> None:
     TASK_UNREACHABLE shows nothing: Mesos says that of any task on an agent that is unreachable.
     """
     if runs(status) or status.uuid is not None:
-        for name in [
-            name for name, ids in ledger.observed.doubted.items() if status.task_id in ids
-        ]:
+        for name in [n for n, ids in ledger.observed.doubted.items() if status.task_id in ids]:
             del ledger.observed.doubted[name]

@@ -9,9 +9,8 @@ class Quarantined:
     """Something reserved for our role that no record explains. It is kept and reported.
 
     `id` is the volume's persistence id, or the reservation's resource id where there is no volume.
-    `size` is MB for disk and memory, a count of CPUs or ports otherwise. `role` is the one of ours
-    it is reserved for, `principal` who reserved it. `owner` is whose it is by its labels if it is
-    foreign, None if this service made it.
+    `size` is MB for disk and memory, a count of CPUs or ports otherwise. `principal` has reserved
+    it. `owner` is whose it is by its labels if it is foreign, None if this service made it.
     """
 
     id: str
@@ -21,6 +20,5 @@ class Quarantined:
     hostname: str
     labels: Mapping[str, str]
     since: float
-    role: str = ""
     principal: str | None = None
     owner: str | None = None

@@ -85,7 +85,8 @@ def test_no_name_allows_more_than_max_unavailable():
 def test_too_few_copies_must_be_named_within_max_unavailable():
     view = view_of(deployed(pod={"max-unavailable": 2}, drills=TWO))
     (obstacle,) = asked(view, "two", only_copy=("db-0",)).obstacles
-    assert (obstacle.kind, obstacle.instances) == ("only-copy", ("db-2",))
+    assert obstacle.kind == "only-copy"
+    assert [name for name in ("db-0", "db-1", "db-2") if name in obstacle.text] == ["db-2"]
 
 
 def test_copies_in_one_zone_are_unsafe():

@@ -63,6 +63,10 @@ def agent(cpus: float = 4) -> Agent:
     return Agent(scalar("cpus", cpus), scalar("mem", 4096), scalar("disk", 1000), ports(80, 99))
 
 
+def changes(placement):
+    return [*placement.reserve, *placement.create, *placement.unreserve]
+
+
 def test_growing_reserves_the_difference_and_shrinking_gives_it_back() -> None:
     here = agent()
     held = start(here, pod(task(cpus=1, memory_mb=500)))
@@ -72,7 +76,7 @@ def test_growing_reserves_the_difference_and_shrinking_gives_it_back() -> None:
     assert [m["scalar"] for m in more.unreserve] == [{"value": 400}]
     assert here.reserved(held) == wanted(more.reservation)
     assert more.holding.cpus["scalar"] == {"value": 3.1}
-    assert found_again(here, pod(task(cpus=3, memory_mb=100)), more.reservation).changes is False
+    assert not changes(found_again(here, pod(task(cpus=3, memory_mb=100)), more.reservation))
 
 
 def test_growing_beyond_what_the_agent_has_is_refused_with_nothing_done() -> None:
@@ -80,7 +84,7 @@ def test_growing_beyond_what_the_agent_has_is_refused_with_nothing_done() -> Non
     held = start(here, pod(task(cpus=1, memory_mb=500)))
     refused = again(here, pod(task(cpus=3, memory_mb=100)), held)
     assert str(refused) == "cpus: needs 2 more, the agent offers 0.5"
-    assert found_again(here, pod(task(cpus=1, memory_mb=500)), held).changes is False
+    assert not changes(found_again(here, pod(task(cpus=1, memory_mb=500)), held))
 
 
 def test_ports_follow_the_pod_and_dynamic_ones_stay_where_they_were() -> None:
@@ -320,7 +324,7 @@ def test_whatever_is_asked_for_the_operations_end_in_exactly_that(data: st.DataO
             assert here.reserved(now) == wanted(now)
             volumes = here.reserved(now)["volumes"]
             assert {id_: volumes.get(id_) for id_ in before["volumes"]} == before["volumes"]
-            assert found_again(here, spec, now).changes is False
+            assert not changes(found_again(here, spec, now))
         held = now
     spec_again = again(here, spec, held)
     if isinstance(spec_again, Placement):
@@ -384,7 +388,7 @@ def test_a_task_joins_a_running_executor() -> None:
     held = running(here)
     joined = join(owner(TWO), TWO, "db-0", held, [TWO.task("side")], here.pool())
     assert isinstance(joined, Placement), joined
-    assert not joined.changes
+    assert not changes(joined)
     found = joined.holding
     assert (found.cpus["scalar"], found.mem["scalar"]) == ({"value": 0.5}, {"value": 50})
     assert found.gpus is not None
@@ -452,4 +456,4 @@ def test_an_instance_that_grew_in_vain_is_found_again_and_grows() -> None:
     found = found_again(here, larger, vain)
     assert [(r["name"], r["scalar"]["value"]) for r in found.reserve] == [("cpus", 1)]
     here.apply(found)
-    assert not found_again(here, larger, found.reservation.proven()).changes
+    assert not changes(found_again(here, larger, found.reservation.proven()))

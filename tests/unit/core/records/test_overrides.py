@@ -40,9 +40,8 @@ def test_interrupt_and_continue_a_plan() -> None:
     assert (stopped.interrupted, code) == (True, Outcome.DONE)
     assert interrupt(stopped, PLAN, None) == (stopped, Outcome.UNCHANGED)
     assert interrupt(NONE, FINISHED, None) == (stopped, Outcome.DONE), "it may have work later"
-    assert proceed(stopped, PLAN, None) == (NONE, Outcome.DONE)
-    assert proceed(NONE, PLAN, None) == (NONE, Outcome.UNCHANGED)
-    assert proceed(stopped, FINISHED, None) == (NONE, Outcome.DONE)
+    assert proceed(stopped, None) == (NONE, Outcome.DONE)
+    assert proceed(NONE, None) == (NONE, Outcome.UNCHANGED)
 
 
 def test_interrupt_and_continue_a_phase() -> None:
@@ -51,21 +50,21 @@ def test_interrupt_and_continue_a_phase() -> None:
     assert interrupt(stopped, PLAN, OPEN) == (stopped, Outcome.UNCHANGED)
     held, code = interrupt(NONE, PLAN, DONE)
     assert (held.phases, code) == (frozenset({"done"}), Outcome.DONE), "it may have work later"
-    assert proceed(held, PLAN, DONE) == (NONE, Outcome.DONE)
-    assert proceed(stopped, PLAN, OPEN) == (NONE, Outcome.DONE)
-    assert proceed(NONE, PLAN, OPEN) == (NONE, Outcome.UNCHANGED)
-    assert proceed(stopped, PLAN, DONE) == (stopped, Outcome.UNCHANGED)
+    assert proceed(held, DONE) == (NONE, Outcome.DONE)
+    assert proceed(stopped, OPEN) == (NONE, Outcome.DONE)
+    assert proceed(NONE, OPEN) == (NONE, Outcome.UNCHANGED)
+    assert proceed(stopped, DONE) == (stopped, Outcome.UNCHANGED)
     both = replace(stopped, interrupted=True)
-    assert proceed(both, PLAN, None)[0].phases == {"open"}, "each is let go by itself"
+    assert proceed(both, None)[0].phases == {"open"}, "each is let go by itself"
 
 
 def test_canaries_take_two_words_and_only_with_their_phase() -> None:
     orders = PlanOverrides("deploy", canaries={"open": Canary(("a", "b"))})
-    assert proceed(orders, PLAN, None) == (orders, Outcome.UNCHANGED)
+    assert proceed(orders, None) == (orders, Outcome.UNCHANGED)
     held = [orders.canaries["open"].held]
     codes = []
     for _ in range(3):
-        orders, code = proceed(orders, PLAN, OPEN)
+        orders, code = proceed(orders, OPEN)
         held.append(orders.canaries["open"].held)
         codes.append(code)
     assert held == [("a", "b"), ("b",), (), ()]
@@ -76,7 +75,7 @@ def test_interrupted_canary_phase_goes_on_before_it_takes_a_step() -> None:
     orders = PlanOverrides(
         "deploy", phases=frozenset({"open"}), canaries={"open": Canary(("a", "b"))}
     )
-    orders, _ = proceed(orders, PLAN, OPEN)
+    orders, _ = proceed(orders, OPEN)
     assert (orders.phases, orders.canaries["open"].released) == (frozenset(), 0)
 
 
