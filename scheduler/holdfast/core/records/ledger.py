@@ -45,7 +45,14 @@ from holdfast.core.records.runs import (
     RunLog,
     results_path,
 )
-from holdfast.core.records.sizes import SIZES_PATH, OrderedSize, as_ordered, size_key, sizes_to_json
+from holdfast.core.records.sizes import (
+    SIZES_PATH,
+    OrderedSize,
+    as_ordered,
+    ordered_size,
+    size_key,
+    sizes_to_json,
+)
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import SameConfig
 from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_json
@@ -595,17 +602,8 @@ class Ledger:
             known = self._sized[name] = spec, as_ordered(spec, self.sizes, name)
         return known[1]
 
-    def order_of(self, name: str, path: str) -> OrderedSize | None:
-        """Return the size that was ordered for the volume of an instance, or else for all of its
-        type; None without an order.
-        """
-        own = self.sizes.get(size_key(name, path))
-        return own or self.sizes.get(size_key(type_of(name), path))
-
     def ordered_size(self, name: str, path: str) -> int:
-        """Return that size in MB, 0 without an order."""
-        order = self.order_of(name, path)
-        return order.size_mb if order else 0
+        return ordered_size(self.sizes, name, path)
 
     def address_of(self, pod: Pod) -> str | None:
         """Return the IP address its tasks are reached at: the agent's, or that of its own

@@ -11,7 +11,7 @@ from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.records.sizes import OrderedSize, order_of, size_key
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.grow import have_grown
 from holdfast.core.volumes.proposed import ProposedGrowth
@@ -89,7 +89,7 @@ class GrowthRules:
         self, name: str, volume: Volume | ReplicatedVolume, use: VolumeUse, now: float
     ) -> float:
         """Return the MB of an image that are not free, also those that its file system needs."""
-        last = self._ledger.order_of(name, volume.path)
+        last = order_of(self._ledger.sizes, name, volume.path)
         if not use.disk or (last is not None and now - last.at < FOLLOWS_SECONDS):
             return 0.0
         own = min(max(0.0, volume.size_mb - use.disk), OVERHEAD_MB + OVERHEAD * volume.size_mb)
@@ -106,7 +106,7 @@ class GrowthRules:
         """Return whether the last order is long enough ago. One that is down does not wait for
         that: more room may be all that it lacks.
         """
-        last = self._ledger.order_of(pod.name, volume.path)
+        last = order_of(self._ledger.sizes, pod.name, volume.path)
         if last is None:
             return True
         if last.size_mb > volume.size_mb:  # it has yet to grow, or could not
