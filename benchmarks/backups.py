@@ -1,7 +1,6 @@
 """The speed of a backup beside restic alone, and the pause of a clone."""
 
 import filecmp
-import hashlib
 import json
 import math
 import os
@@ -19,11 +18,12 @@ from typing import Any
 from benchmarks.ending import Failed
 from benchmarks.report import Report, Row
 from benchmarks.turns import in_turns, time_ratio
-from holdfast.agent.backup.main import FRAMEWORK, REPOSITORY
+from holdfast import programs
+from holdfast.agent.backup.download import PROGRAM, REPOSITORY, RESTIC, artifact
+from holdfast.agent.backup.main import FRAMEWORK
 from holdfast.agent.backup.restic_urls import SHARED
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
-from holdfast.backup.program import program_text
 from holdfast.service.backup_section import MEMORY_MB
 
 MEGABYTES = 1500
@@ -55,7 +55,9 @@ class Bench:
         if restic is None:
             raise Failed("restic is missing")
         self.folder = folder
-        self._restic = restic
+        self._restic = programs.Program(Path(restic).read_bytes())
+        for name, program in ((RESTIC, self._restic), (PROGRAM, programs.backup())):
+            program.write(folder / artifact(name, program.sha256))
         self._runs = 0
         self._has_restored = False
         (folder / "data").mkdir()
@@ -89,13 +91,13 @@ class Bench:
         folder = os.path.relpath(environment["RESTIC_REPOSITORY"], self.folder)
         told = {
             "environment": {**environment, "RESTIC_REPOSITORY": str(self.folder)},
-            "restic_url": f"file://{self._restic}",
-            "restic_sha256": hashlib.sha256(Path(self._restic).read_bytes()).hexdigest(),
+            "artifacts": self.folder.as_uri(),
+            "restic_sha256": self._restic.sha256,
         }
         volumes = (SavedVolume("1", volume, MEGABYTES),)
         work = Work(mode, "s", NAME, "p", 0, 1, folder, commands, volumes=volumes, **more)
         work = work._replace(memory_mb=MEMORY_MB)
-        words = [sys.executable, "-IS", "-c", program_text(), work.encode()]
+        words = [sys.executable, "-IS", "-c", programs.backup_starter(), work.encode()]
         begun = time.perf_counter()
         done = subprocess.run(
             words,

@@ -40,7 +40,8 @@ from holdfast.mesos.messages import MasterInfo
 from holdfast.mesos.parse import parse_offer
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
-from holdfast_executor import archive
+from holdfast import programs
+from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_playground.cluster import Cluster, ClusterSpec
 
 BLIND = Path(__file__).with_name("blind.py")
@@ -65,9 +66,11 @@ def blindly(pods: int, agents: int) -> float:
     with _new_cluster(agents) as (folder, cluster):
         host = cluster.zookeeper_address.partition(":")[0]
         service = workload.service(pods)
-        artifact = archive.build(folder / "artifacts")
+        (folder / "artifacts").mkdir()
+        executor = programs.executor()
+        artifact = executor.write(folder / "artifacts" / ARCHIVE_NAME)
         uri = f"http://{host}:{PORT}/{artifact.name}"
-        operations = operations_of_one(service, uri, archive.digest(artifact), host)
+        operations = operations_of_one(service, uri, executor.sha256, host)
         master = cluster.leader().removeprefix("http://")
         seen = MasterEvents(master, "blind")
         with serving(artifact.parent, host):

@@ -211,25 +211,26 @@ def driver(file: Path) -> None:
 
     There `FILE install`, `FILE check` and `FILE accept` work like these commands here.
     """
-    from holdfast.storage import program
+    from holdfast import programs
 
     try:
-        program.write(file)
+        programs.storage().write(file)
     except OSError as error:
         raise Failure(f"Cannot write {file}: {error.strerror}.") from None
     click.echo(f"Wrote the driver to {file}.")
 
 
 def _run_program(command: str, options: dict[str, object], *more: str) -> None:
-    from holdfast.storage import program
+    from holdfast import programs
 
     flags = [f"--{k.replace('_', '-')}={v}" for k, v in options.items() if v is not None]
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder:
-        file = program.write(Path(folder, "dvdcli"))
+        file = programs.storage().write(Path(folder, "dvdcli"))
         try:
-            code = subprocess.call([program.PYTHON, "-I", file, command, *flags, *more])
+            code = subprocess.call([programs.CEPH_PYTHON, "-I", file, command, *flags, *more])
         except OSError as error:
             raise Failure(
-                f"Cannot run {program.PYTHON}: {error.strerror}. Install the package ceph-common."
+                f"Cannot run {programs.CEPH_PYTHON}: {error.strerror}."
+                " Install the package ceph-common."
             ) from None
     raise click.exceptions.Exit(code)

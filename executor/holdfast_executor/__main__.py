@@ -1,4 +1,4 @@
-"""Starts the executor with `python3 -m holdfast_executor`, like the archive."""
+"""Starts the executor from its archive, or with `python3 -m holdfast_executor`."""
 
 import sys
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 import os
 from collections import deque
 from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Dict, Protocol
 
 from holdfast_executor.connection import Post, json_request
-from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.settings import Settings
 from holdfast_executor.stream import RecordParser, StreamError, message_in
@@ -20,7 +20,7 @@ from holdfast_executor.updates import UpdateLog
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
 
-Message: TypeAlias = "dict[str, Any]"
+Message = Dict[str, Any]
 
 ANSWER_TIMEOUT = 30.0
 FIRST_BACKOFF = 0.25

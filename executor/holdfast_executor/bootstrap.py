@@ -13,6 +13,7 @@ import socket
 import sys
 import time
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from holdfast_executor import duration, templates
 from holdfast_executor.contract import (
@@ -22,7 +23,6 @@ from holdfast_executor.contract import (
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
 )
-from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.volumes.paths import Volumes
 
 _TRUE = ("1", "t", "T", "TRUE", "true", "True")

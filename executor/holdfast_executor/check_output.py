@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from holdfast_executor.contract import lazy_re, masking
+from holdfast_executor.contract import masking
 from holdfast_executor.output import TAIL_SIZE, telling_line
 from holdfast_executor.runner import CheckResult
 
@@ -15,8 +15,8 @@ CUT = "... (cut)"
 
 _KEPT_BYTES = 8 * LONGEST_WARNING
 """More of a line is kept than shown: secrets are masked before it is cut."""
-_WARNING = lazy_re.compile(b"^" + MARK + b"(.*)\n?", re.MULTILINE)
-_COLOURS = lazy_re.compile(r"\x1b\[[0-9;]*m")
+_WARNING = re.compile(b"^" + MARK + b"(.*)\n?", re.MULTILINE)
+_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
 
 
 class CheckOutput:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 from holdfast_executor import port_users
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.contract import lazy_re
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import CheckResult, CheckRun, Refusal
 
@@ -16,7 +16,7 @@ USUAL_TIMEOUT = 60.0
 REFUSALS = 3
 """So many refusals in a row are reported, even if each could have been a passing fault."""
 
-_REFUSED = lazy_re.compile(r"refused|[Cc]ould ?n[o']t connect|no response")
+_REFUSED = re.compile(r"refused|[Cc]ould ?n[o']t connect|no response")
 """Matches what clients say when nobody listens where they ask."""
 
 

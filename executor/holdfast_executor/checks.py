@@ -7,10 +7,10 @@ that has passed slows down. No I/O, no clock.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from typing import Any, NamedTuple
 
-from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.light_typing import Any, NamedTuple
 from holdfast_executor.contract.report import HEALTH, READINESS
 
 LONGEST_PAUSE = 300.0
@@ -23,7 +23,7 @@ RAMP = 6
 """A readiness check that has passed once pauses for CALM_SECONDS, or REST times as long as it runs
 up to CALMEST_SECONDS. But never for more than a RAMPth of the time since its result changed."""
 
-_NUMBER = lazy_re.compile(r"\d+(\.\d+)?")
+_NUMBER = re.compile(r"\d+(\.\d+)?")
 
 
 class CheckError(ValueError):

@@ -10,8 +10,8 @@ import errno
 import json
 import os
 from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
-from holdfast_executor.contract.light_typing import TYPE_CHECKING
 from holdfast_executor.reactor import READ, WRITE, Reactor, Timer
 from holdfast_executor.settings import Settings
 from holdfast_executor.stream import ResponseParser, StreamError

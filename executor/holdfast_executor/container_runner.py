@@ -11,13 +11,13 @@ import contextlib
 import os
 import signal
 from collections.abc import Callable, Mapping
+from typing import Any
 
 from holdfast_executor import proctree, safe_files
 from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_check import ContainerCheck, command_info
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
-from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.nested import NestedContainer
 from holdfast_executor.operator_api import Message, OperatorApi
 from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line

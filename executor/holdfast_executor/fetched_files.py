@@ -10,6 +10,7 @@ from holdfast_executor import sandbox_bootstrap
 from holdfast_executor.checks import Warnings
 from holdfast_executor.contract import FETCHED_FOLDER, UNPACK_NAME
 from holdfast_executor.contract.causes import NO_CAUSES
+from holdfast_executor.downloads.runner import DownloadRunner
 from holdfast_executor.output import Pump
 from holdfast_executor.preparation import Failure, StartingTask, Step, TaskPlan
 from holdfast_executor.process import SpawnError, describe_exit, exit_code
@@ -57,7 +58,6 @@ class FetchedFiles(Step):
         if not plan.downloads:
             self._unpack(plan)
             return
-        from holdfast_executor.downloads.runner import DownloadRunner
 
         def ended(failure: Failure | None) -> None:
             if failure is None:

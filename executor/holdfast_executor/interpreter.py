@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
+import re
 
 from holdfast_executor import safe_files
-from holdfast_executor.contract import lazy_re
 from holdfast_executor.volumes.paths import Volumes
 
-_NAMED = lazy_re.compile(r"(\S+): (?:cannot execute|not found|No such file|bad interpreter)")
+_NAMED = re.compile(r"(\S+): (?:cannot execute|not found|No such file|bad interpreter)")
 """Matches the program in what shells say."""
 LONGEST = 256
 

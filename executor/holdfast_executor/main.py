@@ -6,14 +6,14 @@ executor.
 
 from __future__ import annotations
 
-import gc
 import os
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, ENV_RUNTIME_PATH, UNPACK_NAME
-from holdfast_executor.contract.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
@@ -41,15 +41,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run_executor() -> int:
-    gc.disable()  # imports leave no garbage, and looking for some delays the first task
     from holdfast_executor import process, settings, supervisor
     from holdfast_executor.reactor import Reactor
 
-    loader: object = __spec__.loader
-    if hasattr(loader, "free_imported"):  # that of the archive
-        loader.free_imported()
-    gc.freeze()
-    gc.enable()
+    if not __file__.startswith("/proc/"):
+        _import_all()
     own_environment = dict(os.environ)
     try:
         found = settings.read(own_environment)
@@ -76,6 +72,15 @@ def _run_executor() -> int:
         runner.remove_secrets()
     log("done")
     return 0
+
+
+def _import_all() -> None:
+    """Leave no import for later: the archive has no copy in memory, so a task could change it."""
+    import pkgutil
+
+    for module in pkgutil.walk_packages([os.path.dirname(__file__)], "holdfast_executor."):
+        with suppress(ImportError):  # the launch or the order that needs it reports that
+            __import__(module.name)
 
 
 def _tls(environment: Mapping[str, str]) -> Tls | None:

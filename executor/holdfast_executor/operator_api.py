@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Dict, NamedTuple
 
 from holdfast_executor.connection import Connection, Post, json_request, request_head
-from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.settings import Settings
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
 
-Message: TypeAlias = "dict[str, Any]"
+Message = Dict[str, Any]
 
 ANSWER_TIMEOUT = 30.0
 AGENT_BUSY = (None, 408, 429, 503)

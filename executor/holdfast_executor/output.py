@@ -9,20 +9,20 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import stat
 import time
 from collections.abc import Callable, Mapping, Sequence
 from re import Pattern
+from typing import Union
 
 from holdfast_executor.contract import (
     MAX_NOTES,
     NOTE_SECONDS,
-    lazy_re,
     masking,
     notes_of,
     output_count,
 )
-from holdfast_executor.contract.light_typing import TypeAlias
 from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.safe_files import open_own
@@ -37,10 +37,10 @@ TRACE_SIZE = 256 * 1024
 MOST_LINES = 20
 LONGEST_LINE = 240
 
-_FATAL = lazy_re.compile(r"\b(FATAL|PANIC|CRITICAL|Fatal|fatal|panic|panicked)\b")
-_ERROR = lazy_re.compile(r"\b(ERROR|[Ee]rror|\w+(Error|Exception)|Caused by)\b")
-_REFUSED = lazy_re.compile(r"\b([Ff]ailed|[Dd]enied|[Rr]efused|[Ii]nvalid|[Cc]annot)\b")
-_SANDBOX = lazy_re.compile(r"/\S{1,300}/runs/[0-9a-f-]{36}/")
+_FATAL = re.compile(r"\b(FATAL|PANIC|CRITICAL|Fatal|fatal|panic|panicked)\b")
+_ERROR = re.compile(r"\b(ERROR|[Ee]rror|\w+(Error|Exception)|Caused by)\b")
+_REFUSED = re.compile(r"\b([Ff]ailed|[Dd]enied|[Rr]efused|[Ii]nvalid|[Cc]annot)\b")
+_SANDBOX = re.compile(r"/\S{1,300}/runs/[0-9a-f-]{36}/")
 """The path of a sandbox, which can be as long as a whole message."""
 
 
@@ -194,7 +194,7 @@ class Passthrough:
         """Keep the descriptor open: it belongs to the executor."""
 
 
-Sink: TypeAlias = "RotatingFile | Passthrough"
+Sink = Union[RotatingFile, Passthrough]
 
 
 def sandbox_stream(sandbox: str, name: str, standard: int) -> RotatingFile | Passthrough:

@@ -7,8 +7,8 @@ import contextlib
 import os
 import struct
 from collections.abc import Collection, Iterator, Mapping
+from typing import Any
 
-from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.proctree import name_of
 
 LISTENS = {"tcp": b"0A", "udp": b"07"}

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from typing import NamedTuple, Protocol
 
 from holdfast_executor.checks import CommandCheck, HealthPolicy, Warnings
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.launch import Hook, TaskLaunch, Volume
-from holdfast_executor.contract.light_typing import NamedTuple, Protocol
 from holdfast_executor.volumes.paths import Volumes
 
 

@@ -8,6 +8,8 @@ import signal
 from collections.abc import Callable
 
 from holdfast_executor import proctree
+from holdfast_executor.attached_process import AttachedProcess
+from holdfast_executor.check_output import CheckOutput
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.contract import ENV_ATTACHED
 from holdfast_executor.contract.causes import OUT_OF_MEMORY
@@ -148,8 +150,6 @@ class ProcessRunner:
         )
 
     def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
-        from holdfast_executor.attached_process import AttachedProcess
-
         attached_as = os.urandom(8).hex()
         mark = proctree.attached_mark(self._plan.mark, attached_as)
 
@@ -196,8 +196,6 @@ class _ProcessCheck:
         self._pid: int | None = None
 
     def start(self, on_done: Callable[[CheckResult | None], None]) -> None:
-        from holdfast_executor.check_output import CheckOutput
-
         output = CheckOutput()
         pump = Pump(self._reactor, output.add)
         arguments = self._check.arguments or shell(self._check.command)

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Mapping
+from typing import NamedTuple
 
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH
-from holdfast_executor.contract.light_typing import NamedTuple
 
 
 class Process(NamedTuple):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
+from typing import Any
 
-from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.contract.replicated import mounted_epochs, replicated_ids
 from holdfast_executor.contract.report import EVERY_SECONDS, CheckState, Report, encode
 from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeState

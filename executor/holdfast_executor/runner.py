@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple, Protocol
 
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.contract.light_typing import NamedTuple, Protocol
 from holdfast_executor.proctree import Process
 
 

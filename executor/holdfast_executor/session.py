@@ -10,11 +10,10 @@ input, and the output after a byte that is 1 or 2 for its stream.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Callable, Mapping
 
 from holdfast_executor.connection import Connection
 from holdfast_executor.contract import features
-from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, TypeAlias
 from holdfast_executor.contract.session_order import PATH, SessionOrder
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import (
@@ -35,7 +34,7 @@ MOST_UNSENT = 256 * 1024
 """Bytes of output that wait for the operator, until the command waits too."""
 
 
-Attach: TypeAlias = "Callable[[OperatorCommand, Operator], Attached]"
+Attach = Callable[[OperatorCommand, Operator], Attached]
 """Starts a command in the container of a task. Raises CannotAttach."""
 
 

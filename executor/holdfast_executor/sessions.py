@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import _socket
 import sys
-from collections.abc import Callable, Mapping
 from functools import partial
+from typing import TYPE_CHECKING, Callable, Mapping
 
-from holdfast_executor.contract.light_typing import TYPE_CHECKING, TypeAlias
 from holdfast_executor.contract.session_order import SessionOrder
 from holdfast_executor.output import Pump
 from holdfast_executor.process import SpawnError
@@ -26,7 +25,7 @@ RESOLVE = (
 )
 
 
-AttachTo: TypeAlias = "Callable[[str, OperatorCommand, Operator], Attached]"
+AttachTo = Callable[[str, OperatorCommand, Operator], Attached]
 """As `session.Attach`, to the task with an id."""
 
 

@@ -5,9 +5,9 @@ executor-http-api.md).
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from holdfast_executor import duration
-from holdfast_executor.contract.light_typing import NamedTuple
 
 TOKEN = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 """A token that allows starting containers on the agent, as any user."""

@@ -6,11 +6,10 @@ It knows the traces of Go, Java, Node.js, Python and Rust, also inside a log lin
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable
 
-from holdfast_executor.contract import lazy_re
-
-_FRAME = lazy_re.compile(
+_FRAME = re.compile(
     r"\s*at [^\s(]+\(|\s+at \S|\s*\.\.\. \d+ (more|common frames omitted)"  # Java, Node.js
     r"|\s+(Suppressed|Caused by): [\w$]+\.[\w$]"  # Java: these did not end the program
     r"|Traceback \(most recent call last\):|\s+\[Previous line repeated "  # Python
@@ -18,10 +17,10 @@ _FRAME = lazy_re.compile(
     r"|(r\w{1,5}|[cfg]s|pc|lr|sp|fault) +0x[0-9a-f]+$"  # Go's registers after a signal
     r"|note: (run with `RUST_BACKTRACE|Some details are omitted)"  # Rust
 )
-_BLOCK = lazy_re.compile(r"\s*File \"|[Ss]tack backtrace:")
+_BLOCK = re.compile(r"\s*File \"|[Ss]tack backtrace:")
 """Python and Rust: the lines below, which are indented further, belong to it."""
-_GO_PLACE = lazy_re.compile(r"\s+\S+:\d+( \+0x[0-9a-f]+)?( fp=.*)?$")
-_GO_CALL = lazy_re.compile(r"created by |[^\s(]+(\(.*)?$")
+_GO_PLACE = re.compile(r"\s+\S+:\d+( \+0x[0-9a-f]+)?( fp=.*)?$")
+_GO_CALL = re.compile(r"created by |[^\s(]+(\(.*)?$")
 
 _TRACE_KEYS = ("stacktrace", "stack_trace", "stackTrace", "stack", "exception", "exc_info")
 _CAUSE_KEYS = ("level", "levelname", "severity", "msg", "message", "error", "err")

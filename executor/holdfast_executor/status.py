@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import base64
 import os
+from typing import Any, Dict, NamedTuple
 
 from holdfast_executor.contract.causes import Causes
 from holdfast_executor.contract.encryption import ENCRYPTED_LABEL
-from holdfast_executor.contract.light_typing import Any, NamedTuple, TypeAlias
 
-Message: TypeAlias = "dict[str, Any]"
+Message = Dict[str, Any]
 
 CHECK_UPDATED = "REASON_TASK_CHECK_STATUS_UPDATED"
 HEALTH_UPDATED = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"

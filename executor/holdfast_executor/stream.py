@@ -7,8 +7,7 @@ needs only POST, status codes, Content-Length and chunks (RFC 9112).
 from __future__ import annotations
 
 import json
-
-from holdfast_executor.contract.light_typing import Any
+from typing import Any
 
 MAX_HEAD = 64 * 1024
 """The most bytes of a head, and of a line between chunks."""

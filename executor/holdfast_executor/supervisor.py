@@ -8,7 +8,8 @@ import _socket
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property, partial
+from functools import partial
+from typing import TYPE_CHECKING, Any, Dict
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
@@ -23,14 +24,16 @@ from holdfast_executor.contract import (
     masking,
 )
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
+from holdfast_executor.contract.drill import decode_order
 from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
-from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, TypeAlias
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import CheckState
+from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.output import RotatingFile, Sink, sandbox_stream
 from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import dump_no_cores
 from holdfast_executor.process_runner import ProcessRunner
+from holdfast_executor.progress import ProgressReporter
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter
 from holdfast_executor.runner import (
@@ -40,6 +43,7 @@ from holdfast_executor.runner import (
     OperatorCommand,
     Runner,
 )
+from holdfast_executor.sessions import Sessions
 from holdfast_executor.settings import Settings
 from holdfast_executor.steps import preparation_steps
 from holdfast_executor.task import Task
@@ -55,14 +59,11 @@ from holdfast_executor.volumes.paths import Volumes, in_subfolders, mounts_of, v
 if TYPE_CHECKING:
     from holdfast_executor.container_runner import ContainerRunner
     from holdfast_executor.drills.orders import Drills
-    from holdfast_executor.operator_api import OperatorApi
-    from holdfast_executor.progress import ProgressReporter
-    from holdfast_executor.sessions import Sessions
     from holdfast_executor.tls import Tls
     from holdfast_executor.transfer.runner import TransferRunner
     from holdfast_executor.volumes.snapshot_keys import SnapshotKeys
 
-Message: TypeAlias = "dict[str, Any]"
+Message = Dict[str, Any]
 
 DEFAULT_KILL_GRACE = 3.0
 """Seconds; the default of Mesos' own executors without a kill policy."""
@@ -106,7 +107,6 @@ class Supervisor:
         self._stdout = stdout
         self._stderr = stderr
         self._updates = UpdateLog()
-        self._tls = tls
         self._container_id: Message | None = None
         self._link = AgentLink(reactor, settings, tls, self._updates, self, log)
         self._tasks: dict[str, _Entry] = {}
@@ -120,6 +120,9 @@ class Supervisor:
             reactor, own_environment, encryption, scratch.Scratch(self._keyring, log), stderr, log
         )
         self._reporter = Reporter(reactor, self._groups, self._checks, self._link.send_message)
+        self._api = OperatorApi(reactor, settings, tls)
+        self._progress = ProgressReporter(reactor, settings.sandbox, self._link.send_message, log)
+        self._sessions = Sessions(reactor, settings.sandbox, own_environment, self._attach, log)
         self._drills: Drills | None = None
         self._volumes: Volumes | None = None
         self._persistent: dict[str, Volume] = {}
@@ -146,28 +149,6 @@ class Supervisor:
             sandbox = self._settings.sandbox
             secret_files.remove(sandbox, self._secret_files, self._volumes, self._log)
         self._keyring.remove_all(tasks_are_left=bool(self._tasks))
-
-    # Parts that a plain task starts without. They import no further module of Python.
-
-    @cached_property
-    def _api(self) -> OperatorApi:
-        from holdfast_executor.operator_api import OperatorApi
-
-        return OperatorApi(self._reactor, self._settings, self._tls)
-
-    @cached_property
-    def _progress(self) -> ProgressReporter:
-        from holdfast_executor.progress import ProgressReporter
-
-        sandbox = self._settings.sandbox
-        return ProgressReporter(self._reactor, sandbox, self._link.send_message, self._log)
-
-    @cached_property
-    def _sessions(self) -> Sessions:
-        from holdfast_executor.sessions import Sessions
-
-        sandbox = self._settings.sandbox
-        return Sessions(self._reactor, sandbox, self._environment, self._attach, self._log)
 
     # The agent
 
@@ -217,8 +198,6 @@ class Supervisor:
             self._log(f"ignored an event of type {kind}")
 
     def _on_message(self, data: str) -> None:
-        from holdfast_executor.contract.drill import decode_order  # few executors get a message
-
         try:
             order = decode_order(data)
         except ValueError as error:

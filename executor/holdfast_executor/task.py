@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Protocol
 
 from holdfast_executor import checks, interpreter, port_users
 from holdfast_executor.check_runner import CheckRunner
@@ -16,7 +17,6 @@ from holdfast_executor.contract.causes import (
     Causes,
 )
 from holdfast_executor.contract.launch import Hook
-from holdfast_executor.contract.light_typing import Protocol
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
 from holdfast_executor.output import most_telling
 from holdfast_executor.preparation import Failure, Step, TaskPlan

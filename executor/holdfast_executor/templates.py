@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Mapping
 
 from holdfast_executor import safe_files
-from holdfast_executor.contract import CONFIG_TEMPLATE_FOLDER, ENV_SECRET_VARIABLES, lazy_re
+from holdfast_executor.contract import CONFIG_TEMPLATE_FOLDER, ENV_SECRET_VARIABLES, mustache
 from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
 from holdfast_executor.volumes.paths import Volumes
 
 AS_IT_IS = "surrogateescape"
 """How Python represents bytes of the environment that are not UTF-8."""
 
-_BOOTSTRAP = lazy_re.compile(r"/bootstrap(?![\w.-])(?P<flags>[^\n;&|)]*)")
-_WITHOUT_TEMPLATES = lazy_re.compile(r"-(template=(0|[fF])|get-task-ip)")
+_BOOTSTRAP = re.compile(r"/bootstrap(?![\w.-])(?P<flags>[^\n;&|)]*)")
+_WITHOUT_TEMPLATES = re.compile(r"-(template=(0|[fF])|get-task-ip)")
 
 
 class ConfigError(ValueError):
@@ -105,8 +106,6 @@ def rendered(
     name: str, content: str, environment: Mapping[str, str]
 ) -> tuple[str, tuple[str, ...]]:
     """Return the template rendered for a task, and the variables left empty. Raises ConfigError."""
-    from holdfast_executor.contract import mustache  # only tasks with config files need it
-
     values = mustache.env_values(environment, booleans=mustache.ONLY_FALSE)
     try:
         filled = mustache.fill(content, values, mustache.CONFIG)

@@ -14,9 +14,9 @@ import shutil
 import stat
 import sys
 from collections.abc import Callable, Sequence
+from typing import IO, TYPE_CHECKING
 
 from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER, RUNTIMES_FOLDER
-from holdfast_executor.contract.light_typing import IO, TYPE_CHECKING
 from holdfast_executor.volumes.paths import Volumes
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ sent again after a new subscription and regularly while connected.
 
 from __future__ import annotations
 
-from holdfast_executor.contract.light_typing import Any, TypeAlias
+from typing import Any, Dict
 
-Message: TypeAlias = "dict[str, Any]"
+Message = Dict[str, Any]
 
 FIRST_RETRY = 10.0
 """Seconds until an unacknowledged update is sent again; doubled each time."""

@@ -1,7 +1,10 @@
 """The releases of Holdfast, the formats of their records, and the features that records require.
 
 docs/install/downgrading.md describes the rules; tests/records/ has what each release stored.
+The backup program contains this file, so it is written for Python 3.8.
 """
+
+from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple

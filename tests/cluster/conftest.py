@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor import archive
 from holdfast_playground.fixtures import cluster, cluster_factory
 from holdfast_playground.library import library
+from tests.executor_archive import build
 
 __all__ = ["cluster", "cluster_factory"]
 
@@ -25,4 +25,4 @@ def _library_is_checked_once():
 @pytest.fixture(scope="session")
 def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The executor's archive."""
-    return archive.build(tmp_path_factory.mktemp("executor"))
+    return build(tmp_path_factory.mktemp("executor"))

@@ -8,11 +8,11 @@ from typing import Any
 
 from holdfast.mesos import calls, operations
 from holdfast.mesos.messages import Json, Offer, TaskStatus
-from holdfast_executor.archive import digest
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.start_command import start_command
 from tests.cluster.test_wire import SECONDS, Framework
+from tests.executor_archive import digest
 from tests.unit.mesos.recorder import until
 
 QUIET_SECONDS = 1.0

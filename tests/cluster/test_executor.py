@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from holdfast_executor.archive import build, digest
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.contract.start_command import start_command
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
+from tests.executor_archive import build, digest
 
 Message = dict[str, Any]
 T = TypeVar("T")

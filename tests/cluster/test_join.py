@@ -30,11 +30,11 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
-from holdfast_executor import archive
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from tests.cluster.running_service import wait_until
 from tests.cluster.test_wire import Framework
+from tests.executor_archive import build, digest
 
 ROLE = "join-role"
 COMMAND = "echo $TASK_NAME >> data/log && exec sleep 100000"
@@ -57,8 +57,8 @@ def test_a_second_task_joins_the_executor_of_the_first(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:
     cluster = cluster_factory(ClusterSpec(agents=1, zones=("a",)))
-    built = archive.build(tmp_path)
-    settings = LaunchSettings(f"file://{built}", "scheduler", 8080, archive.digest(built))
+    built = build(tmp_path)
+    settings = LaunchSettings(f"file://{built}", "scheduler", 8080, digest(built))
     numbers = iter(range(1, 100))
     framework = Framework(cluster.master_url, ROLE).start().subscribed()
     try:

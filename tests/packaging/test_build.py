@@ -88,7 +88,7 @@ def test_the_scheduler_starts_with_each_python(built: Built, tmp_path: Path, ver
     assert done.returncode == 1
     assert "svc.yml" in done.stderr
     # It builds the executor, whose byte code differs with each version.
-    code = "from holdfast_executor.archive import Path, build; build(Path())"
+    code = "from holdfast import programs; programs.executor()"
     done = run([interpreter, "-I", program, "-c", code], tmp_path, PEX_INTERPRETER="1")
     assert (done.returncode, done.stderr) == (0, "")
 

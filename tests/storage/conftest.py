@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from holdfast.storage import program
+from holdfast import programs
 from holdfast_playground.ceph import Ceph, obstacle, running
 from tests.storage.agents import CLASS, Agent, Pool
 
@@ -27,7 +27,7 @@ def agents(ceph, tmp_path):
     keys = tmp_path / "keys"
     keys.mkdir()
     shutil.copy(ceph.keyring, keys / f"{CLASS}.keyring")
-    driver = program.write(tmp_path / "dvdcli")
+    driver = programs.storage().write(tmp_path / "dvdcli")
     made = [Agent(tmp_path / name, driver, keys) for name in ("here", "there")]
     yield made
     for agent in made:

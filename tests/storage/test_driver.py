@@ -17,7 +17,7 @@ import pytest
 
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
-from holdfast.storage.program import PYTHON
+from holdfast.programs import CEPH_PYTHON
 from holdfast_playground import processes
 from tests.cluster.running_service import wait_until
 from tests.runner import ROOT
@@ -274,7 +274,7 @@ def test_a_hand_over_continues_on_its_agent_or_is_completed_for_any_user(pool, a
     def interrupted(launch, then):
         driver, here.driver = here.driver, tmp_path / "slow"
         here.driver.write_text(
-            f"#!{PYTHON}\n{SLOW_HAND_OVER.format(driver=str(driver), then=then)}"
+            f"#!{CEPH_PYTHON}\n{SLOW_HAND_OVER.format(driver=str(driver), then=then)}"
         )
         here.driver.chmod(0o755)
         done, here.driver = here.try_mount(replace(launch, owner="daemon")), driver

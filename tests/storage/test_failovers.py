@@ -1,13 +1,12 @@
 """A single PostgreSQL and a single Redis lose their agent under load, in each way."""
 
 import tempfile
-import zipfile
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from holdfast.storage import program
+from holdfast import programs
 from tests.cluster.running_service import wait_until
 from tests.services.harness import needs
 from tests.storage.failovers import faults
@@ -43,14 +42,11 @@ class TestWithTheFence:
 
 
 def remove_fence(driver):
-    sources = program.sources()
+    sources = programs.storage_sources()
     name, call = "holdfast/agent/ceph/rules/attach.py", b"    fence(pool, image, staying)\n"
     assert sources[name].count(call) == 1
     sources[name] = sources[name].replace(call, b"")
-    driver.write_text(f"#!{program.PYTHON} -I\n")
-    with zipfile.ZipFile(driver, "a") as archive:
-        for path, source in sources.items():
-            archive.writestr(path, source)
+    programs.pack(sources, f"{programs.CEPH_PYTHON} -I").write(driver)
 
 
 def test_a_driver_without_the_fence_is_found_out(tmp_path):

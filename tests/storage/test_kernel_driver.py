@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from holdfast import programs
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
-from holdfast.storage import program
 from holdfast_executor.volumes import fscrypt
 from holdfast_playground import ceph as playground_ceph
 from holdfast_playground import network
@@ -34,7 +34,7 @@ def pool(tmp_path):
 @pytest.mark.timeout(1200)
 def test_the_kernel_mounts_grows_fences_and_is_fenced(pool, tmp_path):
     shutil.copy(pool.ceph.keyring, tmp_path / f"{CLASS}.keyring")
-    driver = program.write(tmp_path / "dvdcli")
+    driver = programs.storage().write(tmp_path / "dvdcli")
     other = Agent(tmp_path / "other", driver, tmp_path)
     first = pool.create()
     second = next_launch(first)
@@ -98,7 +98,7 @@ UNLOCK = (
 def test_the_kernel_grows_an_encrypted_volume_in_use_and_is_fenced(pool, tmp_path):
     """Growing ext4 needs CAP_SYS_RESOURCE, which the guest has also where this machine lacks it."""
     shutil.copy(pool.ceph.keyring, tmp_path / f"{CLASS}.keyring")
-    driver = program.write(tmp_path / "dvdcli")
+    driver = programs.storage().write(tmp_path / "dvdcli")
     other = Agent(tmp_path / "other", driver, tmp_path)
     first = pool.create(encrypted=True)
     try:

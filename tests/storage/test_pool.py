@@ -14,7 +14,7 @@ import pytest
 
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
-from holdfast.storage.program import PYTHON
+from holdfast.programs import CEPH_PYTHON
 from holdfast_playground.ceph import GROUPS, NAME
 from tests.cluster.running_service import wait_until
 from tests.runner import ROOT
@@ -26,7 +26,15 @@ pytestmark = pytest.mark.slow
 def test_ceph_keeps_the_contract_of_the_simulated_pool(ceph):
     path = os.pathsep.join(str(ROOT / each) for each in ("", "scheduler", "executor"))
     done = subprocess.run(
-        [PYTHON, "-B", "-m", "tests.storage.real_pool", ceph.conf, ceph.keyring, uuid.uuid4().hex],
+        [
+            CEPH_PYTHON,
+            "-B",
+            "-m",
+            "tests.storage.real_pool",
+            ceph.conf,
+            ceph.keyring,
+            uuid.uuid4().hex,
+        ],
         env={"PYTHONPATH": path},
         capture_output=True,
         text=True,
@@ -212,7 +220,7 @@ wait(lambda: CephPool(link).read_claim("none")[0], 30)
 
 def test_a_client_in_the_blocklist_is_told_so(ceph):
     path = os.pathsep.join(str(ROOT / each) for each in ("scheduler", "executor"))
-    command = [PYTHON, "-B", "-c", BLOCKED, ceph.conf, ceph.keyring]
+    command = [CEPH_PYTHON, "-B", "-c", BLOCKED, ceph.conf, ceph.keyring]
     done = subprocess.run(command, env={"PYTHONPATH": path}, capture_output=True, text=True)
     assert "cannot read the claim of none: Ceph's blocklist cuts off" in done.stderr
 

@@ -1,4 +1,8 @@
-"""Makes imports from an archive faster: `zipimport` loads each module once more, for its name."""
+"""Keeps `zipimport` from compiling each module twice, the first time only to learn its file name.
+
+Without this, an executor on an agent with another Python than the scheduler's needs 410 ms of CPU
+to start, instead of 240 ms. That adds about a third to a deployment.
+"""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@ The message of a status is for people and may be reworded; these names and codes
 
 from __future__ import annotations
 
-from holdfast_executor.contract.light_typing import Any, NamedTuple
+from typing import Any, NamedTuple
 
 CAUSES_LABEL = "holdfast.causes"
 """The codes, separated by commas. It is there even without any."""

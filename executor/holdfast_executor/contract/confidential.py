@@ -9,8 +9,7 @@ from __future__ import annotations
 import base64
 import binascii
 from collections.abc import Mapping
-
-from holdfast_executor.contract.light_typing import Any, NamedTuple
+from typing import Any, NamedTuple
 
 
 class Secret(NamedTuple):

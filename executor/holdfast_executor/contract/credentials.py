@@ -9,32 +9,28 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from holdfast_executor.contract import lazy_re
-
 NOT_SHOWN = "(not shown)"
 
-SECRET_NAME = lazy_re.compile(
+SECRET_NAME = re.compile(
     r"passw|passphrase|secret|token|credential|(private|api|access|encryption)_?key", re.IGNORECASE
 )
 
-LOGIN = lazy_re.compile(r"(?<=://)[^\s/\"']+(?=@)")
-_NAME = lazy_re.compile(
+LOGIN = re.compile(r"(?<=://)[^\s/\"']+(?=@)")
+_NAME = re.compile(
     r"(?<![\w.-])(?P<name>[\w.-]+)"
     r"(?:(?P<equals> = |=(?!=)|%3[Dd])|(?P<json>\\?[\"']: ?(?=\\?[\"']))|[ \t]+(?![\s-]))"
 )
-_OTHER_NAME = lazy_re.compile(
+_OTHER_NAME = re.compile(
     r"(api|access|account|private|encryption)[.-]?key|(^|[_.-])(pwd|pass|sig|signature)$"
     r"|(require|store|key)pass$|accesssignature$|masterauth$",
     re.IGNORECASE,
 )
 _IN_QUERY = frozenset({"key", "auth", "authorization", "jwt", "hmac", "pw"})
-_OPTION = lazy_re.compile(
-    r"(password|passwd|pass|passphrase|token|secret|key|auth)$", re.IGNORECASE
-)
-_PLACE = lazy_re.compile(r"[_.-](file|path|dir)$", re.IGNORECASE)
-_QUOTED = lazy_re.compile(r"\\\"([^\"\n]*)\\\"|\"((?:[^\"\\\n]|\\.)*)\"|'([^'\n]*)'")
-_BARE = lazy_re.compile(r"\\?[\"']?((?:\{\{ *[^\s{}]+ *\}\}|\(not shown\)|[^\s&;\"'])*)")
-_REFERENCE = lazy_re.compile(
+_OPTION = re.compile(r"(password|passwd|pass|passphrase|token|secret|key|auth)$", re.IGNORECASE)
+_PLACE = re.compile(r"[_.-](file|path|dir)$", re.IGNORECASE)
+_QUOTED = re.compile(r"\\\"([^\"\n]*)\\\"|\"((?:[^\"\\\n]|\\.)*)\"|'([^'\n]*)'")
+_BARE = re.compile(r"\\?[\"']?((?:\{\{ *[^\s{}]+ *\}\}|\(not shown\)|[^\s&;\"'])*)")
+_REFERENCE = re.compile(
     r"\$[A-Z_][A-Z0-9_]*|\$\{\w+\}|\$\(.*|\{\{\{?[^{}]+\}\}\}?|\(not shown\)", re.DOTALL
 )
 """A value that only says where the secret comes from, or that is hidden already."""

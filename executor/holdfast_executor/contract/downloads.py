@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-
-from holdfast_executor.contract.light_typing import NamedTuple
+from typing import NamedTuple
 
 ENV_CACHE_DIR = "HOLDFAST_FETCH_CACHE_DIR"
 """The folder on the agent in which each user's cache is made."""

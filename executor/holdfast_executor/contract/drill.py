@@ -10,9 +10,9 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from types import MappingProxyType
+from typing import Any, NamedTuple, Union
 
 from holdfast_executor.contract import features, framework_message
-from holdfast_executor.contract.light_typing import Any, NamedTuple, TypeAlias
 
 KILL, FREEZE, EXIT, FILL = "kill", "freeze", "exit", "fill"
 """The kinds of faults: SIGKILL and SIGSTOP for tasks, SIGKILL for the executor, a full volume."""
@@ -87,7 +87,7 @@ class Job(NamedTuple):
     timeout: float = 0.0
 
 
-Order: TypeAlias = "Ask | Fault | Job"
+Order = Union[Ask, Fault, Job]
 _ORDERS: Mapping[str, Any] = {"ask": Ask, "fault": Fault, "job": Job}
 
 

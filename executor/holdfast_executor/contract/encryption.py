@@ -10,10 +10,9 @@ from __future__ import annotations
 import base64
 import binascii
 import hmac
+import re
 from collections.abc import Mapping
-
-from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.light_typing import Any, NamedTuple
+from typing import Any, NamedTuple
 
 KEY_BYTES = 64
 
@@ -36,7 +35,7 @@ TEMPORARY = ".holdfast-tmp"
 """In the sandbox: the encrypted TMPDIR of an instance with encrypted volumes."""
 
 _DISK_PREFIX = ".disk-of-"
-_IDENTIFIER = lazy_re.compile(r"[0-9a-f]{32}")
+_IDENTIFIER = re.compile(r"[0-9a-f]{32}")
 
 
 class VolumeKey(NamedTuple):

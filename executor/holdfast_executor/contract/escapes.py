@@ -8,8 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from holdfast_executor.contract import lazy_re
-
 _CONTROLS = {"n": "\n", "r": "\r", "t": "\t", "b": "\b", "f": "\f"}
 _ROUNDS = 2
 """A log in JSON that quotes a message in JSON escapes twice."""
@@ -44,10 +42,10 @@ def _entity(escape: str) -> str:
 
 
 _SCHEMES: tuple[tuple[re.Pattern[str], Callable[[str], str]], ...] = (
-    (lazy_re.compile(r"(?:\\u[0-9a-fA-F]{4})+|(?:\\x[0-9a-fA-F]{2})+|\\."), _backslash),
-    (lazy_re.compile(r"(?:%[0-9a-fA-F]{2})+"), _percent),
-    (lazy_re.compile(r"&#?\w{1,10};"), _entity),
-    (lazy_re.compile(r"'\\''|'\"'\"'|''|\"\""), lambda escape: escape[0]),  # shells, SQL, CSV
+    (re.compile(r"(?:\\u[0-9a-fA-F]{4})+|(?:\\x[0-9a-fA-F]{2})+|\\."), _backslash),
+    (re.compile(r"(?:%[0-9a-fA-F]{2})+"), _percent),
+    (re.compile(r"&#?\w{1,10};"), _entity),
+    (re.compile(r"'\\''|'\"'\"'|''|\"\""), lambda escape: escape[0]),  # shells, SQL, CSV
 )
 
 

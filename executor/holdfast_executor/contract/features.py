@@ -7,8 +7,7 @@ way, needs a name here. A name is never removed or reused.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-
-from holdfast_executor.contract.light_typing import Any
+from typing import Any
 
 BASH = "bash"
 """Commands run in bash and get LIBPROCESS_IP and HOLDFAST_VOLUMES. rlimits are capped at the

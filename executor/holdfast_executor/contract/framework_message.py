@@ -9,9 +9,9 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Collection
+from typing import Any
 
 from holdfast_executor.contract import features
-from holdfast_executor.contract.light_typing import Any
 
 _LATER = "_v3"
 

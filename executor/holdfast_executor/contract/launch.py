@@ -12,10 +12,10 @@ import json
 import math
 import signal
 from collections.abc import Mapping
+from typing import Any, NamedTuple
 
 from holdfast_executor.contract import confidential, features
 from holdfast_executor.contract.encryption import VolumeKey
-from holdfast_executor.contract.light_typing import Any, NamedTuple
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1

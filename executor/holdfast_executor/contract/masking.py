@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 from operator import eq
 
-from holdfast_executor.contract import credentials, escapes, lazy_re
+from holdfast_executor.contract import credentials, escapes
 from holdfast_executor.contract.credentials import NOT_SHOWN, SECRET_NAME
 
 ENV_REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
@@ -26,11 +26,11 @@ PART_AT_CUT = 6
 PART = 12
 """The shortest beginning or end of a value that is masked anywhere."""
 
-_PASSWORD_IN_URL = lazy_re.compile(r"://[^\s/:@]*:([^\s/]+)@")
-_SETTING = lazy_re.compile(r"([\w.-]{1,100})\"?\s{0,9}[=:]\s{0,9}(\"[^\"]*\"|'[^']*'|[^\s,;]+)")
-_PLACE = lazy_re.compile(r"^HOLDFAST_|_(FILE|PATH|DIR)$")
+_PASSWORD_IN_URL = re.compile(r"://[^\s/:@]*:([^\s/]+)@")
+_SETTING = re.compile(r"([\w.-]{1,100})\"?\s{0,9}[=:]\s{0,9}(\"[^\"]*\"|'[^']*'|[^\s,;]+)")
+_PLACE = re.compile(r"^HOLDFAST_|_(FILE|PATH|DIR)$")
 """Variables that only say where secrets are."""
-_NO_CREDENTIAL = lazy_re.compile(r"^RESTIC_REPOSITORY$|_REGION$")
+_NO_CREDENTIAL = re.compile(r"^RESTIC_REPOSITORY$|_REGION$")
 _CUTS = ("\n", "\r", "...", "\u2026")
 
 

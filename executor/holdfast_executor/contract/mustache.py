@@ -10,11 +10,10 @@ if its name is not set and does not look like the name of a variable.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-
-from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.light_typing import NamedTuple
+from typing import NamedTuple
 
 MOST_CHARACTERS = 4 * 1024 * 1024
 """Maximum size of a rendered text: a long value can appear a thousand times."""
@@ -27,7 +26,7 @@ class TemplateError(ValueError):
     """The template is invalid; the text gives the line."""
 
 
-USUAL_NAME = lazy_re.compile(r"[A-Z_][A-Z0-9_]*\Z")
+USUAL_NAME = re.compile(r"[A-Z_][A-Z0-9_]*\Z")
 """Matches names of variables. Such a tag without a value becomes empty."""
 
 

@@ -8,8 +8,7 @@ keep no count.
 from __future__ import annotations
 
 import re
-
-from holdfast_executor.contract.light_typing import NamedTuple
+from typing import NamedTuple
 
 SIZE = 63
 """Each count has so many bytes, so that writing the next one needs no room on the disk."""

@@ -8,9 +8,9 @@ before 0.5.0 there is no file.
 from __future__ import annotations
 
 import math
+from typing import NamedTuple
 
 from holdfast_executor.contract import framework_message
-from holdfast_executor.contract.light_typing import NamedTuple
 
 _KEY = "progress"
 

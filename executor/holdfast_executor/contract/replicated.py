@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from holdfast_executor.contract.encryption import volume_path
-from holdfast_executor.contract.light_typing import Any
 
 DRIVER = "holdfast-rbd"
 

@@ -11,9 +11,9 @@ import json
 import math
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
+from typing import Any, NamedTuple
 
 from holdfast_executor.contract import features, framework_message
-from holdfast_executor.contract.light_typing import Any, NamedTuple
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 
 EVERY_SECONDS = 60.0

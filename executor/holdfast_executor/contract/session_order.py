@@ -6,8 +6,9 @@ and a token that opens this one session. All else goes over that connection.
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from holdfast_executor.contract import features, framework_message
-from holdfast_executor.contract.light_typing import NamedTuple
 
 PATH = "/v1/sessions"
 

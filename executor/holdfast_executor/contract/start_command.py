@@ -12,9 +12,9 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from holdfast_executor.contract import ARCHIVE_NAME, RUNTIMES_FOLDER
-from holdfast_executor.contract.light_typing import NamedTuple
 
 CANNOT_START = "holdfast-executor cannot start: "
 """Begins the line in `stderr` that says why."""
@@ -56,8 +56,6 @@ sys.exit(main())
 """PR_SET_DUMPABLE is 4 (prctl(2)). Python reads modules from the archive when they are imported, so
 they come from a copy in memory: other processes of the user can write to the sandbox. Kernels
 before 3.17 do not support that. 319 is memfd_create(2), which a Python for an old glibc lacks.
-`content` lives until the loader has read the modules: otherwise glibc puts them on its heap, and
-cannot give their memory back.
 """
 _QUOTED_START = shlex.quote(START)
 

@@ -8,9 +8,7 @@ begins. Each end then reports what it has found on its own volumes, and the sche
 from __future__ import annotations
 
 import re
-
-from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.light_typing import NamedTuple
+from typing import NamedTuple
 
 ENV_KEYS = "HOLDFAST_TRANSFER_KEYS"
 """A secret variable in PEM: the key of this end, its certificate, then that of the other end."""
@@ -37,8 +35,8 @@ DIFFERENT = "different"
 CONNECTION = "connection"
 """The other end cannot be reached, has ended, or is silent. Its own fault tells more."""
 
-_PROOF = lazy_re.compile(r"\bequal sha256:([0-9a-f]{64}) files:([0-9]{1,19}) bytes:([0-9]{1,19})$")
-_FAULT = lazy_re.compile(r"\[move:([a-z-]{1,30})\] (.*)", re.DOTALL)
+_PROOF = re.compile(r"\bequal sha256:([0-9a-f]{64}) files:([0-9]{1,19}) bytes:([0-9]{1,19})$")
+_FAULT = re.compile(r"\[move:([a-z-]{1,30})\] (.*)", re.DOTALL)
 
 
 class Transfer(NamedTuple):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from holdfast_executor.contract.light_typing import NamedTuple
+from typing import NamedTuple
 
 READ_ONLY = "read-only"
 DENIED = "denied"

@@ -1,4 +1,4 @@
-"""Downloads, proves and caches `uris`. The executor imports only `runner`, and only for them."""
+"""Downloads, proves and caches `uris`. The executor imports only `runner`."""
 
 ENV_DOWNLOADS = "HOLDFAST_DOWNLOADS"
 """Gives the program its list. All users could read credentials in its arguments."""

@@ -18,9 +18,9 @@ import re
 import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import NamedTuple
 
 from holdfast_executor.contract.downloads import ENV_CACHE_DIR, ENV_CACHE_MB
-from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.downloads import RENEW_SECONDS
 from holdfast_executor.downloads.proof import MB
 

@@ -11,11 +11,10 @@ import hashlib
 import os
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Callable, Iterable, Iterator, Mapping, Sequence
 
 from holdfast_executor.contract import FETCHED_FOLDER
 from holdfast_executor.contract.downloads import Download, cannot_fetch, decode, is_http
-from holdfast_executor.contract.light_typing import TypeAlias
 from holdfast_executor.downloads import (
     ENV_DOWNLOADS,
     FAILED,
@@ -34,7 +33,7 @@ ASK_SECONDS = 5.0
 REPORT_SECONDS = 10.0
 """The scheduler stores each report."""
 
-Say: TypeAlias = "Callable[[str, str], None]"
+Say = Callable[[str, str], None]
 
 
 def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:

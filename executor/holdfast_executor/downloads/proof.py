@@ -6,9 +6,9 @@ import errno
 import hashlib
 import os
 from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple
 
 from holdfast_executor.contract.downloads import Download
-from holdfast_executor.contract.light_typing import NamedTuple
 
 MB = 1 << 20
 RESERVE = 32 * MB

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
 
 from holdfast_executor.agent_link import AgentLink
-from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.proctree import Process
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter

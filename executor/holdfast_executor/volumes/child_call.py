@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from typing import Any
 
-from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.output import Pump
 from holdfast_executor.process import SpawnError, fork_call
 from holdfast_executor.reactor import Reactor

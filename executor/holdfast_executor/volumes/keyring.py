@@ -13,8 +13,8 @@ import os
 import signal
 import time
 from collections.abc import Callable
+from typing import NamedTuple, NoReturn
 
-from holdfast_executor.contract.light_typing import NamedTuple, NoReturn
 from holdfast_executor.process import kill
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes import fscrypt

@@ -7,9 +7,9 @@ Whatever is only in memory then is lost.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
-from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.fence_watch import FenceWatch
 

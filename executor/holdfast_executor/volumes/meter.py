@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Mapping
+from typing import Any
 
 from holdfast_executor.contract.encryption import volume_path
-from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_executor.contract.volume_use import (

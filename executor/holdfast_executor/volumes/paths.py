@@ -8,9 +8,9 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 from holdfast_executor.contract.encryption import volume_path
-from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from holdfast_executor import proctree
-from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.contract.restore_mark import FILE, OF_THE_DISK
 from holdfast_executor.contract.volume_use import DENIED, IO_ERROR, NO_SPACE, READ_ONLY, VANISHED
 from holdfast_executor.volumes import fscrypt

@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from holdfast.agent.backup import download
 from holdfast.agent.backup.restic_urls import URL
 from holdfast.agent.backup.rules.work import PASSWORD, why_password_unused
 from holdfast.backup.urls import plain_url, why_refused
@@ -91,7 +92,7 @@ class Repositories:
     @property
     def artifact(self) -> str:
         """The name under which agents fetch restic, which tells its content."""
-        return f"restic-{self.restic_sha256}"
+        return download.artifact(download.RESTIC, self.restic_sha256)
 
     def named(self, name: str) -> Repository:
         """Return one of them. Raises KeyError."""
@@ -99,7 +100,7 @@ class Repositories:
 
     def for_agents(self, artifacts: str, many: str = "") -> Mapping[str, RepositoryAccess]:
         """Return what the program on agents is told of each, by name; `artifacts` is the URL of the
-        folder where it finds restic. `many` is the name of a framework of many services. Its
+        folder with it and restic. `many` is the name of a framework of many services. Its
         index vouches for the password with which a new service begins."""
         witnesses = (index_folder(many),) if many else ()
         return _ForAgents(self, artifacts, self.allowed(bool(many)), witnesses)
@@ -125,7 +126,7 @@ class _ForAgents(Mapping[str, RepositoryAccess]):
         environment = self.known.named(name).environment
         told = {
             "environment": dict(environment),
-            "restic_url": f"{self.artifacts}/{self.known.artifact}",
+            "artifacts": self.artifacts,
             "restic_sha256": self.known.restic_sha256,
             "witnesses": self.witnesses,
         }

@@ -4,21 +4,20 @@ The API is built last. A standby builds it while it waits, and a scheduler that 
 it after it has subscribed.
 """
 
-import hashlib
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
 from starlette.types import ASGIApp
 
+from holdfast import programs
+from holdfast.agent.backup import download
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.server.deferred import DeferredApp
 from holdfast.api.server.sessions import Executors
-from holdfast.backup.program import program_text
 from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.store import BackupStore
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.framework.config import Framework
-from holdfast.daemon.executor_archive import executor_archive
 from holdfast.daemon.first_start import why_not_added
 from holdfast.discovery.announcer import Announcer
 from holdfast.discovery.leader_watch import LeaderWatch
@@ -88,20 +87,22 @@ class Prepared:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
         """
-        content = executor_archive(runtimes=runtimes)
-        self.executor_sha256 = hashlib.sha256(content).hexdigest()
+        executor = programs.executor()
+        self.executor_sha256 = executor.sha256
         # Agents cache the archive by name, so the name contains a hash.
         self.executor = f"holdfast-executor-{self.executor_sha256}.pyz"
         # Without a repository, no task of a backup or a restore is sent to an agent.
-        self.backup_program = program_text() if repositories is not None else ""
+        self.backup_program = programs.backup_starter() if repositories is not None else ""
         self.awaited = Awaited()
         self.images = images or ImageChecker()
         self.repositories = repositories
         source: Any = self.awaited
         self.runtimes = runtimes
-        artifacts = {self.executor: content, **runtimes.artifacts()}
+        artifacts = {self.executor: executor.content, **runtimes.artifacts()}
         if repositories is not None:
             artifacts[repositories.artifact] = repositories.restic.read_bytes()
+            backup = programs.backup()
+            artifacts[download.artifact(download.PROGRAM, backup.sha256)] = backup.content
 
         def ask(roles: Collection[str]) -> Inventory:
             return ask_master(access, self.awaited.master_url, roles)

@@ -1,6 +1,5 @@
 """Launches the probe under the real executor, serves its files, and receives its facts."""
 
-import hashlib
 import inspect
 import secrets
 import shlex
@@ -12,8 +11,8 @@ from starlette.requests import Request
 from starlette.responses import FileResponse, Response
 from starlette.routing import Route
 
+from holdfast import programs
 from holdfast.agent.ceph.dvdcli import MARK
-from holdfast.daemon.executor_archive import executor_archive
 from holdfast.doctor import probe
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Json, Offer
@@ -36,8 +35,8 @@ class Probes:
     """`app` must be served at `url`. `facts` has what the tasks have posted, by agent id."""
 
     def __init__(self, runtimes: RuntimeFolder) -> None:
-        self._runtimes, self._archive = runtimes, executor_archive()
-        self._files = {ARCHIVE_NAME: self._archive, **runtimes.artifacts()}
+        self._runtimes, self._archive = runtimes, programs.executor()
+        self._files = {ARCHIVE_NAME: self._archive.content, **runtimes.artifacts()}
         self._agents: dict[str, str] = {}
         self.url = ""
         self.facts: dict[str, probe.Facts] = {}
@@ -55,7 +54,7 @@ class Probes:
         start = (
             f'export HOLDFAST_AGENT_CACHE="${{{ENV_CACHE_DIR}:-/var/tmp}}"\n'
             f'export {ENV_CACHE_DIR}="$PWD/{_STORE}"; mkdir {_STORE}; {_CLEAN_UP}\n'
-            + start_command(hashlib.sha256(self._archive).hexdigest(), served)
+            + start_command(self._archive.sha256, served)
         )
         program = (
             f"import sys; sys.path.append({ARCHIVE_NAME!r}); exec({inspect.getsource(probe)!r})"

@@ -3,7 +3,6 @@
 import hashlib
 import os
 import re
-import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -41,12 +40,6 @@ class RuntimeFolder:
             return {}
         archives = {served.archive(name): self.path / f"{name}.tar.gz" for name in self.digests}
         return {served.script: START_SCRIPT.read_bytes(), **archives}
-
-    @property
-    def other_python(self) -> str:
-        """The runtime of Python, unless this process has the same minor version; else ""."""
-        name = ServedRuntimes("", "", self.digests).newest("python")
-        return "" if name.startswith(f"python-3.{sys.version_info.minor}.") else name
 
     @property
     def restic(self) -> Path | None:

@@ -1,5 +1,6 @@
 """Has the storage program carry out a scheduler's request, as a child process with a time limit."""
 
+from holdfast.programs import CEPH_PYTHON
 import os
 import subprocess
 import tempfile
@@ -7,11 +8,11 @@ import threading
 import time
 from contextlib import suppress
 
+from holdfast import programs
 from holdfast.agent.ceph import wire
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.agent.ceph.rules.state import ImageState, StorageState
-from holdfast.storage import program
 from holdfast.storage.classes import StorageClass, why_unreadable
 
 INSPECTION_SECONDS = 60.0
@@ -49,12 +50,12 @@ def carry_out(
 def _run(asked: bytes, seconds: float, stopped: threading.Event) -> dict[str, object]:
     """The program is a file without a name, so that nothing cleans it up or changes it."""
     with tempfile.TemporaryFile() as file, tempfile.TemporaryFile() as told:
-        for stream, content in ((file, program.content()), (told, asked)):
+        for stream, content in ((file, programs.storage().content), (told, asked)):
             stream.write(content)
             stream.seek(0)
         try:
             process = subprocess.Popen(
-                [program.PYTHON, "-I", f"/proc/self/fd/{file.fileno()}", "holdfast-request"],
+                [CEPH_PYTHON, "-I", f"/proc/self/fd/{file.fileno()}", "holdfast-request"],
                 stdin=told,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
@@ -62,7 +63,7 @@ def _run(asked: bytes, seconds: float, stopped: threading.Event) -> dict[str, ob
                 env={"PATH": os.defpath},
             )
         except OSError as error:
-            text = f"cannot run {program.PYTHON}: {error.strerror}. Install the package ceph-common"
+            text = f"cannot run {CEPH_PYTHON}: {error.strerror}. Install the package ceph-common"
             raise StorageError(Fault.REFUSED, f"{text} on the scheduler's machine") from error
     with process:
         output, errors = _output_of(process, seconds, stopped)

@@ -1,5 +1,6 @@
 """A repository, and the program on agents as an executor runs it, with the real restic."""
 
+import atexit
 import functools
 import hashlib
 import json
@@ -8,12 +9,15 @@ import shutil
 import struct
 import subprocess
 import sys
+import tempfile
 import time
+from functools import cache
 from pathlib import Path
 
 import pytest
 
-from holdfast.agent.backup import main
+from holdfast import programs
+from holdfast.agent.backup import download, main
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_runner import Options
 from holdfast.agent.backup.restic_urls import SHARED, URL
@@ -21,7 +25,6 @@ from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
-from holdfast.backup.program import program_text
 from holdfast.core.launch.backup import unsure_in
 from tests.restics import quick_init
 
@@ -31,12 +34,25 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 FOLDER, PASSWORD = "demo/db-0/nightly", "a-secret"
 
 
+@cache
+def _artifacts():
+    """Return a folder with what a scheduler serves, which every user can read."""
+    folder = Path(tempfile.mkdtemp(prefix="holdfast-artifacts-"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    folder.chmod(0o755)
+    program, restic = programs.backup(), shutil.which("restic")
+    program.write(folder / download.artifact(download.PROGRAM, program.sha256))
+    (folder / download.artifact(download.RESTIC, _digest(restic))).symlink_to(restic)
+    return folder
+
+
 class Archive:
     """`told` is the output of the last run, and `trouble` its exit code, None after a success.
     `variables` are those of the task, and `settings` those of the repository."""
 
     def __init__(self, folder, is_new=False):
         self.folder = self.sandbox = folder
+        self.artifacts = _artifacts()
         self.framework = "a-framework"
         self.told, self.trouble = "", None
         self.variables = {"AWS_DEFAULT_REGION": "of the service"}
@@ -64,14 +80,14 @@ class Archive:
         work = work._replace(unsure=unsure_in(work.commands))
         restic = shutil.which("restic")
         digest = _digest(restic)
-        told = {"environment": self.settings, "restic_url": f"file://{restic}"}
+        told = {"environment": self.settings, "artifacts": self.artifacts.as_uri()}
         return subprocess.Popen(
-            [*wrapper, sys.executable, "-IS", "-c", program_text(), work.encode()],
+            [*wrapper, sys.executable, "-IS", "-c", programs.backup_starter(), work.encode()],
             env={
                 **os.environ,
                 **self.variables,
                 main.FRAMEWORK: self.framework,
-                main.REPOSITORY: json.dumps({**told, "restic_sha256": digest}),
+                download.REPOSITORY: json.dumps({**told, "restic_sha256": digest}),
             },
             cwd=self.sandbox,
             stdout=subprocess.PIPE,

@@ -2,8 +2,6 @@
 
 import ast
 import hashlib
-import importlib
-import inspect
 import json
 import os
 import shlex
@@ -21,7 +19,7 @@ from holdfast.agent.backup.rules.caveats import Caveat
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Commands, Mode, Work
-from holdfast.backup.program import program_text, sources
+from holdfast.programs import backup, backup_starter
 from holdfast_executor.contract import ENV_LAUNCH, progress_file
 from holdfast_executor.contract.task_state import state_file
 from tests.restics import quick_init, restic  # noqa: F401
@@ -44,25 +42,11 @@ def archive(tmp_path):
     return Archive(tmp_path)
 
 
-def test_the_program_and_a_large_work_are_one_argument():
+def test_the_starter_and_a_large_work_are_one_argument():
     folders = tuple(f"{'s' * 40}/database-{number}/nightly" for number in range(500))
     commands = Commands(*["echo 'x'; " * 200] * len(Commands._fields))
     work = Work(Mode.BACK_UP, "s", "n", "p", 0, 500, "f", commands, others=folders)
-    assert len(shlex.join(["python3", "-c", program_text(), work.encode()])) < 128 << 10
-
-
-@pytest.mark.slow
-def test_the_program_has_the_code_and_the_lines_of_its_modules():
-    def statements(source):
-        nodes = list(ast.walk(ast.parse(source)))
-        kept = (ast.Assign, ast.Return, ast.Call, ast.Raise)
-        shape = [(type(n), n.lineno) for n in nodes if isinstance(n, ast.stmt)]
-        return shape, [ast.dump(node) for node in nodes if isinstance(node, kept)]
-
-    for name, sent in sources().items():
-        if sent and name != "holdfast.releases":
-            own = inspect.getsource(importlib.import_module(name))
-            assert statements(sent) == statements(own), name
+    assert len(shlex.join(["python3", "-c", backup_starter(), work.encode()])) < 128 << 10
 
 
 @pytest.mark.slow
@@ -307,7 +291,8 @@ def test_a_full_disk_of_the_agent_is_told_and_left_as_it_was(archive):
     subprocess.run([*mount, "size=1M", "none", str(archive.sandbox)], check=True)
     try:
         assert "No space left on device" in archive.run("echo one")
-        assert not list((archive.sandbox / ".holdfast-backup").iterdir())
+        (left,) = (archive.sandbox / ".holdfast-backup").iterdir()
+        assert left.read_bytes() == backup().content
         subprocess.run([*mount, "remount,size=100M", "none", str(archive.sandbox)], check=True)
         assert archive.run("echo one") == ""
     finally:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from holdfast_executor.archive import build
+from tests.executor_archive import build
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor
 
 

@@ -19,10 +19,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any, TypeVar
 
-from holdfast_executor.archive import digest
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.start_command import start_command
+from tests.executor_archive import digest
 from tests.unit.executor.fake_containers import EXECUTOR_CONTAINER, FakeContainers
 
 Message = dict[str, Any]

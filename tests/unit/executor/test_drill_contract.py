@@ -11,8 +11,8 @@ from holdfast_executor.contract import drill, framework_message, report
 from holdfast_executor.contract.drill import Ask, Fault, FaultState, Job, JobState, Report, Stretch
 from holdfast_executor.contract.session_order import SessionOrder
 from holdfast_executor.drills.numbers import Numbers, TooMany
+from tests.executor_archive import working_pythons
 from tests.unit.executor.drilling import Drill
-from tests.unit.executor.test_executor_archive import working_pythons
 
 FAULT = Fault("d", "f", drill.FILL, ("t1", "t2"), 10.5, 70.25, "data", 95)
 JOB = Job("d", 2, drill.WRITE, "t1", 99.0, "cat", {"probe.py": "é\n"}, {"PROBE_ID": "d"}, 5.0)

@@ -1,76 +1,39 @@
-"""The archive: reproducible bytes, old Pythons. And the bootstrap program."""
+"""The archive: its start, and old Pythons. And the bootstrap program."""
 
 import ast
-import marshal
 import os
 import shutil
 import subprocess
 import sys
 import zipfile
 from collections.abc import Callable
-from importlib.machinery import SourceFileLoader
 from pathlib import Path
 
 import pytest
 
 import holdfast_executor
-from holdfast_executor import bootstrap, loader
-from holdfast_executor.archive import build, digest, pack, sources
+from holdfast_executor import bootstrap
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.start_command import START, start_command
+from tests.executor_archive import digest, working_pythons
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor
 
 PACKAGE = Path(holdfast_executor.__file__).parent
 SOURCES = sorted(PACKAGE.rglob("*.py"))
 
 
-@pytest.mark.slow
-def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
-    digests = {digest(build(tmp_path / "here"))}
-    program = (
-        "import sys, pathlib, json, decimal, unittest.mock\n"
-        "if sys.argv[1].endswith('2'):\n"
-        "    kept = [sys.intern(each) for each in ('/', ',', ', ', 'utf-8', '<lambda>')]\n"
-        "    import holdfast_executor.supervisor\n"
-        "from holdfast_executor.archive import build, digest\n"
-        "print(digest(build(pathlib.Path(sys.argv[1]))))\n"
-    )
-    for seed in ("1", "2", "3"):
-        done = subprocess.run(
-            [sys.executable, "-c", program, str(tmp_path / seed)],
-            env={**os.environ, "PYTHONHASHSEED": seed},
-            capture_output=True,
-            text=True,
-            check=True,
-        )
-        digests.add(done.stdout.strip())
-    assert len(digests) == 1
-
-
-@pytest.mark.slow
-def test_pythons_cache_does_not_change_the_bytes(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    files = sources()
-    cached = digest(pack(files, tmp_path / "cached"))
-    monkeypatch.setattr(SourceFileLoader, "get_code", lambda _loader, _name: None)
-    assert digest(pack(files, tmp_path / "compiled")) == cached
-
-
 def test_it_holds_the_package_and_nothing_of_the_scheduler(archive: Path) -> None:
     wanted = {str(source.relative_to(PACKAGE.parent)) for source in SOURCES}
-    wanted -= {f"holdfast_executor/{name}.py" for name in ("__init__", "archive", "loader")}
+    wanted = wanted - {"holdfast_executor/__main__.py"} | {"__main__.py"}
     with zipfile.ZipFile(archive) as packed:
-        for member in (loader.SOURCES, loader.BYTE_CODE):
-            modules = marshal.loads(packed.read(f"holdfast_executor/{member}"))
-            assert {file for file, *_ in modules.values()} == wanted
+        assert set(packed.namelist()) == wanted | {f"{name}c" for name in wanted}
 
 
 def test_another_python_compiles_the_sources(archive: Path, tmp_path: Path) -> None:
     """For that, the byte code gets the number of another version."""
     with zipfile.ZipFile(archive) as ours, zipfile.ZipFile(tmp_path / ARCHIVE_NAME, "w") as other:
         for name in ours.namelist():
-            is_code = name.endswith((".pyc", loader.BYTE_CODE))
+            is_code = name.endswith(".pyc")
             other.writestr(name, b"\1\1" + ours.read(name)[2:] if is_code else ours.read(name))
     done = run_archive(tmp_path, digest(tmp_path / ARCHIVE_NAME))
     assert done.returncode == 2
@@ -93,16 +56,6 @@ def test_sources_are_python_3_8_of_the_standard_library(source: Path) -> None:
 
 def test_the_command_that_starts_it_is_python_3_8() -> None:
     ast.parse(START, feature_version=(3, 8))
-
-
-def working_pythons() -> list[str]:
-    """Older interpreters on the path that really start."""
-    found = []
-    for minor in range(8, 14):
-        path = shutil.which(f"python3.{minor}")
-        if path and not subprocess.run([path, "-V"], capture_output=True, check=False).returncode:
-            found.append(path)
-    return found
 
 
 @pytest.mark.parametrize("python", working_pythons(), ids=lambda path: Path(path).name)
@@ -151,9 +104,12 @@ def test_nothing_runs_of_an_archive_that_was_replaced(archive: Path, tmp_path: P
 
 
 def test_it_starts_where_memory_has_no_files(archive: Path, tmp_path: Path) -> None:
-    """As on Linux before 3.17."""
+    """As on Linux before 3.17. It then imports all modules before a task can change the archive."""
     shutil.copy(archive, tmp_path)
     program = "import os\ndel os.memfd_create\n" + START.replace("syscall(319", "syscall(9999")
+    program = program.replace(
+        "sys.exit(main())", "code = main(); print(*sys.modules); sys.exit(code)"
+    )
     done = subprocess.run(
         [sys.executable, "-IS", "-c", program, ARCHIVE_NAME, digest(archive)],
         cwd=tmp_path,
@@ -164,6 +120,7 @@ def test_it_starts_where_memory_has_no_files(archive: Path, tmp_path: Path) -> N
     )
     assert done.returncode == 2
     assert "MESOS_AGENT_ENDPOINT is not set" in done.stderr
+    assert "holdfast_executor.drills.orders" in done.stdout.split()
 
 
 # Bootstrap

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, fields, replace
 import pytest
 
 from holdfast.core.launch.executor_release import required_by
+from holdfast.programs import executor_sources, pack
 from holdfast.service.changes import executor_changed, pod_changed, refusals
 from holdfast.service.model import (
     BY_MOVE,
@@ -20,7 +21,7 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
-from holdfast_executor.archive import pack, sources
+from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.causes import CAUSES_LABEL
 from holdfast_executor.contract.features import VOLUME_SETTINGS
 from holdfast_executor.contract.launch import TaskLaunch, Volume
@@ -74,13 +75,13 @@ LATER = {
 @pytest.fixture
 def later_executor(agent, tmp_path):
     """The executor with the setting in its contract, and a step for it after the lock."""
-    files = sources()
+    files = executor_sources()
     for short, changes in LATER.items():
         name = f"holdfast_executor/{short}"
         for old, new in changes:
             assert files[name].count(old.encode()) == 1
             files[name] = files[name].replace(old.encode(), new.encode())
-    later = pack(files, tmp_path / "later")
+    later = pack(files).write(tmp_path / ARCHIVE_NAME)
     agent.resources = RESOURCES
     (tmp_path / "sandbox/data").mkdir(parents=True)
     executor = RunningExecutor(agent, later, tmp_path / "sandbox")

@@ -21,9 +21,9 @@ from holdfast_executor.contract.transfer import HALF_COPY_MARK
 from holdfast_executor.transfer import file_systems, forecast, rsync
 from holdfast_executor.transfer.faults import Failed
 from holdfast_executor.transfer.inventory import Inventory
+from tests.executor_archive import working_pythons
 from tests.unit.executor.fake_agent import eventually
 from tests.unit.executor.movers import NOBODY, Move, facts, identity
-from tests.unit.executor.test_executor_archive import working_pythons
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 MB = 1 << 20

@@ -12,6 +12,7 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast import programs
 from holdfast.agent.ceph import (
     dvdcli,
     kernel_client,
@@ -33,7 +34,6 @@ from holdfast.agent.ceph.user_client import UserClient
 from holdfast.core.effects import AskStorage
 from holdfast.core.tasks.cause import LONGEST
 from holdfast.engine import storage_asker
-from holdfast.storage import program
 from holdfast.storage.catalog import Catalog
 
 OWNER = Owner("db", "framework", "db-0", "data")
@@ -78,12 +78,20 @@ def test_the_kernel_gets_a_client_of_its_own_and_the_options_that_it_knows():
 
 
 def test_the_program_is_python_3_8():
-    assert all(ast.parse(each, feature_version=(3, 8)) for each in program.sources().values())
+    assert all(
+        ast.parse(each, feature_version=(3, 8)) for each in programs.storage_sources().values()
+    )
 
 
 def test_the_program_refuses_in_one_line_and_unmounts_what_it_does_not_know(tmp_path):
     def call(*words):
-        command = [sys.executable, "-I", "-S", program.write(tmp_path / "dvdcli"), *words]
+        command = [
+            sys.executable,
+            "-I",
+            "-S",
+            programs.storage().write(tmp_path / "dvdcli"),
+            *words,
+        ]
         folders = {f"HOLDFAST_STORAGE_{each}": str(tmp_path / each) for each in ("RUN", "KEYS")}
         variables = {"PATH": str(tmp_path), **folders}
         return subprocess.run(command, env=variables, capture_output=True, text=True)

@@ -1,2 +1,1 @@
-"""Parts of the program that agents run for a backup, in Python 3.8 and with the standard library
-alone. `holdfast.backup.program` makes one text of them."""
+"""The program that backs up and restores. A launch runs `download`, which starts `main`."""

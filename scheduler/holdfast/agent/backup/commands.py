@@ -1,7 +1,4 @@
-"""Runs the commands of svc.yml beside the server, and undoes in any case what they have begun.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Runs the commands of svc.yml beside the server, and undoes in any case what they have begun."""
 
 from __future__ import annotations
 
@@ -19,11 +16,9 @@ from typing import Any, Callable, Iterator, Mapping, Sequence
 
 from holdfast.agent.backup import cover, ending, processes
 from holdfast.agent.backup.container import CONTAINER, LAUNCH_MARK, enter, libc
+from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.output import Output
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
-
-FOLDER = ".holdfast-backup"
-"""In the sandbox: what is kept from one backup to the next."""
 
 SHELL = """\
 test -x /bin/bash && exec /bin/bash --posix "$1" -o pipefail -c "$2$0"
@@ -48,15 +43,6 @@ PAUSES = (1.0, 5.0, 0.0)
 
 GUARD = 'exec 3<&0; { read -r done <&3 || { date; eval "$1"; }; } >>"$0" 2>&1 &'
 """Runs a command if its input ends without a word: then the program that had it open was killed."""
-
-
-def make_own_folder() -> None:
-    """Make FOLDER, unless it is there and nobody else could have left a link or a program in it."""
-    with suppress(FileNotFoundError):
-        found = os.lstat(FOLDER)
-        if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o022:
-            remove(FOLDER)
-    os.makedirs(FOLDER, mode=0o700, exist_ok=True)
 
 
 def remove(path: str) -> None:

@@ -1,7 +1,4 @@
-"""Lets commands run in the container of a pod with an image, where this program cannot be.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Lets commands run in the container of a pod with an image, where this program cannot be."""
 
 from __future__ import annotations
 

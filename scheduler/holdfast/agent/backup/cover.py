@@ -1,6 +1,4 @@
 """Lays a folder over the sandbox of one process, so that its new files there go into that folder.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations

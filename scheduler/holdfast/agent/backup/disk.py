@@ -1,7 +1,4 @@
-"""Keeps the work from filling the agent's own disk. A Mesos agent that cannot write there exits.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Keeps the work from filling the agent's own disk. A Mesos agent that cannot write there exits."""
 
 from __future__ import annotations
 

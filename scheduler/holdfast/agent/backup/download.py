@@ -1,43 +1,83 @@
-"""Fetches restic from the scheduler, so that agents need not have it.
+"""Fetches the backup program and restic from the scheduler, once for each sandbox.
 
-Part of the program on agents: Python 3.8 and the standard library are all it has.
+The text of this file is also the command of each launch, so it imports only the standard library.
 """
 
-from __future__ import annotations
-
 import hashlib
+import json
 import os
+import stat
+import sys
 from contextlib import suppress
+from importlib import import_module
 
-from holdfast.agent.backup.commands import FOLDER, make_own_folder
-from holdfast.agent.backup.restic_call import BLOCK
-from holdfast.agent.backup.rules.trouble import Failed
+FOLDER = ".holdfast-backup"
+"""In the sandbox: what is kept from one backup to the next."""
+
+UNTRUSTED = f"{FOLDER}.untrusted-"
+"""Begins the new name of a FOLDER that others could write to. The program removes it."""
+
+REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
+"""The variable with the repository and its credentials. No command of the service sees it."""
+
+PROGRAM, RESTIC = "holdfast-backup", "restic"
 
 
-def fetch(url: str, sha256: str) -> str:
-    """Return the path of restic, which is fetched from the scheduler unless it is there."""
-    make_own_folder()
-    program = os.path.abspath(os.path.join(FOLDER, "restic-" + sha256))
-    if os.path.exists(program):
-        return program
-    import urllib.request  # only the first backup waits for this import
+class NotFetched(Exception):
+    """Says why a program is not on the agent."""
 
-    partial = f"{program}.{os.getpid()}"
+
+def start(sha256: str) -> None:
+    """Run the backup program that has this digest."""
     try:
-        with urllib.request.urlopen(url, timeout=60) as answer, open(partial, "wb") as file:
-            digest = hashlib.sha256()
-            for block in iter(lambda: answer.read(BLOCK), b""):
-                digest.update(block)
-                file.write(block)
-        if digest.hexdigest() != sha256:
-            raise Failed("restic was changed on its way from the scheduler")
-        os.chmod(partial, 0o700)
-        os.replace(partial, program)
+        archive = fetch(json.loads(os.environ[REPOSITORY])["artifacts"], PROGRAM, sha256)
+    except NotFetched as error:
+        sys.exit(str(error))
+    sys.path.insert(0, archive)
+    import_module("holdfast.agent.backup.main").run(sys.argv[1:])
+
+
+def artifact(name: str, sha256: str) -> str:
+    """Return the name under which the scheduler serves a program."""
+    return f"{name}-{sha256}"
+
+
+def fetch(artifacts: str, name: str, sha256: str) -> str:
+    """Return the path of a program. If it is missing, fetch it from below the URL `artifacts`."""
+    path = os.path.abspath(os.path.join(FOLDER, artifact(name, sha256)))
+    try:
+        _make_own_folder()
+        if not os.path.exists(path):
+            _download(f"{artifacts}/{artifact(name, sha256)}", sha256, path)
     except OSError as error:
         why = getattr(error, "reason", error)  # urllib wraps it
         why = getattr(why, "strerror", None) or why
-        raise Failed(f"restic could not be fetched from the scheduler: {why}") from error
+        raise NotFetched(f"{name} could not be fetched from the scheduler: {why}") from error
+    return path
+
+
+def _make_own_folder() -> None:
+    """Make FOLDER, unless it is there and nobody else could have left a link or a program in it."""
+    with suppress(FileNotFoundError):
+        found = os.lstat(FOLDER)
+        if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o022:
+            os.rename(FOLDER, UNTRUSTED + os.urandom(8).hex())
+    os.makedirs(FOLDER, mode=0o700, exist_ok=True)
+
+
+def _download(url: str, sha256: str, path: str) -> None:
+    import urllib.request  # only the first backup waits for this import
+
+    partial, digest = f"{path}.{os.getpid()}", hashlib.sha256()
+    try:
+        with urllib.request.urlopen(url, timeout=60) as answer, open(partial, "wb") as file:
+            while block := answer.read(1 << 20):
+                digest.update(block)
+                file.write(block)
+        if digest.hexdigest() != sha256:
+            raise OSError("it was changed or cut off on its way")
+        os.chmod(partial, 0o700)
+        os.replace(partial, path)
     finally:
         with suppress(FileNotFoundError):
             os.unlink(partial)
-    return program

@@ -2,8 +2,6 @@
 
 The cause is raised in the main thread, so that all is undone on the way out. It stays: from then on
 restic is neither started nor told that its input is complete, until the result is known.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 The text of the command stays as it is. A DEBUG trap of bash runs before each simple command, and
 has the exit code of the one before. It tells of a failure by emptying a file: that works on a full
 disk, and leaves the command no further open file.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations
@@ -15,7 +13,8 @@ import shlex
 from contextlib import contextmanager
 from typing import Iterator, Sequence
 
-from holdfast.agent.backup.commands import FOLDER, remove
+from holdfast.agent.backup.commands import remove
+from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.rules.work import Work
 
 MOST_NAMED = 10

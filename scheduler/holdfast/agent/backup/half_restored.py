@@ -1,7 +1,4 @@
-"""Writes and removes the mark of a volume whose restore has begun and not come to its end.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Writes and removes the mark of a volume whose restore has begun and not come to its end."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The pod instance on its agent: the `Instance` of the steps.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""The pod instance on its agent: the `Instance` of the steps."""
 
 from __future__ import annotations
 
@@ -27,7 +24,6 @@ from holdfast.agent.backup import (
 )
 from holdfast.agent.backup.clone import cloned
 from holdfast.agent.backup.commands import (
-    FOLDER,
     NO_IMAGE,
     UNPROTECT,
     alone,
@@ -39,6 +35,7 @@ from holdfast.agent.backup.commands import (
     undone,
 )
 from holdfast.agent.backup.container import CONTAINER, SANDBOX
+from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.isolation import isolated, stand_in
 from holdfast.agent.backup.lending import read_block

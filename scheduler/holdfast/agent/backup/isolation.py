@@ -1,7 +1,5 @@
 """Runs a command where it reaches nothing of the living service: no network, no process of it, and
 another folder in place of its sandbox and volumes.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations
@@ -14,8 +12,9 @@ import stat
 import struct
 from typing import Callable, Sequence
 
-from holdfast.agent.backup.commands import FOLDER, die_with_parent
+from holdfast.agent.backup.commands import die_with_parent
 from holdfast.agent.backup.container import MS_BIND, MS_PRIVATE, MS_REC, mount, unshare
+from holdfast.agent.backup.download import FOLDER
 from holdfast_executor.contract.encryption import TEMPORARY, disk_path
 
 NAMESPACES = 0x00020000 | 0x08000000 | 0x20000000 | 0x40000000

@@ -1,7 +1,4 @@
-"""Ends the processes that `restore` has left running, such as a server that it has fed.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Ends the processes that `restore` has left running, such as a server that it has fed."""
 
 from __future__ import annotations
 

@@ -2,9 +2,6 @@
 
 It gives the steps of `rules` a real repository and a real instance. Its exit code is a `Trouble`,
 and its last line tells people what came of the work.
-
-It is sent as text with the launch of its task (`holdfast.backup.program`): Python 3.8 and the
-standard library are all it has. restic comes from the scheduler.
 """
 
 from __future__ import annotations
@@ -14,12 +11,13 @@ import os
 import sys
 from contextlib import contextmanager, suppress
 from functools import lru_cache, partial
+from glob import glob
 from typing import Callable, Iterator, Mapping, NoReturn, Sequence, TextIO
 
 from holdfast.agent.backup import ending, half_restored, memory, notes
-from holdfast.agent.backup.commands import FOLDER
+from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import variables_inside
-from holdfast.agent.backup.download import fetch
+from holdfast.agent.backup.download import FOLDER, REPOSITORY, RESTIC, UNTRUSTED, NotFetched, fetch
 from holdfast.agent.backup.instance import OnAgent
 from holdfast.agent.backup.restic import Restic
 from holdfast.agent.backup.restic_runner import STALL_SECONDS, Options
@@ -31,9 +29,6 @@ from holdfast.agent.backup.rules.restoring import file_in
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Mode, Work
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
-
-REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
-"""The variable with the repository and its credentials. No command of the service sees it."""
 
 FRAMEWORK = "MESOS_FRAMEWORK_ID"
 """The variable of which the value is a tag of each backup: `keep` removes none of another cluster
@@ -71,7 +66,12 @@ def main(work: Work, environment: dict[str, str], masked: Callable[[str], str]) 
     if path is not None:
         must_be_shared(path)
     noticed = _of_place(work, path) if path is not None else []
-    program = fetch(told["restic_url"], told["restic_sha256"])
+    for leftover in glob(f"{UNTRUSTED}*"):
+        remove(leftover)
+    try:
+        program = fetch(told["artifacts"], RESTIC, told["restic_sha256"])
+    except NotFetched as error:
+        raise Failed(str(error)) from error
     container, room = memory.container(), None
     if container is not None:
         room = container.room()

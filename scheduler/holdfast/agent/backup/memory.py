@@ -3,8 +3,6 @@
 Mesos ends the whole container when the kernel has killed any process of it for memory. So restic is
 told how much there is, and the work is ended before the limit is reached. What the server leaves
 free may be used.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Reads what commands have noted in the file $BACKUP_NOTES, and keeps secrets out of it.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Reads what commands have noted in the file $BACKUP_NOTES, and keeps secrets out of it."""
 
 from __future__ import annotations
 
@@ -11,6 +8,7 @@ from contextlib import suppress
 from typing import Callable, Mapping
 
 from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES
+from holdfast_executor.contract.masking import Mask
 
 VARIABLE = "BACKUP_NOTES"
 
@@ -47,8 +45,6 @@ def parse(text: str, masked: Callable[[str], str]) -> tuple[dict[str, str], int]
 
 def masker(variables: Mapping[str, str], repository: Mapping[str, str]) -> Callable[[str], str]:
     """Return what removes the task's secrets and the repository's credentials from a text."""
-    from holdfast_executor.contract.masking import Mask  # a backup without notes does not wait
-
     mask = Mask()
     mask.add_repository(repository)
     mask.add_variables(variables)

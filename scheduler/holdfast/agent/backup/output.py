@@ -1,7 +1,4 @@
-"""Passes the output of a command on to the task's log, and keeps its end.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Passes the output of a command on to the task's log, and keeps its end."""
 
 from __future__ import annotations
 

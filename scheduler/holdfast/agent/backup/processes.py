@@ -1,7 +1,4 @@
-"""What /proc tells of the processes on this machine.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""What /proc tells of the processes on this machine."""
 
 from __future__ import annotations
 

@@ -2,8 +2,6 @@
 
 GNU tar makes such a file with its mode and attributes first, and then only root can fill it. So tar
 gets these files without attributes, which are set afterwards.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations

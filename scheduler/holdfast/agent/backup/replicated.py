@@ -1,7 +1,4 @@
-"""Gets a snapshot of a replicated volume from the agent's driver, and notices a failover.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Gets a snapshot of a replicated volume from the agent's driver, and notices a failover."""
 
 from __future__ import annotations
 
@@ -12,8 +9,9 @@ from contextlib import ExitStack, contextmanager
 from typing import Iterator
 
 from holdfast.agent.backup import ending
-from holdfast.agent.backup.commands import FOLDER, remove
+from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
+from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
 from holdfast_executor.contract.replicated import BACKUP_SOCKET, OK, TAKE, UNLOCK_SOCKET

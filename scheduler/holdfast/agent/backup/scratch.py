@@ -1,7 +1,5 @@
 """Chooses where commands and test restores put their files, which must not leave encrypted data
 in plain text.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
 
 from __future__ import annotations
@@ -15,7 +13,8 @@ from typing import Iterator, Mapping, Sequence
 
 from holdfast.agent.backup import cover
 from holdfast.agent.backup.clone import GET_FLAGS
-from holdfast.agent.backup.commands import FOLDER, answer, remove
+from holdfast.agent.backup.commands import answer, remove
+from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast_executor.contract.encryption import ENV_SCRATCH, SCRATCH, TEMPORARY
 

@@ -1,7 +1,4 @@
-"""Where a backup is restored: the `Target` of the steps.
-
-Part of the program on agents: Python 3.8 and the standard library are all it has.
-"""
+"""Where a backup is restored: the `Target` of the steps."""
 
 from __future__ import annotations
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import sys
 import time
@@ -10,7 +9,6 @@ from importlib import import_module
 from typing import NoReturn
 
 from holdfast.agent.ceph.rules.faults import StorageError
-from holdfast_executor.contract import archive_import
 
 _JOBS = {
     "holdfast-request": "serve",
@@ -30,11 +28,7 @@ def main() -> NoReturn:
     """Exit without waiting for Ceph's threads, which may wait for a cluster that is away."""
     arguments = sys.argv[1:]
     job = _JOBS.get(arguments[0]) if arguments else None
-    archive_import.install()
-    if arguments[:1] == ["mount"]:  # it is short, and a failover waits for it
-        gc.disable()
-        import_module("holdfast.agent.ceph.preload").begin()
-    elif job == "watcher":
+    if job == "watcher":
         time.sleep(WATCH_AFTER_SECONDS)
     module = import_module(f"holdfast.agent.ceph.{job or 'dvdcli'}")
     try:

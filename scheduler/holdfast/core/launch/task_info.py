@@ -63,7 +63,7 @@ class LaunchSettings:
     and `api_port` are where tasks reach the scheduler. `secret_space` is the service's place in the
     secret store when agents resolve references to secrets, None when the scheduler hands secrets
     over itself. `pause_command` is what paused tasks run, `executor` what an executor takes,
-    `domains` are those of DNS names. `backup_program` is what backs up and restores, in Python.
+    `domains` are those of DNS names. `backup_program` is Python that starts a backup or restore.
     """
 
     executor_uri: str

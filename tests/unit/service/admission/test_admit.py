@@ -200,7 +200,7 @@ def test_every_key_that_reaches_a_command_is_listed():
     # The second starts Holdfast's own program for Ceph, and nothing that svc.yml names.
     # A drill's commands run in a keeper, which outlives the scheduler that has asked the policy.
     of_drills = {"drills/faults.py", "drills/keeper.py"}
-    without_definitions = {"daemon/executor_archive.py", "doctor/probe.py"}
+    without_definitions = {"programs.py", "doctor/probe.py"}
     assert starters == {
         "engine/command.py",
         "storage/requests.py",

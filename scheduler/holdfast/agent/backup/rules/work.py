@@ -117,7 +117,7 @@ class Work(NamedTuple):
         return f"{self.pod}-{self.index}"
 
     def encode(self) -> str:
-        """Return it as JSON. It is read by the program that the same launch has."""
+        """Return it as JSON. It is read by the program that the same launch names."""
         whole = {**self._asdict(), "commands": self.commands._asdict()}
         return json.dumps(whole, separators=(",", ": "))
 

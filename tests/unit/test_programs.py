@@ -1,0 +1,78 @@
+"""The archives for agents are reproducible and complete, and the cached executor is never stale."""
+
+import os
+import shutil
+import subprocess
+import sys
+import zipfile
+from pathlib import Path
+
+import pytest
+
+import holdfast_executor
+from holdfast import programs
+from holdfast.agent.ceph.dvdcli import is_ours
+from tests.executor_archive import working_pythons
+
+NEED_CEPH = tuple(f"holdfast.agent.ceph.{n}" for n in ("connection", "images", "pool", "reach"))
+
+
+@pytest.fixture
+def kept(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
+    monkeypatch.setattr(programs, "executor_sources", lambda: {"__main__.py": b"print(1)"})
+    return tmp_path / "kept"
+
+
+def test_the_executor_is_built_once(kept, monkeypatch):
+    built = programs.executor(kept)
+    monkeypatch.delattr(programs, "_byte_code")
+    assert programs.executor(kept) == built
+
+
+@pytest.mark.parametrize("damage", [lambda b: b"", lambda b: b[:-9], lambda b: b[:-1] + b"x"])
+def test_a_damaged_cache_is_replaced(kept, damage):
+    built, whole = programs.executor(kept), kept.read_bytes()
+    kept.write_bytes(damage(whole))
+    assert (programs.executor(kept), kept.read_bytes()) == (built, whole)
+
+
+def test_other_sources_give_another_executor(kept, monkeypatch):
+    before = programs.executor(kept)
+    monkeypatch.setattr(programs, "executor_sources", lambda: {"__main__.py": b"print(2)"})
+    assert programs.executor(kept) != before
+
+
+def test_the_executor_needs_no_cache(kept):
+    assert programs.executor(kept / "missing" / "file") == programs.executor(kept)
+
+
+@pytest.mark.slow
+def test_an_installation_in_another_folder_packs_the_same_bytes(tmp_path):
+    others = shutil.ignore_patterns("__pycache__", "ready_made", "core", "api")
+    for module in (programs, holdfast_executor):
+        package = Path(module.__file__).parent
+        shutil.copytree(package, tmp_path / package.name, ignore=others, copy_function=shutil.copy)
+    code = "from holdfast.programs import *\nfor f in executor, backup, storage: print(f().sha256)"
+    variables = {**os.environ, "PYTHONPATH": str(tmp_path)}
+    found = subprocess.check_output([sys.executable, "-SO", "-c", code], env=variables, text=True)
+    ours = programs.executor(), programs.backup(), programs.storage()
+    assert found.split() == [each.sha256 for each in ours]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("program", [programs.executor, programs.backup, programs.storage])
+def test_the_oldest_python_imports_every_module_from_the_archive_alone(program, tmp_path):
+    file = program().write(tmp_path / "program")
+    with zipfile.ZipFile(file) as archive:
+        paths = [name[:-3] for name in archive.namelist() if name.endswith(".py")]
+    modules = {path.removesuffix("/__init__").replace("/", ".") for path in paths} - {*NEED_CEPH}
+    code = "import sys; sys.path.insert(0, sys.argv[1]); list(map(__import__, sys.argv[2:]))"
+    python = [*working_pythons(), sys.executable][0]
+    done = subprocess.run([python, "-IS", "-c", code, file, *sorted(modules)], capture_output=True)
+    assert (done.returncode, done.stderr.decode()) == (0, "")
+
+
+def test_this_release_and_earlier_ones_recognize_the_driver(tmp_path):
+    assert is_ours(programs.storage().write(tmp_path / "dvdcli"))
+    assert b"holdfast/storage/ceph/dvdcli.py" in programs.storage().content[: 1 << 20]
