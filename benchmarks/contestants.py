@@ -30,6 +30,7 @@ from benchmarks.rig import (
     wait,
     zookeeper_client,
 )
+from holdfast import programs
 from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.effects import Accept
@@ -40,7 +41,6 @@ from holdfast.mesos.messages import MasterInfo
 from holdfast.mesos.parse import parse_offer
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
-from holdfast import programs
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_playground.cluster import Cluster, ClusterSpec
 

@@ -18,6 +18,7 @@ from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_check import ContainerCheck, command_info
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
+from holdfast_executor.linux.processes import Process, read_processes
 from holdfast_executor.nested import NestedContainer
 from holdfast_executor.operator_api import Message, OperatorApi
 from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line
@@ -161,7 +162,7 @@ class ContainerRunner:
         pids = [f"process {process.pid}" for process in self._processes()]
         return pids or [f"container {self._current.id['value']}"]
 
-    def processes(self, with_strays: bool) -> list[proctree.Process]:
+    def processes(self, with_strays: bool) -> list[Process]:
         """Servers such as Redis overwrite their environment, so the cgroup counts as a mark."""
         if self._current is None or self._current.ended:
             return []
@@ -173,7 +174,7 @@ class ContainerRunner:
             # With a PID namespace the launcher adopts checks and the commands of operators.
             return self._mark if is_inside and not proctree.is_launcher(pid) else None
 
-        return proctree.marked(proctree.read_processes(), self._mark, mark_of)
+        return proctree.marked(read_processes(), self._mark, mark_of)
 
     def check_run(self, check: CommandCheck) -> CheckRun:
         assert self._current is not None
@@ -199,11 +200,11 @@ class ContainerRunner:
     def close(self) -> None:
         self._close_output()
 
-    def _processes(self) -> list[proctree.Process]:
+    def _processes(self) -> list[Process]:
         """Return the container's living processes that have the mark, or descend from one
         that has.
         """
-        processes = proctree.read_processes()
+        processes = read_processes()
         return proctree.marked(processes, self._mark, proctree.read_mark)
 
     # Output

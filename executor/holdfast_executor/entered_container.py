@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
+from holdfast_executor.linux.processes import Process
 from holdfast_executor.process_runner import ProcessRunner
-from holdfast_executor.proctree import Process
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import Attached, CheckRun, Exit, Operator, OperatorCommand
 

@@ -16,13 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from re import Pattern
 from typing import Union
 
-from holdfast_executor.contract import (
-    MAX_NOTES,
-    NOTE_SECONDS,
-    masking,
-    notes_of,
-    output_count,
-)
+from holdfast_executor.contract import MAX_NOTES, NOTE_SECONDS, masking, notes_of, output_count
 from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.safe_files import open_own

@@ -13,6 +13,7 @@ from holdfast_executor.check_output import CheckOutput
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.contract import ENV_ATTACHED
 from holdfast_executor.contract.causes import OUT_OF_MEMORY
+from holdfast_executor.linux.processes import Process, read_processes
 from holdfast_executor.output import Pump, Sink
 from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import (
@@ -125,8 +126,8 @@ class ProcessRunner:
     def left(self) -> list[str]:
         return [f"{proctree.name_of(pid)} (process {pid})" for pid in self._owned()]
 
-    def processes(self, with_strays: bool) -> list[proctree.Process]:
-        mark, processes = self._plan.mark, proctree.read_processes()
+    def processes(self, with_strays: bool) -> list[Process]:
+        mark, processes = self._plan.mark, read_processes()
         groups = {
             group: "check" if owner == mark and group != self._group else owner
             for group, owner in self._groups.items()
@@ -143,8 +144,8 @@ class ProcessRunner:
             *proctree.attached_to(owners, self._plan.mark),
         ]
 
-    def _owners(self) -> tuple[list[proctree.Process], dict[int, str | None]]:
-        processes = proctree.read_processes()
+    def _owners(self) -> tuple[list[Process], dict[int, str | None]]:
+        processes = read_processes()
         return processes, proctree.attribute(
             processes, os.getpid(), self._groups, proctree.read_mark
         )
@@ -221,6 +222,6 @@ class _ProcessCheck:
         """Kill the command with all its descendants, also in other process groups."""
         if self._pid is None:
             return
-        processes = proctree.read_processes()
+        processes = read_processes()
         owners = proctree.attribute(processes, os.getpid(), {self._pid: "run"}, lambda _: "other")
         kill(proctree.owned_by(owners, "run", alone=False))

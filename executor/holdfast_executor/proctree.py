@@ -6,53 +6,10 @@ daemons with their own session. Such daemons have the launch mark in their envir
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterable, Mapping
-from typing import NamedTuple
 
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH
-
-
-class Process(NamedTuple):
-    """A process in /proc; `zombie` means it has ended and waits for its parent.
-
-    `started` is in clock ticks since the machine started.
-    """
-
-    pid: int
-    parent: int
-    group: int
-    zombie: bool
-    started: int = 0
-
-
-def read_processes() -> list[Process]:
-    """Return all visible processes."""
-    found = []
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            try:
-                with open(f"/proc/{name}/stat", "rb") as stat:
-                    found.append(parse_stat(stat.read()))
-            except (FileNotFoundError, ProcessLookupError):
-                continue  # it ended after the folder was listed
-    return found
-
-
-def parse_stat(line: bytes) -> Process:
-    """Parse a line of /proc/PID/stat; the name in parentheses can contain any characters
-    (proc(5)).
-    """
-    fields = line[line.rindex(b")") + 2 :].split()
-    # The state is that of the first thread. Others may still write, and hold ports and locks.
-    threads = int(fields[17]) if len(fields) > 17 else 1
-    return Process(
-        pid=int(line[: line.index(b" ")]),
-        parent=int(fields[1]),
-        group=int(fields[2]),
-        zombie=fields[0] in (b"Z", b"X") and threads <= 1,
-        started=int(fields[19]) if len(fields) > 19 else 0,
-    )
+from holdfast_executor.linux.processes import Process, read_process
 
 
 def read_mark(pid: int) -> str | None:
@@ -95,11 +52,8 @@ def is_launcher(pid: int) -> bool:
 
 def name_of(pid: int) -> str:
     """Return the name of a process's program; "?" if it has ended."""
-    try:
-        with open(f"/proc/{pid}/comm", "rb") as comm:
-            return comm.read().decode("utf-8", "replace").strip()
-    except (FileNotFoundError, ProcessLookupError):
-        return "?"
+    process = read_process(pid)
+    return process.name if process else "?"
 
 
 def handles(pid: int, number: int) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.proctree import Process
+from holdfast_executor.linux.processes import Process
 
 
 class Exit(NamedTuple):

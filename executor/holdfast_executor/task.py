@@ -18,9 +18,9 @@ from holdfast_executor.contract.causes import (
 )
 from holdfast_executor.contract.launch import Hook
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
+from holdfast_executor.linux.processes import Process
 from holdfast_executor.output import most_telling
 from holdfast_executor.preparation import Failure, Step, TaskPlan
-from holdfast_executor.proctree import Process
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import (
     Attached,

@@ -12,16 +12,13 @@ from collections.abc import Sequence
 from holdfast_executor import proctree
 from holdfast_executor.drills.fault import CausedFault
 from holdfast_executor.drills.site import OVERDUE_SECONDS, OWNER, Site
+from holdfast_executor.linux.processes import AT_REST, Process, read_process, thread_states
 from holdfast_executor.process import fork_call, kill
-from holdfast_executor.proctree import Process
 
 LOOK_AGAIN = 0.01
 THAW_AGAIN = 0.5
 PATIENCE = 20.0
 """Seconds that processes may take to stop: one that waits for its disk does so only afterwards."""
-
-_AT_REST = frozenset("TtZX")
-"""The states of threads that are stopped or have ended (proc(5))."""
 
 
 class Freeze(CausedFault):
@@ -63,7 +60,7 @@ class Freeze(CausedFault):
         assert self._guard is not None
         pids = {each.pid for each in moving}
         for process in moving:
-            if _states(process.pid) <= _AT_REST:
+            if thread_states(process.pid) <= AT_REST:
                 self._stopped.add(process.pid)
             elif process.parent not in pids or process.parent in self._stopped:
                 try:
@@ -144,30 +141,12 @@ def _thaw(frozen: dict[int, int]) -> dict[int, int]:
     for pid in reversed(list(living)):
         with contextlib.suppress(ProcessLookupError, PermissionError):  # its state tells
             os.kill(pid, signal.SIGCONT)
-    return {pid: started for pid, started in living.items() if _states(pid) == {"T"}}
+    return {pid: started for pid, started in living.items() if thread_states(pid) == {"T"}}
 
 
 def _started(pid: int) -> int | None:
-    line = _stat(f"/proc/{pid}")
-    return proctree.parse_stat(line).started if line else None
-
-
-def _states(pid: int) -> set[str]:
-    """Return the states of the threads of a process; none if it has ended."""
-    try:
-        threads = os.listdir(f"/proc/{pid}/task")
-    except (FileNotFoundError, ProcessLookupError):
-        return set()
-    lines = (_stat(f"/proc/{pid}/task/{thread}") for thread in threads)
-    return {chr(line[line.rindex(b")") + 2]) for line in lines if line}
-
-
-def _stat(folder: str) -> bytes:
-    try:
-        with open(f"{folder}/stat", "rb") as stat:
-            return stat.read()
-    except (FileNotFoundError, ProcessLookupError):
-        return b""
+    process = read_process(pid)
+    return process.started if process else None
 
 
 def _named(pid: int) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from holdfast_executor.agent_link import AgentLink
-from holdfast_executor.proctree import Process
+from holdfast_executor.linux.processes import Process
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter
 from holdfast_executor.task import Task

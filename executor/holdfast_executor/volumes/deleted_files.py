@@ -11,6 +11,7 @@ import stat
 from collections.abc import Iterator
 
 from holdfast_executor import proctree
+from holdfast_executor.linux.processes import read_processes
 
 BALLAST_MODE = stat.S_ISVTX
 """The mode of the file with which a drill fills a volume. The meter adds that one by itself."""
@@ -40,7 +41,7 @@ def _processes(executor: int) -> Iterator[int]:
 
     To read the files of all processes of a machine would take each executor too long.
     """
-    processes, root = proctree.read_processes(), os.stat("/")
+    processes, root = read_processes(), os.stat("/")
     ours = proctree.attribute(processes, executor, {}, lambda _pid: None)
     for pid in (each.pid for each in processes):
         try:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import errno
 import os
-import re
+
+from holdfast_executor.linux.mounts import mount_id, read_mounts
 
 _BUILT_IN = "/sys/fs/{}/features/encryption"
 _COMMANDS = {
@@ -34,11 +35,8 @@ def why_not(folder: int, error: OSError) -> str:
 def _file_system(folder: int) -> tuple[str, str]:
     """Return the type and the device of the file system (proc(5))."""
     try:
-        with open(f"/proc/self/fdinfo/{folder}") as facts:
-            mount = "".join(line.split()[1] for line in facts if line.startswith("mnt_id:"))
-        with open("/proc/self/mountinfo", errors="replace") as mounts:
-            line = next((line for line in mounts if line.startswith(f"{mount} ")), "")
+        own = mount_id(folder)
+        found = [(each.kind, each.device) for each in read_mounts() if each.id == own]
     except OSError:
-        line = ""
-    found = re.search(r" - (\S+) (\S+) ", line)
-    return (found[1], found[2]) if found else ("unknown", "its disk")
+        found = []
+    return found[0] if found else ("unknown", "its disk")

@@ -9,6 +9,7 @@ import os
 
 from holdfast_executor.contract.causes import NOT_STARTED, Causes
 from holdfast_executor.contract.encryption import disk_path
+from holdfast_executor.linux.mounts import mount_id, read_mounts
 from holdfast_executor.preparation import StartingTask, Step
 
 
@@ -35,8 +36,7 @@ def why_not_mounted(sandbox: str, path: str) -> str:
         own = _mount_id(os.path.join(sandbox, path), os.O_NOFOLLOW)
         if own == _mount_id(sandbox):
             return "it is a folder of the sandbox"
-        with open("/proc/self/mountinfo", errors="replace") as mounts:
-            roots = [line.split()[3] for line in mounts if line.startswith(f"{own} ")]
+        roots = [each.root for each in read_mounts() if each.id == own]
     except OSError as error:
         return f"its mount cannot be found ({error.strerror})"
     if roots != ["/"]:
@@ -44,10 +44,9 @@ def why_not_mounted(sandbox: str, path: str) -> str:
     return ""
 
 
-def _mount_id(folder: str, flags: int = 0) -> str:
+def _mount_id(folder: str, flags: int = 0) -> int | None:
     opened = os.open(folder, os.O_PATH | os.O_DIRECTORY | flags)
     try:
-        with open(f"/proc/self/fdinfo/{opened}") as facts:
-            return "".join(line.split()[1] for line in facts if line.startswith("mnt_id:"))
+        return mount_id(opened)
     finally:
         os.close(opened)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from holdfast_executor import proctree
 from holdfast_executor.contract.restore_mark import FILE, OF_THE_DISK
 from holdfast_executor.contract.volume_use import DENIED, IO_ERROR, NO_SPACE, READ_ONLY, VANISHED
+from holdfast_executor.linux.processes import read_processes
 from holdfast_executor.volumes import fscrypt
 
 _FAULTS = {
@@ -114,7 +115,7 @@ def _may_write(user: int, folder: os.stat_result) -> bool:
 
 def _runs_a_task(user: int) -> bool:
     """Return whether a process below the executor, whose child this is, belongs to the user."""
-    for pid in proctree.attribute(proctree.read_processes(), os.getppid(), {}, lambda _pid: None):
+    for pid in proctree.attribute(read_processes(), os.getppid(), {}, lambda _pid: None):
         try:
             if os.stat(f"/proc/{pid}").st_uid == user:
                 return True

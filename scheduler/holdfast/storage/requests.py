@@ -1,6 +1,5 @@
 """Has the storage program carry out a scheduler's request, as a child process with a time limit."""
 
-from holdfast.programs import CEPH_PYTHON
 import os
 import subprocess
 import tempfile
@@ -13,6 +12,7 @@ from holdfast.agent.ceph import wire
 from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.agent.ceph.rules.state import ImageState, StorageState
+from holdfast.programs import CEPH_PYTHON
 from holdfast.storage.classes import StorageClass, why_unreadable
 
 INSPECTION_SECONDS = 60.0

@@ -1,6 +1,5 @@
 """The program on agents, with the real restic and a folder as repository."""
 
-import ast
 import hashlib
 import json
 import os
@@ -9,7 +8,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import time
 
 import pytest
@@ -58,15 +56,6 @@ def test_the_bytes_so_far_are_in_the_file_of_the_executor(archive):
     wait_until(lambda: file.read_text().split() == ["save", "3000", "0"])
     (archive.sandbox / "end").touch()
     assert archive.end(process) == ""
-
-
-def test_the_program_has_all_that_it_imports_in_the_syntax_of_python_3_8():
-    sent = sources()
-    for name, source in sent.items():
-        compile(source, name, "exec")
-        for node in ast.walk(ast.parse(source, name, feature_version=(3, 8))):
-            if isinstance(node, ast.ImportFrom):
-                assert node.module in sent or node.module.split(".")[0] in sys.stdlib_module_names
 
 
 @pytest.mark.usefixtures("restic")

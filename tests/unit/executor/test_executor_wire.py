@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast_executor.proctree import Process, attribute, owned_by, parse_stat
+from holdfast_executor.linux.processes import Process
+from holdfast_executor.proctree import attribute, owned_by
 from holdfast_executor.stream import RecordParser, ResponseParser, StreamError
 
 CHUNKED = (
@@ -119,8 +120,3 @@ def test_orphans_are_recognised_by_group_then_mark() -> None:
 
 def test_zombies_need_no_kill() -> None:
     assert owners([Process(10, EXECUTOR, 10, True)], {10: "a"}, {}) == {}
-
-
-def test_a_name_may_hold_parentheses_and_spaces() -> None:
-    line = b"42 (a) Z (b c) S 7 40 39 0 -1 4194560"
-    assert parse_stat(line) == Process(pid=42, parent=7, group=40, zombie=False)

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor import proctree
 from holdfast_executor.contract import transfer as contract
 from holdfast_executor.contract.transfer import HALF_COPY_MARK
+from holdfast_executor.linux.processes import read_processes
 from holdfast_executor.transfer import file_systems, forecast, rsync
 from holdfast_executor.transfer.faults import Failed
 from holdfast_executor.transfer.inventory import Inventory
@@ -279,7 +279,7 @@ def test_rsync_is_required_first_but_only_for_volumes(move):
 
 
 def group_of(end):
-    processes = proctree.read_processes()
+    processes = read_processes()
     return [each.pid for each in processes if each.group == end.process.pid and not each.zombie]
 
 
@@ -474,7 +474,8 @@ def statvfs(_path):
     free = {free} - sum(each.stat().st_blocks * 512 for each in os.scandir("data"))
     return types.SimpleNamespace(f_blocks=1 << 40, f_files=0, f_bfree=free, f_frsize=1)
 from holdfast_executor.transfer import disk
-disk.os = types.SimpleNamespace(**{{**vars(os), "statvfs": statvfs}})
+from holdfast_executor.linux import agent_disk
+agent_disk.os = types.SimpleNamespace(**{{**vars(os), "statvfs": statvfs}})
 """
 
 

@@ -19,11 +19,12 @@ import time
 from contextlib import contextmanager, suppress
 from typing import Iterator, Mapping, NamedTuple, Sequence
 
-from holdfast.agent.backup import ending, processes
+from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import dismiss, guarded_by, remove
 from holdfast.agent.backup.container import libc
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast_executor.contract.restore_mark import OF_THE_DISK
+from holdfast_executor.linux.processes import AT_REST, Process, read_processes, thread_states
 
 COPIES = ".holdfast-snapshot"
 """In the first volume: the copies, while there are any."""
@@ -325,23 +326,23 @@ def _paused(guard: subprocess.Popen[bytes]) -> Iterator[float]:
 
 def _others(guard: int) -> list[int]:
     """Return the processes of the instance that run, without this program and its own."""
-    known = {process.pid: process for process in processes.listed()}
+    known = {process.pid: process for process in read_processes()}
     executor, this = os.getppid(), os.getpid()
 
-    def belongs(process: processes.Process) -> bool:
-        at: processes.Process | None = process
+    def belongs(process: Process) -> bool:
+        at: Process | None = process
         while at is not None and at.pid != this:
             if at.parent == executor:
                 return at.pid != this and process.session != guard
             at = known.get(at.parent)
         return False
 
-    return [each.pid for each in known.values() if each.state not in "TtZX" and belongs(each)]
+    return [each.pid for each in known.values() if each.state not in AT_REST and belongs(each)]
 
 
 def _stands(pid: int) -> bool:
     """Return whether no thread of a process runs."""
-    return all(each.state in "TtZX" for each in processes.listed(f"/proc/{pid}/task"))
+    return thread_states(pid) <= AT_REST
 
 
 def _signal(pid: int, number: int) -> None:

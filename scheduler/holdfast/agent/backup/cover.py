@@ -1,5 +1,4 @@
-"""Lays a folder over the sandbox of one process, so that its new files there go into that folder.
-"""
+"""Lays a folder over the sandbox of one process, so that its new files there go to that folder."""
 
 from __future__ import annotations
 

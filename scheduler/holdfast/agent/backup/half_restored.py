@@ -5,13 +5,13 @@ from __future__ import annotations
 import errno
 import json
 import os
-import re
 from typing import Any, Sequence
 
 from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
+from holdfast_executor.linux.mounts import read_mounts
 
 RESTORED = "user.holdfast.restored"
 """The attribute that names the backup once all of it is there, on disks that have attributes."""
@@ -47,16 +47,14 @@ def begin(volumes: Sequence[str], backup: str = "") -> None:
 
 def _must_have_no_mount(volume: str) -> None:
     """Raise Failed if the last try has left one, whose files are somebody else's."""
-    top = os.path.join(os.fsencode(os.path.realpath(volume)), b"")
-    with open("/proc/self/mountinfo", "rb") as mounts:
-        for line in mounts:
-            place = re.sub(rb"\\([0-7]{3})", lambda m: bytes([int(m[1], 8)]), line.split(b" ")[4])
-            if place.startswith(top):
-                inside = os.path.join(volume, os.fsdecode(place[len(top) :]))
-                raise Failed(
-                    f"{inside} is still mounted, so the volume is not emptied for another try. Let"
-                    " `restore` mount it outside the volumes, and type `holdfast pod restart`"
-                )
+    top = os.path.join(os.path.realpath(volume), "")
+    for mount in read_mounts():
+        if mount.point.startswith(top):
+            inside = os.path.join(volume, mount.point[len(top) :])
+            raise Failed(
+                f"{inside} is still mounted, so the volume is not emptied for another try. Let"
+                " `restore` mount it outside the volumes, and type `holdfast pod restart`"
+            )
 
 
 def is_restored(volumes: Sequence[str], backup: str) -> bool:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from holdfast.agent.backup import ending
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast_executor.linux.mounts import read_mounts
 
 MB = 1 << 20
 NO_LIMIT = 1 << 60
@@ -81,19 +82,18 @@ class Container(NamedTuple):
 def container(proc: str = "/proc/self") -> Container | None:
     """Return the nearest cgroup of this process that limits its memory; None without one."""
     groups = [line.split(":", 2) for line in _read(f"{proc}/cgroup").splitlines()]
-    for line in _read(f"{proc}/mountinfo").splitlines():
-        words = line.split()
-        root, top, kind, options = words[3], words[4], words[-3], words[-1]
-        if kind == "cgroup" and "memory" in options.split(","):
+    for mount in read_mounts(proc) if groups else ():
+        top = mount.point
+        if mount.kind == "cgroup" and "memory" in mount.options:
             paths = [path for _, names, path in groups if "memory" in names.split(",")]
             found = Container(top, _VERSION_1, "memory.limit_in_bytes")
-        elif kind == "cgroup2":
+        elif mount.kind == "cgroup2":
             paths = [path for _, names, path in groups if not names]
             found = Container(top, _VERSION_2, "memory.max")
         else:
             continue
         for path in paths:
-            parts = os.path.relpath(path, root).split("/")
+            parts = os.path.relpath(path, mount.root).split("/")
             for depth in reversed(range(len(parts) + 1)):
                 found = found._replace(folder=os.path.normpath(os.path.join(top, *parts[:depth])))
                 if found.limit() < NO_LIMIT:

@@ -17,9 +17,10 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from holdfast.agent.backup import ending, processes
+from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import die_with_parent
 from holdfast.agent.backup.lending import Lender, read_block
+from holdfast_executor.linux.processes import read_process
 
 BLOCK = 1 << 20
 F_SETPIPE_SZ = 1031
@@ -242,7 +243,7 @@ def _is_readable(pipe: int) -> bool:
 
 def _used(pid: int) -> tuple[int, int]:
     """Return the bytes that a process has read and written, and its ticks of processor time."""
-    traffic, found = 0, processes.process(pid)
+    traffic, found = 0, read_process(pid)
     # It may have ended, or the kernel does not count traffic.
     with suppress(OSError), open(f"/proc/{pid}/io") as file:
         traffic = sum(map(int, file.read().split()[1:4:2]))

@@ -19,6 +19,7 @@ from holdfast.agent.backup.restic_runner import OPEN_SECONDS, STALL_SECONDS, Opt
 from holdfast.agent.backup.restic_urls import path_of
 from holdfast.agent.backup.rules.contents import seconds
 from holdfast.agent.backup.rules.trouble import Trouble
+from holdfast_executor.linux.processes import read_process
 
 LOCK_PAUSE = 3.0
 """The pause between tries while a lock is in the way."""
@@ -144,7 +145,5 @@ def is_abandoned_file(path: str) -> bool:
 
 def _is_restic(pid: int) -> bool:
     """Return whether a restic with that number is seen to run."""
-    with suppress(OSError), open(f"/proc/{pid}/stat", errors="replace") as file:
-        name, _, rest = file.read().partition("(")[2].rpartition(") ")
-        return name.startswith("restic") and not rest.startswith("Z")
-    return False
+    process = read_process(pid)
+    return process is not None and process.name.startswith("restic") and not process.zombie

@@ -7,12 +7,12 @@ import os
 import select
 import signal
 from contextlib import suppress
-from pathlib import Path
 from typing import Callable
 
 from holdfast.agent.ceph.places import log, run_folder
 from holdfast.agent.ceph.processes import wait
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast_executor.linux.processes import read_processes
 
 _MOST_TEXT = 1000
 
@@ -53,12 +53,10 @@ def _kill_with_its_tools(child: int) -> None:
     """They stay in the driver's process group, so that Mesos can end them, too."""
     os.kill(child, signal.SIGSTOP)
     wait(lambda: os.waitpid(child, os.WUNTRACED | os.WNOHANG)[0], 1.0)
-    for file in Path("/proc").glob("[0-9]*/stat"):
-        with suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-            if int(file.read_bytes().rpartition(b")")[2].split()[1]) == child:
-                os.kill(int(file.parent.name), signal.SIGKILL)
-    with suppress(ProcessLookupError):
-        os.kill(child, signal.SIGKILL)
+    tools = [each.pid for each in read_processes() if each.parent == child]
+    for pid in (*tools, child):
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
 
 
 def _outcome(doing: str, steps: Callable[[], None]) -> list[str]:

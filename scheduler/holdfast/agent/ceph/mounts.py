@@ -5,13 +5,13 @@ from __future__ import annotations
 import errno
 import math
 import os
-import re
 import time
 from pathlib import Path
 from typing import Callable
 
 from holdfast.agent.ceph.processes import POLL_SECONDS, output_file, start, wait
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast_executor.linux.mounts import read_mounts
 
 STALLED_SECONDS = 30.0
 """An unmount is given up when its device has completed no request for so long."""
@@ -25,9 +25,7 @@ _UNMOUNT = 'sync -f "$1"; umount --lazy --no-canonicalize "$1"; rmdir "$1"'
 
 
 def is_mounted(path: Path) -> bool:
-    lines = Path("/proc/self/mountinfo").read_bytes().splitlines()
-    escaped = re.sub(rb"[ \t\n\\]", lambda found: b"\\%03o" % found[0][0], os.fsencode(path))
-    return any(line.split(b" ")[4] == escaped for line in lines)
+    return any(each.point == str(path) for each in read_mounts())
 
 
 def detach(path: Path) -> None:

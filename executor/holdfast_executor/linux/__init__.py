@@ -1,0 +1,1 @@
+"""Reads mounts, processes and free space from Linux. Every program for agents contains it."""
