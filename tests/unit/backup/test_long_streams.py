@@ -5,7 +5,7 @@ import sys
 
 READER = """
 import os, random, re
-from holdfast.agent.backup.lending import read_block
+from holdfast.agent.backup.pipes import read_block
 from holdfast.agent.backup.restic_call import BLOCK, widen
 
 def heap_mb():

@@ -38,8 +38,8 @@ from holdfast.agent.backup.container import CONTAINER, SANDBOX
 from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.isolation import isolated, stand_in
-from holdfast.agent.backup.lending import read_block
 from holdfast.agent.backup.output import Output
+from holdfast.agent.backup.pipes import read_block
 from holdfast.agent.backup.progress import ProgressFile
 from holdfast.agent.backup.replicated import must_hold, offered_snapshot
 from holdfast.agent.backup.restic_call import LOOK_SECONDS, widen

@@ -19,7 +19,7 @@ from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
 from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import die_with_parent
-from holdfast.agent.backup.lending import Lender, read_block
+from holdfast.agent.backup.pipes import read_block
 from holdfast_executor.linux.processes import read_process
 
 BLOCK = 1 << 20
@@ -126,7 +126,6 @@ class Call:
         self.pid = process.pid
         self._input, self._output, self._stderr = process.stdin, process.stdout, process.stderr
         os.set_blocking(self._input.fileno(), False)
-        self._lender = Lender(self._input.fileno())
         self._limits, self._show = limits, show
         self._begun = time.monotonic()
         self._errors = bytearray()
@@ -166,7 +165,7 @@ class Call:
         while written < len(block):
             self._wait_for(self._input.fileno(), select.POLLOUT)
             try:
-                written += self._lender.write(block, written)
+                written += os.write(self._input.fileno(), memoryview(block)[written:])
             except BrokenPipeError:
                 raise Broke from None
 

@@ -13,8 +13,8 @@ from holdfast.agent.backup import files
 from holdfast.agent.backup.commands import NO_IMAGE, failed_with, running
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.isolation import NOT_ISOLATED
-from holdfast.agent.backup.lending import unread
 from holdfast.agent.backup.output import Output
+from holdfast.agent.backup.pipes import unread
 from holdfast.agent.backup.read_only import ReadOnlyFiles
 from holdfast.agent.backup.restic_call import LOOK_SECONDS, widen
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
