@@ -14,10 +14,7 @@ from holdfast import programs
 from holdfast.agent.ceph.dvdcli import is_ours
 from tests.executor_archive import working_pythons
 
-NEED_CEPH = {
-    f"holdfast.agent.ceph.{name}"
-    for name in ("backup_copy", "connection", "images", "pool", "reach")
-}
+NEED_CEPH = ("backup_calls", "backup_copy", "connection", "images", "pool", "reach", "watcher")
 
 
 @pytest.fixture
@@ -69,7 +66,8 @@ def test_the_oldest_python_imports_every_module_from_the_archive_alone(program, 
     file = program().write(tmp_path / "program")
     with zipfile.ZipFile(file) as archive:
         paths = [name[:-3] for name in archive.namelist() if name.endswith(".py")]
-    modules = {path.removesuffix("/__init__").replace("/", ".") for path in paths} - NEED_CEPH
+    modules = {path.removesuffix("/__init__").replace("/", ".") for path in paths}
+    modules -= {f"holdfast.agent.ceph.{name}" for name in NEED_CEPH}
     code = "import sys; sys.path.insert(0, sys.argv[1]); list(map(__import__, sys.argv[2:]))"
     python = [*working_pythons(), sys.executable][0]
     done = subprocess.run([python, "-IS", "-c", code, file, *sorted(modules)], capture_output=True)

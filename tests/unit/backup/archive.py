@@ -35,12 +35,12 @@ FOLDER, PASSWORD = "demo/db-0/nightly", "a-secret"
 
 
 @cache
-def _artifacts():
+def _artifacts(restic):
     """Return a folder with what a scheduler serves, which every user can read."""
     folder = Path(tempfile.mkdtemp(prefix="holdfast-artifacts-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     folder.chmod(0o755)
-    program, restic = programs.backup(), shutil.which("restic")
+    program = programs.backup()
     program.write(folder / download.artifact(download.PROGRAM, program.sha256))
     (folder / download.artifact(download.RESTIC, _digest(restic))).symlink_to(restic)
     return folder
@@ -52,7 +52,7 @@ class Archive:
 
     def __init__(self, folder, is_new=False):
         self.folder = self.sandbox = folder
-        self.artifacts = _artifacts()
+        self.artifacts = None
         self.framework = "a-framework"
         self.told, self.trouble = "", None
         self.variables = {"AWS_DEFAULT_REGION": "of the service"}
@@ -80,7 +80,8 @@ class Archive:
         work = work._replace(unsure=unsure_in(work.commands))
         restic = shutil.which("restic")
         digest = _digest(restic)
-        told = {"environment": self.settings, "artifacts": self.artifacts.as_uri()}
+        artifacts = self.artifacts or _artifacts(restic)
+        told = {"environment": self.settings, "artifacts": artifacts.as_uri()}
         return subprocess.Popen(
             [*wrapper, sys.executable, "-IS", "-c", programs.backup_starter(), work.encode()],
             env={
