@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from holdfast.core.conditions import summary
 from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.codes import INFO, WARNING, Code
-from holdfast.core.conditions.condition import Condition
+from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.view import View
 from holdfast.service.model import ServiceSpec, Strategy
@@ -167,6 +167,8 @@ def unsound(condition: Condition, now: float) -> str:
     """Return what is wrong with the condition itself; "" if nothing is."""
     if condition.code is Code.INTERNAL_ERROR:
         return "a rule has a bug"
+    if condition.subject.about is About.INSTANCE and condition.instance != condition.subject.name:
+        return "it was made without a look at the data of its instance"
     if not 0 < condition.since <= now:
         return f"it is {now:.1f}, and `since` is {condition.since:.1f}"
     return refusal(condition.command) if condition.command else ""

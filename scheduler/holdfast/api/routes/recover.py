@@ -27,6 +27,7 @@ from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.plans import unfinished
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
+from holdfast.core.instances.volumes import retired_volumes
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.recovery.decision import Choice
@@ -112,18 +113,10 @@ def recover_body(
         **conditions_body(view.service.name, with_service(view.service.name, found)),
         "status": status,
         "message": message,
-        "retired_volumes": _retired_volumes(view),
+        "retired_volumes": sum(not each.destroy for each in retired_volumes(view)),
         "quarantined": len(view.quarantined),
         "restores": [each.text for name in view.pods if (each := failing_restore(view, name))],
     }
-
-
-def _retired_volumes(view: View) -> int:
-    local = sum(len(left.reservation.volumes) for left in view.retired.values())
-    replicated = view.replicas.volumes.values()
-    return local + sum(
-        bool(each.left) and not (each.foreign or each.destroy) for each in replicated
-    )
 
 
 def _action(view: View, action: ProposedCommand, now: float, down: Collection[str]) -> ActionBody:

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.instances import is_stopped_for_running_backup
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.progress.transfers import transfers
@@ -43,7 +44,8 @@ def of_backups(view: View) -> Iterator[Condition]:
     for finding in view.findings:
         if (rule := _RULES.get(finding.kind)) is not None:
             code, command = rule
-            yield condition(
+            yield affecting(
+                view,
                 _failed(view, finding.of.plan) if code is Code.BACKUP_FAILED else code,
                 _subject(finding),
                 finding.since,
@@ -69,7 +71,7 @@ def _stalled(view: View) -> Iterator[Condition]:
             subject = Subject(About.BACKUP, each.plan, each.instance)
             command = f"holdfast logs {each.instance} {backup_task(each.name)}"
             since = max(each.since, view.at - each.stalled)
-            yield condition(Code.TRANSFER_STALLED, subject, since, each.text, command)
+            yield affecting(view, Code.TRANSFER_STALLED, subject, since, each.text, command)
 
 
 def _unchecked(view: View, checked: float) -> Iterator[Condition]:

@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import Condition, condition, instance
+from holdfast.core.conditions.condition import Condition, instance
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.plans import STUCK_SECONDS
 from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.instances.data_loss import duration
@@ -26,7 +27,7 @@ def of_blocked_stops(view: View) -> Iterator[Condition]:
         )
         text = f"{name} still runs, so do not take {host} down for its maintenance yet: {why}"
         command, severity = "holdfast maintenance show", None if is_urgent else INFO
-        yield condition(Code.STOP_BLOCKED, instance(name), since, text, command, severity)
+        yield affecting(view, Code.STOP_BLOCKED, instance(name), since, text, command, severity)
     for name, refused in view.upkeep.refused.items():
         lasts = view.at - refused.since
         is_told = name in waiting or refused.action is DisruptionAction.MAINTENANCE
@@ -36,7 +37,7 @@ def of_blocked_stops(view: View) -> Iterator[Condition]:
                 f" that for {duration(lasts)}: {refused.why}"
             )
             command = f"holdfast explain {name}"
-            yield condition(Code.STOP_BLOCKED, instance(name), refused.since, text, command)
+            yield affecting(view, Code.STOP_BLOCKED, instance(name), refused.since, text, command)
 
 
 def waiting_for_maintenance(view: View) -> dict[str, tuple[str, str]]:

@@ -10,6 +10,7 @@ from holdfast.core.conditions.condition import (
     condition,
     instance,
 )
+from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.view import View
@@ -44,7 +45,8 @@ def of_certificates(view: View) -> Iterator[Condition]:
         if signer is not None and signer.ends - ends < DAY:
             continue  # a restart would gain nothing: the authority's condition has the remedy
         launched = min(task.launched for task in pod.tasks if task.live)
-        yield condition(
+        yield affecting(
+            view,
             Code.CERTIFICATE_EXPIRING,
             instance(name),
             max(ends - CERTIFICATE_SECONDS, launched),

@@ -3,8 +3,10 @@
 from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import INFO, WARNING, Code
-from holdfast.core.conditions.condition import Condition, condition, instance
+from holdfast.core.conditions.condition import Condition, instance
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import silence
+from holdfast.core.conditions.secret_values import ChangedSecrets
 from holdfast.core.evidence.checks import Failing, Health, Warned, first_pass_due
 from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.core.instances.data_loss import duration
@@ -18,7 +20,7 @@ from holdfast_executor.contract.report import HEALTH, READINESS
 
 def of_checks(view: View) -> Iterator[Condition]:
     """Yield the instances with a check that fails, warns, has never passed, or is not heard of."""
-    evidence = view.evidence
+    evidence, secrets = view.evidence, ChangedSecrets(view)
     for name, pod in _doubtful(view):
         # An instance has each condition once: that of its first task.
         found: dict[Code, Condition] = {}
@@ -30,11 +32,12 @@ def of_checks(view: View) -> Iterator[Condition]:
             if fresh and task.id not in evidence.failing and not not_passed:
                 continue
             if _is_checked(task):
-                for each in _failing(view, name, task):
+                hint = secrets.of(pod)
+                for each in _failing(view, name, task, hint):
                     found.setdefault(each.code, each)
                 if not fresh and (silent := _unreported(view, pod, task)):
                     found.setdefault(silent.code, silent)
-                if not_passed and (waits := _not_passed(view, pod, task)):
+                if not_passed and (waits := _not_passed(view, pod, task, hint)):
                     found.setdefault(waits.code, waits)
         yield from found.values()
         if evidence.warned:
@@ -119,12 +122,12 @@ def _warns(view: View, pod: Pod) -> Iterator[Condition]:
         text = f"{pod.name}: {' | '.join(texts)}"
         since = min(each.since for each in warned.values())
         command = f"holdfast logs {pod.name} {next(iter(warned))}"
-        yield condition(Code.SERVICE_WARNS, instance(pod.name), since, text, command)
+        yield affecting(view, Code.SERVICE_WARNS, instance(pod.name), since, text, command)
 
 
-def _failing(view: View, name: str, task: Task) -> Iterator[Condition]:
+def _failing(view: View, name: str, task: Task, hint: str) -> Iterator[Condition]:
     failing = view.evidence.failing.get(task.id, {})
-    command = f"holdfast logs {name}"
+    subject, command = instance(name), f"holdfast logs {name}"
     if check := lost_readiness(view, task):
         text = f"{name}: {task.name} runs, but is no longer ready: its readiness check fails"
         tasks = view.pods[name].tasks
@@ -134,13 +137,13 @@ def _failing(view: View, name: str, task: Task) -> Iterator[Condition]:
         reports = EVIDENCE in release_of(view.pods[name].executor).features
         if reports and not check.output and task.id not in view.evidence.checked:
             text += ". The next report tells why, and since when"
-        yield condition(Code.READINESS_LOST, instance(name), check.since, text, command)
+        yield affecting(view, Code.READINESS_LOST, subject, check.since, text + hint, command)
     if (check := failing.get(HEALTH)) and check.counts(view.at):
         text = f"{name}: {task.name} is killed if its health check keeps failing{_output(check)}"
-        yield condition(Code.HEALTH_CHECK_FAILING, instance(name), check.since, text, command)
+        yield affecting(view, Code.HEALTH_CHECK_FAILING, subject, check.since, text + hint, command)
 
 
-def _not_passed(view: View, pod: Pod, task: Task) -> Condition | None:
+def _not_passed(view: View, pod: Pod, task: Task, hint: str) -> Condition | None:
     """Return the condition of a task whose health check has not passed since its start."""
     check = view.launched_as(pod, task).task(task.name).health_check
     if check is None:
@@ -149,9 +152,9 @@ def _not_passed(view: View, pod: Pod, task: Task) -> Condition | None:
     due = first_pass_due(check, task.since)
     if view.at < due:
         text = f"{pod.name}: {task.name} waits for its health check to pass"
-        return condition(Code.CHECKS_UNREPORTED, subject, task.since, text, command, INFO)
+        return affecting(view, Code.CHECKS_UNREPORTED, subject, task.since, text, command, INFO)
     text = f"{pod.name}: {task.name} does not pass its health check, and its grace-period is over"
-    return condition(Code.HEALTH_CHECK_FAILING, subject, due, text, command)
+    return affecting(view, Code.HEALTH_CHECK_FAILING, subject, due, text + hint, command)
 
 
 def _output(check: Failing) -> str:
@@ -161,11 +164,11 @@ def _output(check: Failing) -> str:
 def _unreported(view: View, pod: Pod, task: Task) -> Condition | None:
     """Return the condition of a task without a fresh report, if it should have one."""
     checked, listening = view.evidence.checked.get(task.id), view.evidence.listening
-    command = f"holdfast logs {pod.name}"
+    subject, command = instance(pod.name), f"holdfast logs {pod.name}"
     if checked is not None and checked.refusal:
         text = f"{pod.name}: a check of {task.name} has no result: {checked.refusal}"
-        return condition(
-            Code.CHECKS_UNREPORTED, instance(pod.name), checked.last, text, command, WARNING
+        return affecting(
+            view, Code.CHECKS_UNREPORTED, subject, checked.last, text, command, WARNING
         )
     severity = silence(view, task.since, SILENT_SECONDS)
     if checked is not None:
@@ -180,4 +183,4 @@ def _unreported(view: View, pod: Pod, task: Task) -> Condition | None:
         f"{pod.name}: the checks of {task.name} have had no result for {duration(view.at - since)}:"
         " a check or its executor hangs, or its agent does not pass messages on"
     )
-    return condition(Code.CHECKS_UNREPORTED, instance(pod.name), since, text, command, severity)
+    return affecting(view, Code.CHECKS_UNREPORTED, subject, since, text, command, severity)

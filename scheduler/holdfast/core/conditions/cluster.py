@@ -3,11 +3,11 @@ instances are, and maintenance to come."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
 from datetime import UTC, datetime
 
 from holdfast.core.conditions.codes import ERROR, INFO, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.naming import some
 from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
@@ -59,8 +59,8 @@ def _unconfirmed(view: View) -> Iterator[Condition]:
             f"Mesos reports nothing about {some(silent)}: the agent has not registered with the"
             " present master. Check that it runs"
         )
-        found = condition(Code.TASKS_UNCONFIRMED, SERVICE, link.changed, text, "holdfast agents")
-        yield replace(found, instances=tuple(silent))
+        code, command = Code.TASKS_UNCONFIRMED, "holdfast agents"
+        yield affecting(view, code, SERVICE, link.changed, text, command, instances=silent)
     elif link.never_told or link.reconciling:
         text = "the scheduler has just subscribed, and Mesos has not yet told which tasks run"
         severity = None if link.never_told else INFO
@@ -83,9 +83,8 @@ def _overdue(view: View, overdue: Mapping[str, float]) -> Condition:
     severity = INFO if heard > lost_one else None
     if any(overdue[name] <= lost_one for name in leaders):
         severity = ERROR
-    since = heard + OVERDUE_SECONDS
-    found = condition(Code.TASKS_UNCONFIRMED, SERVICE, since, text, "holdfast agents", severity)
-    return replace(found, instances=tuple(names))
+    since, command = heard + OVERDUE_SECONDS, "holdfast agents"
+    return affecting(view, Code.TASKS_UNCONFIRMED, SERVICE, since, text, command, severity, names)
 
 
 def _misplaced(view: View) -> Iterator[Condition]:

@@ -47,7 +47,7 @@ class Condition:
     """`since` is when it began, in seconds since the epoch; if no record tells, when this scheduler
     first saw it. `text` says what is wrong, and can be read without the subject. `command` is what
     to type first, "" if there is none. `instances` are the pod instances that it is about.
-    `other_data` replaces what its code says of the data."""
+    `data` says what it means for the data."""
 
     code: Code
     severity: Severity
@@ -55,13 +55,8 @@ class Condition:
     since: float
     text: str
     command: str
+    data: str
     instances: tuple[str, ...] = ()
-    other_data: str = ""
-
-    @property
-    def data(self) -> str:
-        """What it means for the data."""
-        return self.other_data or self.code.data
 
     @property
     def instance(self) -> str | None:
@@ -81,12 +76,12 @@ def condition(
     text: str,
     command: str,
     severity: Severity | None = None,
+    data: str = "",
 ) -> Condition:
-    """Return a condition; without a `severity` it has the usual one of its code."""
-    name = subject.name if subject.about is About.INSTANCE else subject.owner
-    instances = (name,) if name.rpartition("-")[2].isdigit() else ()
+    """Return a condition that is about no instance; `data.affecting` makes the others. Its code has
+    the defaults for `severity` and `data`."""
     severity = code.severity if severity is None else severity
-    return Condition(code, severity, subject, since, text, command, instances)
+    return Condition(code, severity, subject, since, text, command, data or code.data)
 
 
 def instance(name: str) -> Subject:

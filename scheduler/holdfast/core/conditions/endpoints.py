@@ -1,7 +1,6 @@
 """Conditions of endpoints: their leaders, names and announcements."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import replace
 
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import (
@@ -12,6 +11,7 @@ from holdfast.core.conditions.condition import (
     condition,
     instance,
 )
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.pods import Pod
@@ -57,8 +57,8 @@ def _of_leader(
         yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
     elif role.withheld:
         command = f"{_show(spec)} --leader INSTANCE"
-        found = condition(Code.LEADER_DISPUTED, subject, role.since, role.alarm(spec.name), command)
-        yield replace(found, instances=role.withheld)
+        code, text = Code.LEADER_DISPUTED, role.alarm(spec.name)
+        yield affecting(view, code, subject, role.since, text, command, instances=role.withheld)
     elif role.leader is None and view.deployed is not None and spec.pod is not None:
         names = [f"{spec.pod}-{index}" for index in range(view.service.pod(spec.pod).count)]
         last = f"; {role.elected} was the last" if role.elected else ""
@@ -112,7 +112,7 @@ def _unanswered(view: View, spec: EndpointSpec, role: RoleStatus) -> Iterator[Co
                 f" {duration(view.at - since)}"
             )
             command = f"holdfast logs {name}"
-            yield condition(Code.ROLE_UNANSWERED, instance(name), since, text, command)
+            yield affecting(view, Code.ROLE_UNANSWERED, instance(name), since, text, command)
 
 
 def _show(spec: EndpointSpec) -> str:

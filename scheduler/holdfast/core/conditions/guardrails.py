@@ -9,11 +9,13 @@ from dataclasses import replace
 from holdfast.core.backups.faults import last_made
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import SCHEDULER, About, Condition, Subject, condition
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.images import of_images
-from holdfast.core.conditions.move_advice import move_in_place
+from holdfast.core.conditions.move_advice import command_to_encrypt
 from holdfast.core.conditions.naming import some
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.encryption import EncryptionState, state_of
+from holdfast.core.instances.volumes import retired_volumes, volumes_of
 from holdfast.core.placement.guardrails import spreads
 from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.causes import CauseCode
@@ -29,7 +31,6 @@ from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.definition import breaches, hours
 from holdfast.service.policy.limits import held_over_limits
 from holdfast.service.policy.model import NO_POLICY
-from holdfast.service.volume_kinds import LOCAL, storages_of
 
 NAMED = 5
 
@@ -57,8 +58,9 @@ def of_guardrails(view: View) -> Iterator[Condition]:
             typed = some([f"`{each}`" for each in commands], NAMED, last=", ")
             text += f". To mend it, type {typed}"
         first = next(iter(commands), "holdfast compliance")
-        made = condition(Code.GUARDRAIL_BROKEN, Subject(About.GUARDRAIL, rule), since, text, first)
-        yield replace(made, instances=tuple(sorted({n for each in found for n in each.instances})))
+        subject = Subject(About.GUARDRAIL, rule)
+        names = sorted({name for each in found for name in each.instances})
+        yield affecting(view, Code.GUARDRAIL_BROKEN, subject, since, text, first, instances=names)
 
 
 def of_policy_file(views: Collection[View], now: float) -> Iterator[Condition]:
@@ -162,34 +164,19 @@ def _unencrypted(view: View) -> Iterator[Breach]:
     if not view.guardrails.rules.encryption_at_rest:
         return
     rule, asks = Rule.ENCRYPTION_AT_REST, f"class {view.guardrails.class_name} requires encryption"
-    storages = {spec.type: storages_of(spec) for spec in view.service.pods}
-    places = _places(view)
-    unplaced = (name for name, pod in view.pods.items() if pod.replicated and name not in places)
-    for name in (*places, *sorted(unplaced)):
-        pod, held = view.pods[name], places.get(name)
-        states = {state_of(volume) for volume in (held.volumes if held else ())}
-        for volume in map(view.replicas.volumes.get, pod.replicated):
-            states.add(state_of(volume) if volume else EncryptionState.UNPROVEN)
+    for name in sorted(view.pods, key=type_and_index):
+        pod = view.pods[name]
+        states = [state_of(volume) for volume in volumes_of(view, pod)]
         about = Breach(rule, "", pod=type_of(name), instances=(name,))
         if EncryptionState.PLAIN in states:
-            mend = f"holdfast pod move {name} --storage {min(storages.get(pod.type) or [LOCAL])}"
-            if held is not None and not pod.replicated:
-                mend = move_in_place(view, name, held)
             text = f"{asks}, but a volume of {name} is not encrypted"
-            yield replace(about, message=text, commands=(mend,))
-        elif EncryptionState.UNPROVEN in states:
+            yield replace(about, message=text, commands=(command_to_encrypt(view, pod),))
+        elif EncryptionState.UNPROVEN in states or len(states) < len(pod.volume_ids):
             text = f"the executor of {name} has not proven yet that its volumes are encrypted"
             yield replace(about, message=text, unknown=True)
-    plain = [
-        (left.pod, volume.id)
-        for left in view.retired.values()
-        for volume in left.reservation.volumes
-        if volume.encryption is None and left.reason.code is not CauseCode.NEVER_STARTED
-    ]
-    replicated = (each for each in view.replicas.volumes.values() if each.encryption is None)
-    plain += sorted((v.pod, v.id) for v in replicated if v.left and v.used and not v.foreign)
+    plain = (each for each in retired_volumes(view) if each.used and not each.volume.encryption)
     last = last_copies(view)
-    for name, id_ in plain:
+    for name, id_ in ((each.pod, each.volume.id) for each in plain):
         text = f"{asks}, but the retired volume {id_} is not encrypted"
         about = Breach(rule, text, pod=type_of(name), what=id_, instances=(name,))
         yield replace(about, commands=(command_to_free(id_, last),))

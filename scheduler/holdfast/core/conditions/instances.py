@@ -5,7 +5,6 @@ An instance has at most one of them: the first that applies explains the others.
 
 import shlex
 from collections.abc import Collection, Iterator
-from dataclasses import replace
 from datetime import UTC, datetime
 
 from holdfast.core.backups.way_back import failing_restore
@@ -16,9 +15,11 @@ from holdfast.core.conditions.condition import (
     About,
     Condition,
     Subject,
-    condition,
     instance,
 )
+from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.replicated_volumes import damaged_volumes
+from holdfast.core.conditions.secret_values import ChangedSecrets
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import KEEPING_DOWN, Activity, activities
 from holdfast.core.instances.data_loss import duration
@@ -54,8 +55,6 @@ STOPPED_SECONDS = 24 * 3600.0
 
 RECOVER = "holdfast recover"
 
-_ALONE = "Its volumes, if any, are kept. No other instance can take its clients."
-
 _FAILS_TO_RUN = (
     Code.INSTANCE_CRASHING,
     Code.INSTANCE_STALLED,
@@ -73,13 +72,14 @@ def of_instances(view: View) -> list[Condition]:
     if view.away:
         names.update(name for name, pod in view.pods.items() if _lost_host(view, pod))
     found: list[Condition] = []
+    secrets = ChangedSecrets(view)
     for of_type in wanted(view.service, names).values():
-        found += filter(None, (_Instance(view, name).condition() for name in of_type))
+        found += filter(None, (_Instance(view, name, secrets).condition() for name in of_type))
     if view.disaster is not None:
         lost = [each for each in view.verdicts.values() if each.cause is not FailureCause.DOWN]
         since = min((each.since for each in lost), default=view.at)
-        disaster = condition(Code.DISASTER, SERVICE, since, f"disaster: {view.disaster}", RECOVER)
-        found.append(replace(disaster, instances=tuple(each.pod for each in lost)))
+        text, pods = f"disaster: {view.disaster}", [each.pod for each in lost]
+        found.append(affecting(view, Code.DISASTER, SERVICE, since, text, RECOVER, instances=pods))
     return found
 
 
@@ -125,11 +125,11 @@ def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Conditio
             all_run = all(each.code is Code.READINESS_LOST for each in down)
             first = min(down, key=lambda each: (len(each.subject.name), each.subject.name))
             command = first.command if all_run else RECOVER  # which has nothing for one that runs
-            whole = condition(Code.TOO_MANY_DOWN, subject, since, text, command)
+            code, names, data = Code.TOO_MANY_DOWN, [each.subject.name for each in down], ""
             if spec.count == 1:
                 text = f"the only instance of {spec.type} does not serve: {down[0].text}"
-                whole = replace(whole, text=text, other_data=_ALONE)
-            yield replace(whole, instances=tuple(each.subject.name for each in down))
+                data = "Its volumes, if any, are kept. No other instance can take its clients."
+            yield affecting(view, code, subject, since, text, command, instances=names, data=data)
 
 
 def _has_served(pod: Pod) -> bool:
@@ -143,8 +143,8 @@ def _runs_again(pod: Pod, name: str) -> bool:
 class _Instance:
     """Finds the condition of one instance that svc.yml asks for."""
 
-    def __init__(self, view: View, name: str) -> None:
-        self._view, self._name = view, name
+    def __init__(self, view: View, name: str, secrets: ChangedSecrets) -> None:
+        self._view, self._name, self._secrets = view, name, secrets
         self._pod = view.pods.get(name)
         self._decision = view.verdicts.get(name)
         self._is_down = view.upkeep.down.get(name) is False
@@ -152,7 +152,7 @@ class _Instance:
         self._logs = f"holdfast logs {name}"
 
     def condition(self) -> Condition | None:
-        found = (
+        return (
             self._waits_for_operator()
             or self._stopped()
             or self._lost()
@@ -164,11 +164,6 @@ class _Instance:
             or self._unstable()
             or self._lacks_task()
         )
-        pod = self._pod
-        if found is None or found.code not in _FAILS_TO_RUN or pod is None or not pod.tasks:
-            return found
-        owed = (words for _, words in owing_after(pod, self._view.launched_as(pod, pod.tasks[0])))
-        return replace(found, text=". ".join((found.text, *owed)))
 
     def _made(
         self,
@@ -178,8 +173,13 @@ class _Instance:
         severity: Severity | None = None,
         since: float | None = None,
     ) -> Condition:
-        since = self._since() if since is None else since
-        return condition(code, instance(self._name), since, text, command, severity)
+        view, pod, since = self._view, self._pod, self._since() if since is None else since
+        if pod is not None and pod.tasks and code in _FAILS_TO_RUN:
+            owed = owing_after(pod, view.launched_as(pod, pod.tasks[0]))
+            text += "".join(f". {words}" for _, words in owed)
+        if pod is not None and code in (*_FAILS_TO_RUN, Code.UPDATE_FAILING):
+            text += self._secrets.of(pod)
+        return affecting(view, code, instance(self._name), since, text, command, severity)
 
     def _since(self) -> float:
         """Return since when it does not serve. The records may know more than this scheduler."""
@@ -319,6 +319,10 @@ class _Instance:
             if task.failed is not None:
                 in_a_row = task.failed.times == task.failures
                 since = min(since, task.failed.first if in_a_row else task.failed.at)
+            view, subject = self._view, instance(self._name)
+            if vital and (cause := next(damaged_volumes(view, self._pod), None)):  # it has no log
+                text = f"{subject} cannot start, because {cause.subject} is damaged"
+                return affecting(view, code, subject, since, text, cause.command, data=cause.data)
             text = f"{self._name}: {how_failed(task)}"
             return self._made(code, text, f"{self._logs} {task.name}", since=since)
         return None
@@ -381,7 +385,7 @@ class _Instance:
         if pod.deployed is not None and name not in view.starting:
             return None
         text = f"{name} cannot start: Mesos has lost its agent {host}"
-        command = self._failover_command() if pod.replicated else self._explain
+        command = self._failover_command() if pod.data_outlives_agent else self._explain
         return self._made(Code.INSTANCE_DOWN, text, command)
 
     def _unstable(self) -> Condition | None:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from holdfast.core.evidence.volumes import Short
 from holdfast.core.records.kept_kind import has_other_kind, has_storages
 from holdfast.core.records.moves import ENDED
-from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of
@@ -44,15 +44,20 @@ def move_advice(view: View, name: str) -> list[str]:
     return found
 
 
-def move_in_place(view: View, name: str, held: Reservation) -> str:
-    """Return the command that gives it new volumes: on its host, unless the policy forbids that."""
+def command_to_encrypt(view: View, pod: Pod) -> str:
+    """Return the command that copies its data to new volumes of the kind that svc.yml asks for.
+    Local ones stay on their host, unless the policy forbids that."""
+    asked = (s for spec in view.service.pods if spec.type == pod.type for s in storages_of(spec))
+    storage, held = min(asked, default=LOCAL), pod.reservation
+    if storage != LOCAL or held is None or not held.volumes:
+        return f"holdfast pod move {pod.name} --storage {storage}"
     to = "" if view.guardrails.region(held.region) else f" --to {held.hostname}"
-    return f"holdfast pod move {name}{to}"
+    return f"holdfast pod move {pod.name}{to}"
 
 
 def _conversion(view: View, pod: Pod, spec: PodSpec) -> str:
     has, asked = sorted(set(has_storages(pod, view.replicas).values())), storages_of(spec)
-    state = f"in storage {', '.join(has)}" if pod.replicated else "local and do not fail over"
+    state = "local and do not fail over" if has == [LOCAL] else f"in storage {', '.join(has)}"
     wanted = "local ones" if asked == [LOCAL] else f"storage {', '.join(asked)}"
     return (
         f"Its volumes are {state}, but svc.yml asks for {wanted}. To get that with its data, type"

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator
 
 from holdfast.core.conditions.codes import ERROR, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
+from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.progress.evacuations import emptying
 from holdfast.core.progress.moves import copied, retired_by, source_closed, title
@@ -33,10 +34,19 @@ def of_moves(view: View, others: Collection[Condition]) -> Iterator[Condition]:
             yield _not_started(view, move)
         elif move.phase not in ENDED:
             text = f"the {title(move)} is under way"
-            under_way = condition(Code.MOVING, instance(name), move.ordered, text, "")
+            under_way = _of_move(view, move, Code.MOVING, move.ordered, text, "")
             yield _blocked(view, move) or under_way
     for host in view.evacuations:
         yield from _forgotten(view, host)
+
+
+def _of_move(
+    view: View, move: Move, code: Code, since: float, text: str, command: str
+) -> Condition:
+    pod, data = view.pods.get(move.pod), ""
+    if pod is not None and pod.data_outlives_agent and not move.storage:
+        data = "Its data is in its storage, and on neither agent. Nothing is copied."
+    return affecting(view, code, instance(move.pod), since, text, command, data=data)
 
 
 def _failed(view: View, move: Move) -> Iterator[Condition]:
@@ -56,7 +66,7 @@ def _failed(view: View, move: Move) -> Iterator[Condition]:
     if move.max_pause != DEFAULT_MAX_PAUSE:
         again += f" --max-pause {math.ceil(move.max_pause)}s"
     text += f". To leave it where it is, type `holdfast pod move {name} --cancel`"
-    yield condition(Code.MOVE_FAILED, instance(name), move.since, text, again)
+    yield _of_move(view, move, Code.MOVE_FAILED, move.since, text, again)
 
 
 def _not_started(view: View, move: Move) -> Condition:
@@ -67,7 +77,7 @@ def _not_started(view: View, move: Move) -> Condition:
         back = "the former volume" if move.storage else host
         text += f". To return to {back}, type {first}`holdfast volumes restore {left[0]}`"
     command = f"holdfast logs {move.pod}"
-    return condition(Code.MOVE_NOT_STARTED, instance(move.pod), move.since, text, command)
+    return _of_move(view, move, Code.MOVE_NOT_STARTED, move.since, text, command)
 
 
 def _blocked(view: View, move: Move) -> Condition | None:
@@ -87,7 +97,7 @@ def _blocked(view: View, move: Move) -> Condition | None:
     if move.source_host in view.evacuations:
         text += f". Do not switch {move.source_host} off"
     command = f"holdfast explain {move.pod}"
-    return condition(Code.MOVE_BLOCKED, instance(move.pod), view.at - lasts, text, command)
+    return _of_move(view, move, Code.MOVE_BLOCKED, view.at - lasts, text, command)
 
 
 def _forgotten(view: View, host: str) -> Iterator[Condition]:

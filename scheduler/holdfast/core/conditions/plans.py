@@ -13,6 +13,7 @@ from holdfast.core.conditions.condition import (
     condition,
     instance,
 )
+from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, paused_words
 from holdfast.core.records.backups_in_use import removes
@@ -90,7 +91,9 @@ def _skipped(view: View, explained: Collection[str]) -> Iterator[Condition]:
                 told.add(step.pod)
                 text = f"{step.pod}: {lack}, and its step {step.name} was marked as complete"
                 command = shlex.join(["holdfast", "plan", "restart", DEPLOY, phase.name, step.name])
-                yield condition(Code.STEP_SKIPPED, instance(step.pod), view.begun, text, command)
+                yield affecting(
+                    view, Code.STEP_SKIPPED, instance(step.pod), view.begun, text, command
+                )
 
 
 def _lack(view: View, step: Step) -> str:
@@ -180,7 +183,7 @@ def of_uninstall(view: View) -> Iterator[Condition]:
 
     def stuck(text: str) -> Condition:
         found = condition(Code.PLAN_STUCK, subject, since, text, show)
-        return replace(found, other_data="What is left of the data is destroyed when it goes on.")
+        return replace(found, data="What is left of the data is destroyed when it goes on.")
 
     if blocked := view.uninstall_blocked:
         more = f". Besides, {len(blocked) - 1} more of its steps cannot" if blocked[1:] else ""

@@ -2,12 +2,12 @@
 
 import shlex
 from collections.abc import Iterator
-from dataclasses import replace
 
 from holdfast.agent.ceph.rules.claim import RESTORES
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
 from holdfast.core.instances.data_loss import duration
@@ -15,10 +15,10 @@ from holdfast.core.progress import replicated as work
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.sizes import order_of
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
 from holdfast.core.replicated.foreign import choice, latest_first
 from holdfast.core.replicated.hanging import hangs_since, is_full
-from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
 from holdfast.core.replicated.supply import way_back, why_missing
@@ -37,25 +37,18 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
     """Yield the conditions that follow from the records and from what the storage has."""
     known = view.replicas
     for _, volume in sorted(known.volumes.items()):
-        if work.is_ignored(volume):
+        if volume.is_ignored:
             continue
         if why := why_missing(known, volume):
             yield _missing(view, volume, why)
             continue
         yield from _failing_change(view, volume)
         if volume.left is None and (pod := view.pods.get(volume.pod)) is not None:
-            for rule in (
-                _hanging,
-                _damaged,
-                _unsafe,
-                _other_holder,
-                _not_grown,
-                _late_snapshot,
-                _far,
-            ):
+            for rule in (_hanging, _unsafe, _other_holder, _not_grown, _late_snapshot, _far):
                 yield from rule(view, pod, volume)
-    yield from _without_record(view)
-    yield from _not_found(view)
+    for pod in view.pods.values() if work.storages(view) else ():
+        yield from _not_found(view, pod)
+        yield from damaged_volumes(view, pod)
     yield from _held_back(view)
 
 
@@ -64,11 +57,6 @@ def _subject(volume: ReplicatedVolume) -> Subject:
     if volume.left is None:
         return Subject(About.VOLUME, volume.path, volume.pod)
     return Subject(About.VOLUME, volume.id, f"storage {volume.storage}")
-
-
-def _told(code: Code, volume: ReplicatedVolume, since: float, text: str, command: str) -> Condition:
-    found = condition(code, _subject(volume), since, text, command)
-    return found if volume.left is None else replace(found, instances=())
 
 
 def _answers_since(view: View, storage: str) -> float:
@@ -84,7 +72,7 @@ def _missing(view: View, volume: ReplicatedVolume, why: str) -> Condition:
     since = seen.unusable.get(volume.id) or max(volume.at, _answers_since(view, volume.storage))
     if volume.left is not None:
         text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
-        return replace(_told(code, volume, since, text, LIST), severity=WARNING)
+        return condition(code, _subject(volume), since, text, LIST, WARNING)
     then = "Do not restart it while it runs, and do not delete the image"
     if is_gone:
         pool = seen.pool.pool if seen.pool is not None else "POOL"
@@ -97,36 +85,18 @@ def _missing(view: View, volume: ReplicatedVolume, why: str) -> Condition:
             then = "Only if its own image is lost, use `holdfast restore`"
         if (pod := view.pods.get(volume.pod)) is not None and running_since(pod) is not None:
             then = f"{pod.name} runs, and may still write to its image: do not stop it. {then}"
-    return _told(code, volume, since, f"{why}. {then}", LIST)
+    return affecting(view, code, _subject(volume), since, f"{why}. {then}", LIST)
 
 
-def _without_record(view: View) -> Iterator[Condition]:
-    """Yield the volumes that an instance names, and that no storage has brought back."""
-    seen = work.storages(view)
-    if not seen or any(map(view.replicas.why_away, seen)):
-        return
-    known = {*view.replicas.volumes, *view.replicas.foreign()}
-    for name, pod in view.pods.items():
-        for id_ in (each for each in pod.replicated if each not in known):
-            text = f"volume {id_} of {name} has no record, and is not found in the storage"
-            yield condition(
-                Code.VOLUME_MISSING, Subject(About.VOLUME, id_, name), view.begun, text, LIST
-            )
-
-
-def _not_found(view: View) -> Iterator[Condition]:
-    """Yield the rebuilt instances for which no storage has a volume that they could start on."""
-    seen, known = work.storages(view), view.replicas
-    down = filter(None, map(view.pods.get, view.upkeep.down if seen else ()))
-    rebuilt = [pod for pod in down if is_rebuilt(pod) and pod.reservation is None]
-    if not rebuilt or any(map(known.why_away, seen)):
-        return
-    served = {each.pod for each in known.volumes.values() if each.is_found and not each.foreign}
-    served.update(image.claim.owner.pod for _, image in known.foreign().values() if image.claim)
-    for name in (pod.name for pod in rebuilt if pod.name not in served):
+def _not_found(view: View, pod: Pod) -> Iterator[Condition]:
+    """Yield the volumes whose records were lost, and that no storage has brought back."""
+    code, name = Code.VOLUME_MISSING, pod.name
+    for id_ in work.unknown_volumes(view, pod):
+        text = f"volume {id_} of {name} has no record, and is not found in the storage"
+        yield affecting(view, code, Subject(About.VOLUME, id_, name), view.begun, text, LIST)
+    if work.is_without_volume(view, pod):
         text = f"{name} does not start: its records were lost, and its volume is not known"
-        subject, command = Subject(About.INSTANCE, name), f"holdfast explain {name}"
-        yield condition(Code.VOLUME_MISSING, subject, view.begun, text, command)
+        yield affecting(view, code, instance(name), view.begun, text, f"holdfast explain {name}")
 
 
 def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -136,13 +106,15 @@ def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]
         return
     what = work.pending_change(view, volume) or "be changed"
     text = f"{_subject(volume)} cannot {what}: {trouble.text}{way_back(view.replicas, volume)}"
-    found = _told(Code.VOLUME_CHANGE_FAILS, volume, trouble.since, text, LIST)
+    code, subject, since = Code.VOLUME_CHANGE_FAILS, _subject(volume), trouble.since
     is_refused = trouble.fault is Fault.REFUSED and (volume.destroy or bool(volume.drop))
-    if view.at - trouble.since < PASSING_SECONDS and not is_refused:
-        found = replace(found, severity=INFO)
-    elif volume.left is None and not volume.created:
-        found = replace(found, severity=ERROR, other_data="The instance cannot start without it.")
-    yield found
+    severity, data = INFO if view.at - since < PASSING_SECONDS and not is_refused else None, ""
+    if volume.left is not None:
+        yield condition(code, subject, since, text, LIST, severity)
+        return
+    if severity is None and not volume.created:
+        severity, data = ERROR, "The instance cannot start without it."
+    yield affecting(view, code, subject, since, text, LIST, severity, data=data)
 
 
 def _hanging(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -162,10 +134,17 @@ def _hanging(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Conditi
             " or that host does not reach it: `holdfast storage check` there tells. Else a command"
             " may have frozen it (`fsfreeze`). A restart would hang, too"
         )
-    yield _told(Code.VOLUME_HANGS, volume, since, text, command)
+    yield affecting(view, Code.VOLUME_HANGS, _subject(volume), since, text, command)
 
 
-def _damaged(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+def damaged_volumes(view: View, pod: Pod | None) -> Iterator[Condition]:
+    """Yield the volumes of the instance that are in their storage, and cannot be mounted."""
+    for volume in work.replicated_of(view, pod):
+        if not why_missing(view.replicas, volume):
+            yield from _damaged(view, volume)
+
+
+def _damaged(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
     if (found := work.damage(view, volume)) is None:
         return
     (failed, why), image = found, view.replicas.image_of(volume)
@@ -184,14 +163,21 @@ def _damaged(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Conditi
     elif kept:
         ways.insert(0, "a snapshot, though none is known to be from before the damage")
     text = f"{_subject(volume)} is damaged. Ways out: {'; '.join(ways)}. Its agent says: {why}"
-    command = f"holdfast volumes snapshots {pod.name}" if kept else LIST
-    yield _told(Code.VOLUME_DAMAGED, volume, failed.first, text, command)
+    command = f"holdfast volumes snapshots {volume.pod}" if kept else LIST
+    yield affecting(view, Code.VOLUME_DAMAGED, _subject(volume), failed.first, text, command)
 
 
 def _unsafe(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
     if (image := view.replicas.image_of(volume)) is not None and image.flaw:
         text = f"{_subject(volume)} is not safe: {image.flaw}"
-        yield _told(Code.VOLUME_UNSAFE, volume, _answers_since(view, volume.storage), text, LIST)
+        yield affecting(
+            view,
+            Code.VOLUME_UNSAFE,
+            _subject(volume),
+            _answers_since(view, volume.storage),
+            text,
+            LIST,
+        )
 
 
 def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -216,15 +202,15 @@ def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Co
         f" {holder} with epoch {claim.epoch}. {means}"
     )
     command = "holdfast orphans" if claim.epoch > epoch else f"holdfast pod restart {pod.name}"
-    yield _told(Code.CLAIM_MISMATCH, volume, since, text, command)
+    yield affecting(view, Code.CLAIM_MISMATCH, _subject(volume), since, text, command)
 
 
 def _not_grown(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
-    subject, order = _subject(volume), work.order_of(view, volume)
+    subject, order = _subject(volume), order_of(view.sizes, volume.pod, volume.path)
     ordered = max(order.at if order else 0.0, view.begun)
     if volume.created and (size := work.growing_to(view, volume)):
         text = f"{subject} is growing from {volume.size_mb} to {size} MB"
-        yield condition(Code.VOLUME_NOT_GROWN, subject, ordered, text, "", INFO)
+        yield affecting(view, Code.VOLUME_NOT_GROWN, subject, ordered, text, "", INFO)
         return
     running = running_since(pod)
     if running is None or not work.file_system_lags(view, volume):
@@ -233,9 +219,11 @@ def _not_grown(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condi
     text = f"{subject} has {volume.size_mb} MB, but its file system still has {known.disk:.0f} MB"
     since = max(ordered, running, _answers_since(view, volume.storage))
     if known.probed < since + FOLLOW_SECONDS:
-        yield condition(Code.VOLUME_NOT_GROWN, subject, since, text, "", INFO)
+        yield affecting(view, Code.VOLUME_NOT_GROWN, subject, since, text, "", INFO)
     else:
-        yield condition(Code.VOLUME_NOT_GROWN, subject, since, text, f"holdfast logs {pod.name}")
+        yield affecting(
+            view, Code.VOLUME_NOT_GROWN, subject, since, text, f"holdfast logs {pod.name}"
+        )
 
 
 def _late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -256,7 +244,9 @@ def _late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[C
             ": ".join(filter(None, (text, why))),
             f"holdfast volumes snapshots {pod.name}",
         )
-        yield _told(Code.SNAPSHOT_LATE, volume, due + LATE_SECONDS, text, command)
+        yield affecting(
+            view, Code.SNAPSHOT_LATE, _subject(volume), due + LATE_SECONDS, text, command
+        )
 
 
 def _far(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
@@ -268,7 +258,7 @@ def _far(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
         where = nearness_in_words(view.replicas, volume.storage, pod.reservation)
         text = f"volume {volume.path} of {pod.name} has `near-replica: require`, but {where}"
         since, command = _answers_since(view, volume.storage), f"holdfast pod move {pod.name}"
-        yield condition(Code.NEAR_COPY_MISSING, instance(pod.name), since, text, command)
+        yield affecting(view, Code.NEAR_COPY_MISSING, instance(pod.name), since, text, command)
 
 
 def _held_back(view: View) -> Iterator[Condition]:
@@ -295,4 +285,6 @@ def _held_back(view: View) -> Iterator[Condition]:
                 " takes it back, and cuts that one off"
             )
         subject = Subject(About.VOLUME, path, name)
-        yield condition(Code.VOLUME_FOREIGN, subject, _answers_since(view, storage), text, LIST)
+        yield affecting(
+            view, Code.VOLUME_FOREIGN, subject, _answers_since(view, storage), text, LIST
+        )

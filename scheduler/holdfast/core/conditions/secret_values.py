@@ -1,38 +1,26 @@
-"""Tells the conditions of a failing instance that its secrets differ from those of its peers."""
+"""Finds the secrets of a failing instance whose values differ from those of its peers."""
 
-from collections.abc import Iterable, Iterator
-from dataclasses import replace
+from functools import cache, partial
 
-from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.naming import some
 from holdfast.core.launch.secrets import has_references
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.shortage import number_at
 from holdfast.core.view import View
 
-_FAILS = (
-    Code.INSTANCE_CRASHING,
-    Code.INSTANCE_STALLED,
-    Code.INSTANCE_DOWN,
-    Code.INSTANCE_UNSTABLE,
-    Code.TASK_FAILING,
-    Code.UPDATE_FAILING,
-    Code.READINESS_LOST,
-    Code.HEALTH_CHECK_FAILING,
-)
 
+class ChangedSecrets:
+    """Looks at the running tasks of a view once, for all instances that fail."""
 
-def with_changed_secrets(view: View, found: Iterable[Condition]) -> Iterator[Condition]:
-    """Yield the conditions, each with the secrets that may be its cause, and the way back."""
-    peers = {path: _running_with(view, path) for path in view.shortage.versions}
-    for each in found:
-        pod = view.pods.get(each.instance or "") if peers and each.code in _FAILS else None
-        if pod is None:
-            yield each
-            continue
-        causes = (_differs(view, pod, path, running) for path, running in peers.items())
-        yield replace(each, text=". ".join((each.text, *filter(None, causes))))
+    def __init__(self, view: View) -> None:
+        self._view = view
+        self._peers = cache(partial(_running_with, view))
+
+    def of(self, pod: Pod) -> str:
+        """Return sentences to append: the secrets that may be the cause, and the way back."""
+        paths = self._view.shortage.versions
+        causes = (_differs(self._view, pod, path, self._peers(path)) for path in paths)
+        return "".join(f". {cause}" for cause in causes if cause)
 
 
 def _number(view: View, pod: Pod, task: Task, path: str) -> int | None:

@@ -8,7 +8,8 @@ from holdfast.agent.ceph.rules.state import PoolState, why_unfit
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, replicated_of, storages
+from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, storages
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import StorageSeen, Trouble
 from holdfast.core.replicated.hanging import is_full
@@ -87,9 +88,9 @@ def _of_pool(
         is_last = pool.fewest_copies is not None and pool.fewest_copies <= pool.copies_for_writes
         found = told(Code.STORAGE_DEGRADED, "degraded", text, ERROR if is_last else WARNING)
         if pool.unfound:
-            found = replace(found, severity=CRITICAL, other_data=_UNFOUND)
+            found = replace(found, severity=CRITICAL, data=_UNFOUND)
         elif pool.inconsistent:
-            found = replace(found, severity=ERROR, other_data=_INCONSISTENT)
+            found = replace(found, severity=ERROR, data=_INCONSISTENT)
         yield found
     room = "Add disks to the storage, or destroy retired volumes and snapshots"
     if is_full(pool):
@@ -123,7 +124,7 @@ def _without_volume(view: View, storage: str) -> str:
         name = f"{spec.type}-{index}"
         if is_local(view.pods.get(name)):
             continue
-        has = {each.path for each in replicated_of(view, view.pods.get(name)) if each.created}
+        has = {each.path for each in volumes_of(view, view.pods.get(name)) if each.created}
         if any(v.storage == storage and v.path not in has for v in spec.replicated_volumes):
             return name
     return ""

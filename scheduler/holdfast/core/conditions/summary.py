@@ -21,19 +21,14 @@ from holdfast.core.conditions.guardrails import of_guardrails
 from holdfast.core.conditions.instances import of_instances, too_many_down
 from holdfast.core.conditions.labels import of_labels
 from holdfast.core.conditions.moves import of_moves
-from holdfast.core.conditions.no_volumes import without_volumes
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
-from holdfast.core.conditions.replicated_data import with_replicated_data
-from holdfast.core.conditions.replicated_keys import of_replicated_keys
 from holdfast.core.conditions.replicated_volumes import of_replicated_volumes
 from holdfast.core.conditions.scheduler import of_scheduler
-from holdfast.core.conditions.secret_values import with_changed_secrets
 from holdfast.core.conditions.shortages import of_shortages
-from holdfast.core.conditions.shredded import with_shredded_data
 from holdfast.core.conditions.storage import of_storages
 from holdfast.core.conditions.triggers import of_triggers
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
-from holdfast.core.conditions.volumes import beside_vanished, of_volumes
+from holdfast.core.conditions.volumes import of_volumes
 from holdfast.core.view import View
 from holdfast.printable import printable
 from holdfast.service.redact import without_logins
@@ -98,9 +93,8 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
         found += _applied(rules, view)
     found += _applied(of_encryption, view) + _applied(of_drills, view) + _applied(of_labels, view)
     found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
-    found += _applied(of_replicated_keys, view) + _applied(of_guardrails, view)
-    told = [without_volumes(view, each) for each in with_changed_secrets(view, found)]
-    return with_shredded_data(view, beside_vanished(with_replicated_data(view, told)))
+    found += _applied(of_guardrails, view)
+    return found
 
 
 def _applied(rules: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:

@@ -43,7 +43,7 @@ def _of_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator[Cond
     if lacks := next(filter(None, short), ""):
         text = f"{subject} cannot run: {lacks}"
         found = condition(Code.SECRET_MISSING, subject, view.short_since, text, show)
-        yield replace(found, other_data=Code.PLAN_LATE.data)
+        yield replace(found, data=Code.PLAN_LATE.data)
 
 
 def _missed(trigger: Trigger, record: TriggerRecord, now: float) -> str:

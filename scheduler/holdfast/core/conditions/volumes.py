@@ -1,42 +1,33 @@
 """Conditions of volumes: short of room or inodes, faulty, or not measured."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
+from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since, silence
-from holdfast.core.conditions.growth_advice import (
-    full_in,
-    grow_command,
-    grows_by_itself,
-    growth_rules,
-    larger_size,
-)
-from holdfast.core.conditions.replicated_use import of_a_silent_executor, of_its_use
+from holdfast.core.conditions.storage import LIST
+from holdfast.core.conditions.volume_room import Room
 from holdfast.core.disruption.advice import has_check, replace_command
 from holdfast.core.evidence.volumes import (
-    ENOUGH_MB,
     OLD_EXECUTOR_SECONDS,
     SILENT_SECONDS,
     SIZE_USED,
     Fault,
     Measured,
-    Short,
-    shortages,
 )
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.launch.executor_release import release_of, unmeasured
-from holdfast.core.progress.replicated import replicated_of
-from holdfast.core.records.pods import Pod, Volume
-from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.pods import Pod
 from holdfast.core.replicated.hanging import hangs_since
 from holdfast.core.view import View
-from holdfast.service.model import VolumeKind
 from holdfast_executor.contract import volume_use
 from holdfast_executor.contract.features import EVIDENCE, VOLUME_USE
+from holdfast_executor.contract.report import EVERY_SECONDS
 
-LIST = "holdfast volumes list"
+MUTE_SECONDS = 2.5 * EVERY_SECONDS
+"""Two reports in a row are missing by then."""
 
 NEW_EXECUTOR_SECONDS = 75.0
 """A new executor measures at once, and again after a minute. So long nobody waits for it."""
@@ -46,12 +37,10 @@ DESTROY_SECONDS = 24 * 3600.0
 
 _FAULTS = {
     volume_use.READ_ONLY: (Code.VOLUME_READ_ONLY, "its file system is read-only"),
+    volume_use.DENIED: (Code.VOLUME_READ_ONLY, "its folder refuses writes"),
     volume_use.VANISHED: (Code.VOLUME_VANISHED, "it is no longer there"),
 }
 _OTHER_FAULT = (Code.VOLUME_IO_ERROR, "its file system gives errors")
-
-_OF_INSTANCES = (About.INSTANCE, About.POD, About.PLAN)
-_NOT_KEPT = "The data of a vanished volume is out of reach or lost. A replacement starts EMPTY."
 
 
 def of_volumes(view: View) -> Iterator[Condition]:
@@ -59,33 +48,24 @@ def of_volumes(view: View) -> Iterator[Condition]:
     proposed = {(each.pod, each.path): each for each in view.growth}
     for (name, path), growth in proposed.items():
         subject, command = Subject(About.VOLUME, path, name), f"holdfast {growth.command}"
-        yield condition(Code.GROWTH_PROPOSED, subject, growth.since, str(growth), command)
+        yield affecting(view, Code.GROWTH_PROPOSED, subject, growth.since, str(growth), command)
     silent: list[Condition] = []
     for name, pod in view.pods.items():
-        for replicated in replicated_of(view, pod) if pod.replicated else ():
-            if replicated.id not in pod.mounted:
-                continue
-            yield from of_its_use(view, pod, replicated, (name, replicated.path) in proposed)
-            known = view.evidence.volumes.get(replicated.id)
-            hangs = hangs_since(view.evidence, pod, replicated.id) is not None
-            if not hangs and (mute := of_a_silent_executor(view, pod, replicated)):
-                yield mute
-            elif not (hangs or (known and _is_fresh(known, view.at))):
-                silent += filter(None, [_unmeasured(view, pod, replicated, known)])
-        for volume in pod.reservation.volumes if pod.reservation else ():
+        for volume in volumes_of(view, pod):
             known = view.evidence.volumes.get(volume.id)
-            if volume.vanished is not None:
-                yield _vanished(view, pod, volume, volume.vanished, known)
+            if volume.outlives_agent and volume.id not in pod.mounted:
                 continue
-            if known is None and volume.fault is not None:
-                yield _stored_fault(pod, volume.path, *volume.fault)
+            if (fault := _stored_fault(volume, known)) is not None:
+                yield _fault_of_disk(view, pod, volume, fault)
                 continue
             if known is None or known.short or known.fault or _is_large(view, volume):
                 yield from _troubles(view, pod, volume, (name, volume.path) in proposed)
-            if known is not None and _is_fresh(known, view.at):
+            if hangs_since(view.evidence, pod, volume.id) is not None:
                 continue
-            if old := _unmeasured(view, pod, volume, known):
-                silent.append(old)
+            if volume.outlives_agent and (mute := _silent_executor(view, pod, volume, known)):
+                yield mute
+            elif known is None or not _is_fresh(known, view.at):
+                silent += filter(None, [_unmeasured(view, pod, volume, known)])
     yield from (each for each in silent if each.severity is not INFO)
     yield from _as_one([each for each in silent if each.severity is INFO])
     yield from _not_destroyed(view)
@@ -94,7 +74,7 @@ def of_volumes(view: View) -> Iterator[Condition]:
         yield condition(Code.GROWTH_INACTIVE, SERVICE, since, text, "holdfast version")
 
 
-def _is_large(view: View, volume: Volume) -> bool:
+def _is_large(view: View, volume: AnyVolume) -> bool:
     """Return whether it may be short of room although it was not when measured: it has shrunk."""
     use = view.used.get(volume.id)
     return use is not None and use.used >= SIZE_USED.begins * volume.size_mb
@@ -104,66 +84,19 @@ def _is_fresh(known: Measured, now: float) -> bool:
     return known.counted is not None and now < min(known.probe_expires, known.count_expires)
 
 
-def _troubles(view: View, pod: Pod, volume: Volume, grows: bool) -> Iterator[Condition]:
+def _troubles(view: View, pod: Pod, volume: AnyVolume, grows: bool) -> Iterator[Condition]:
     """Yield its fault, its worst lack of room, and its lack of inodes."""
     use, known = view.used.get(volume.id), view.evidence.volumes.get(volume.id)
     if known is None:
         if use is None:
             return
         known = Measured(disk=use.disk, free=use.free)
-    subject = Subject(About.VOLUME, volume.path, pod.name)
-    host = pod.reservation.hostname if pod.reservation else ""
-    if known.fault is not None and known.fault.kind != volume_use.NO_SPACE:
-        yield _fault(subject, host, known.fault)
-        return
-    used, size = use.used if use else 0.0, volume.size_mb
-    short = {*shortages(known, size, used)}
-
-    def told(code: Code, kind: Short, text: str, command: str = LIST) -> Condition:
-        since = known.short.get(kind, known.heard or view.at)
-        if kind is not Short.INODES and known.deleted >= max(1.0, used / 20):
-            text += f". {known.deleted:.0f} MB are in deleted files that a process still holds open"
-        return condition(code, subject, since, f"{subject}: {text}", command)
-
-    room = f"{known.free:.0f} of {known.disk:.0f} MB left"
-    files = f"{known.inodes_free} of {known.inodes} inodes left"
-    if Short.FULL in short:
-        lacks = [room] if Short.DISK in short or Short.INODES not in short else []
-        lacks += [f"{files}, so it takes no more files"] if Short.INODES in short else []
-        text = f"its disk on {host} is full: {'; '.join(lacks)}"
-        if short.isdisjoint((Short.DISK, Short.INODES)) and known.free >= ENOUGH_MB:
-            text = (
-                f"its disk on {host} has {room}, but refused a write for lack of room. If you have"
-                " made room since, this ends within 2 min. If not, look at its quota"
-            )
-        yield told(Code.VOLUME_FULL, Short.FULL, text)
-        return
-    if Short.INODES in short:
-        text = f"its file system on {host} has {files}; each file needs one"
-        yield told(Code.INODES_LOW, Short.INODES, text)
-    if Short.SIZE in short and not grows:
-        text = f"{used:.0f} of {size:g} MB are used"
-        yield told(Code.VOLUME_FILLING, Short.SIZE, text, _grow(view, pod, volume, used, known))
-    elif Short.DISK in short:
-        yield told(Code.DISK_FILLING, Short.DISK, f"its file system on {host} has {room}")
-    elif (rate := known.rates.get(Short.SIZE_SOON)) and not (
-        grows or grows_by_itself(view, pod, volume.path, size)
-    ):
-        text = f"{full_in(size - used, rate)}; {used:.0f} of {size:g} MB are used"
-        yield told(
-            Code.VOLUME_FULL_SOON, Short.SIZE_SOON, text, _grow(view, pod, volume, used, known)
-        )
-    elif rate := known.rates.get(Short.DISK_SOON):
-        text = f"its file system on {host} is {full_in(known.free, rate)}; it has {room}"
-        yield told(Code.VOLUME_FULL_SOON, Short.DISK_SOON, text)
-
-
-def _grow(view: View, pod: Pod, volume: Volume, used: float, known: Measured) -> str:
-    """Return the command that makes the volume larger, if it can grow and its disk has room."""
-    size, paths = larger_size(volume.size_mb, used), growth_rules(view, pod)
-    if volume.kind is VolumeKind.MOUNT or volume.path not in paths or known.free < size - used:
-        return LIST
-    return grow_command(view, pod, volume.path, size)
+    if known.fault is None or known.fault.kind == volume_use.NO_SPACE:
+        yield from Room(view, pod, volume, known).conditions(grows)
+    elif volume.outlives_agent:
+        yield from _fault_of_mount(view, pod, volume, known.fault, known.heard)
+    else:
+        yield _fault_of_disk(view, pod, volume, known.fault)
 
 
 def _not_destroyed(view: View) -> Iterator[Condition]:
@@ -186,55 +119,79 @@ def _not_destroyed(view: View) -> Iterator[Condition]:
         yield condition(Code.VOLUME_NOT_DESTROYED, subject, since, text, "holdfast agents")
 
 
-def _fault(subject: Subject, host: str, fault: Fault) -> Condition:
-    if fault.kind == volume_use.DENIED:
-        text = (
-            f"{subject}: its folder refuses writes ({fault.error}). Set back its owner, mode or"
-            f" attributes on {host}"
-        )
-        return condition(Code.VOLUME_READ_ONLY, subject, fault.since, text, LIST)
-    code, what = _FAULTS.get(fault.kind, _OTHER_FAULT)
-    error = "" if code is Code.VOLUME_READ_ONLY else f" ({fault.error})"
-    text = f"{subject}: {what}{error}. Look at the disks and the kernel log of {host}"
-    return condition(code, subject, fault.since, text, LIST)
+def _stored_fault(volume: AnyVolume, known: Measured | None) -> Fault | None:
+    """Return that the volume has vanished, or a fault that an earlier scheduler has heard of."""
+    if volume.vanished is not None:
+        error = "its folder is missing or empty"
+        if known and known.fault and known.fault.kind == volume_use.VANISHED:
+            error = known.fault.error
+        return Fault(volume_use.VANISHED, volume.vanished, error)
+    if known is None and volume.fault is not None:
+        return Fault(*volume.fault, "when it was last measured")
+    return None
 
 
-def _stored_fault(pod: Pod, path: str, kind: str, since: float) -> Condition:
-    """Return a fault that an earlier scheduler has heard of."""
-    host = pod.reservation.hostname if pod.reservation else ""
-    fault = Fault(kind, since, "when it was last measured")
-    return _fault(Subject(About.VOLUME, path, pod.name), host, fault)
-
-
-def _vanished(
-    view: View, pod: Pod, volume: Volume, since: float, known: Measured | None
-) -> Condition:
-    error = "its folder is missing or empty"
-    if known is not None and known.fault is not None and known.fault.kind == volume_use.VANISHED:
-        error = known.fault.error
-    host = pod.reservation.hostname if pod.reservation else ""
+def _fault_of_disk(view: View, pod: Pod, volume: AnyVolume, fault: Fault) -> Condition:
     subject = Subject(About.VOLUME, volume.path, pod.name)
-    found = _fault(subject, host, Fault(volume_use.VANISHED, since, error))
-    ways_out = (
-        "Mount the disk or put the folder back. If the data is lost, use `holdfast restore` or"
-        f" {replace_command(pod.name, has_check(view.service, pod.type))}"
+    host = pod.reservation.hostname if pod.reservation else ""
+    code, what = _FAULTS.get(fault.kind, _OTHER_FAULT)
+    error = "" if fault.kind == volume_use.READ_ONLY else f" ({fault.error})"
+    then = f"Look at the disks and the kernel log of {host}"
+    if fault.kind == volume_use.DENIED:
+        then = f"Set back its owner, mode or attributes on {host}"
+    elif volume.vanished is not None:
+        then += (
+            ". Mount the disk or put the folder back. If the data is lost, use `holdfast restore`"
+            f" or {replace_command(pod.name, has_check(view.service, pod.type))}"
+        )
+    return affecting(view, code, subject, fault.since, f"{subject}: {what}{error}. {then}", LIST)
+
+
+def _fault_of_mount(
+    view: View, pod: Pod, volume: AnyVolume, fault: Fault, heard: float
+) -> Iterator[Condition]:
+    """Yield the fault of an attached volume, unless a later executor has mounted it anew."""
+    launched = min((task.launched for task in pod.tasks if task.live), default=None)
+    if pod.reservation is None or launched is None or heard < launched:
+        return
+    subject = Subject(About.VOLUME, volume.path, pod.name)
+    command = f"holdfast pod restart {pod.name}"
+    code, what = _FAULTS.get(fault.kind, _OTHER_FAULT)
+    then = (
+        f"Look at storage {volume.storage} and at the kernel log of {pod.reservation.hostname}. A"
+        " restart attaches it again"
     )
-    return replace(found, text=f"{found.text}. {ways_out}")
+    if fault.kind == volume_use.DENIED:
+        then, command = "Set back its owner, mode or attributes", LIST
+    elif fault.kind == volume_use.VANISHED:
+        code, what = Code.VOLUME_IO_ERROR, "it is no longer mounted"
+    text = f"{subject}: {what}{f' ({fault.error})' if fault.error else ''}. {then}"
+    data = "Writes fail. What was synced before is in the storage."
+    yield affecting(view, code, subject, fault.since, text, command, data=data)
 
 
-def beside_vanished(found: list[Condition]) -> list[Condition]:
-    """Return the conditions; those of an instance whose volume has vanished promise no data."""
-    lost = {e.instance for e in found if e.code in (Code.VOLUME_VANISHED, Code.VOLUME_MISSING)}
-    return [
-        replace(each, other_data=_NOT_KEPT)
-        if each.subject.about in _OF_INSTANCES and not lost.isdisjoint(each.instances)
-        else each
-        for each in found
-    ]
+def _silent_executor(
+    view: View, pod: Pod, volume: AnyVolume, known: Measured | None
+) -> Condition | None:
+    """Mesos never reports the end of a container whose last process waits for a write."""
+    running = running_since(pod)
+    if running is None or silence(view, running, MUTE_SECONDS) is INFO:
+        return None
+    since = max(running, known.heard if known else view.evidence.listening or 0.0)
+    if view.at < since + MUTE_SECONDS:
+        return None
+    subject, command = Subject(About.VOLUME, volume.path, pod.name), f"holdfast logs {pod.name}"
+    text = (
+        f"{subject} was not measured for {duration(view.at - since)}, because its executor is"
+        f" silent. {pod.name} may have died during a write that hangs, which Mesos does not notice."
+        f" If its server does not answer, type `holdfast pod failover {pod.name} --force`"
+    )
+    data = "What was synced is in the storage."
+    return affecting(view, Code.VOLUME_UNMEASURED, subject, since, text, command, data=data)
 
 
 def _unmeasured(
-    view: View, pod: Pod, volume: Volume | ReplicatedVolume, known: Measured | None
+    view: View, pod: Pod, volume: AnyVolume, known: Measured | None
 ) -> Condition | None:
     """Return the condition of a volume without a fresh measurement, if it should have one."""
     running, listening, now = running_since(pod), view.evidence.listening, view.at
@@ -255,7 +212,7 @@ def _unmeasured(
         since = known.probed
         if now < known.heard + SILENT_SECONDS and known.heard > known.probed + NEW_EXECUTOR_SECONDS:
             severity = ERROR
-            why = f"its {'disk' if isinstance(volume, Volume) else 'storage'} does not answer"
+            why = f"its {'storage' if volume.storage else 'disk'} does not answer"
     elif known.fault is not None:
         return None
     elif now >= known.count_expires:
@@ -270,7 +227,7 @@ def _unmeasured(
     if severity is INFO:
         text = f"{subject} waits to be measured"
     command = "" if severity is INFO else f"holdfast logs {pod.name}"
-    return condition(Code.VOLUME_UNMEASURED, subject, since, text, command, severity)
+    return affecting(view, Code.VOLUME_UNMEASURED, subject, since, text, command, severity)
 
 
 def _as_one(awaited: list[Condition]) -> Iterator[Condition]:

@@ -4,15 +4,16 @@ A local volume is part of a reservation, and a replicated one has a record of it
 answer the same questions, so most code needs neither their kind nor a copy of them:
 
 - what it is: `id`, `path`, `size_mb`, `encryption`;
-- its state and place: `created`, `vanished`, `storage`;
+- its state and place: `created`, `vanished`, `fault`, `storage`;
 - what it can do: `outlives_agent`, `can_grow`, `grows_in_use`, `can_shrink`, `has_own_file_system`.
 
 The volumes that an instance uses are all of one kind.
 """
 
 from collections.abc import Iterator, Mapping
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Volume
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 
@@ -43,10 +44,22 @@ def volumes_of(known: KnowsVolumes, pod: Pod | None) -> tuple[AnyVolume, ...]:
     return pod.local_volumes
 
 
-def retired_volumes(known: KnowsVolumes) -> Iterator[tuple[str, AnyVolume]]:
-    """Yield the volumes that instances have left and that are kept, each after its instance."""
+class RetiredVolume(NamedTuple):
+    """It was `used` if a task has run on it. `destroy` says that its destruction is ordered."""
+
+    pod: str
+    volume: AnyVolume
+    reason: Cause
+    used: bool
+    destroy: bool
+
+
+def retired_volumes(known: KnowsVolumes) -> Iterator[RetiredVolume]:
+    """Yield the volumes that instances have left, and that are not forgotten."""
     for left in known.retired.values():
-        yield from ((left.pod, v) for v in left.reservation.volumes if v.id not in known.intents)
-    for volume in sorted(known.replicas.volumes.values(), key=lambda each: each.id):
-        if volume.left and volume.used and not (volume.destroy or volume.foreign):
-            yield volume.pod, volume
+        used = left.reason.code is not CauseCode.NEVER_STARTED
+        for volume in left.reservation.volumes:
+            yield RetiredVolume(left.pod, volume, left.reason, used, volume.id in known.intents)
+    for each in sorted(known.replicas.volumes.values(), key=lambda each: (each.pod, each.id)):
+        if each.left is not None and not each.foreign:
+            yield RetiredVolume(each.pod, each, each.left.reason, each.used, each.destroy)

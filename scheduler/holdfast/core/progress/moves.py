@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from holdfast.core.instances.availability import is_recent
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.instances.volumes import retired_volumes, volumes_of
 from holdfast.core.progress.item import Unit, WorkItem, size
 from holdfast.core.progress.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
 from holdfast.core.records.causes import CauseCode
@@ -108,10 +108,10 @@ def source_left(view: View, move: Move) -> Retired | None:
 def retired_by(view: View, move: Move) -> list[str]:
     """Return the ids of the volumes that the move has retired, while they are kept."""
     left = source_left(view, move)
-    replicated = view.replicas.volumes.values() if move.storage else ()
+    converted = retired_volumes(view) if move.storage else ()
     return [
         *(volume.id for volume in (left.reservation.volumes if left else ())),
-        *sorted(v.id for v in replicated if v.left and move.id in v.left.reason.subject.split(",")),
+        *sorted(each.volume.id for each in converted if move.id in each.reason.subject.split(",")),
     ]
 
 

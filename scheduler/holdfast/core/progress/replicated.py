@@ -3,15 +3,16 @@
 from holdfast.agent.ceph.rules.claim import Claim
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB, PoolState
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
-from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.records.sizes import ordered_size
 from holdfast.core.replicated.changes import STEADY_SECONDS, spec_of
 from holdfast.core.replicated.failover import launch_error
+from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
-from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import replicated as contract
 
 FRESH_SECONDS = 60.0
@@ -29,16 +30,34 @@ def replicated_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
     return [known[id_] for id_ in pod.replicated if id_ in known] if pod is not None else []
 
 
-def is_ignored(volume: ReplicatedVolume) -> bool:
-    """Return whether it was forgotten, and is neither being taken over nor destroyed."""
-    return volume.foreign and volume.left is not None and not volume.destroy
-
-
 def storages(view: View) -> dict[str, StorageSeen]:
     """Return by name the classes that svc.yml names, or that have volumes of the service."""
     names = {volume.storage for spec in view.service.pods for volume in spec.replicated_volumes}
-    names.update(each.storage for each in view.replicas.volumes.values() if not is_ignored(each))
+    names |= view.replicas.classes
     return {name: view.replicas.storages.get(name, StorageSeen()) for name in sorted(names)}
+
+
+def _all_answer(view: View) -> bool:
+    names = storages(view)
+    return bool(names) and not any(map(view.replicas.why_away, names))
+
+
+def missing_images(view: View, pod: Pod) -> list[str]:
+    """Return the ids of the instance's volumes that were created, and that their storage lacks."""
+    return view.replicas.lacking(each.id for each in volumes_of(view, pod) if each.created)
+
+
+def unknown_volumes(view: View, pod: Pod) -> list[str]:
+    """Return the ids that the instance names, and that neither the records nor a storage have."""
+    known, found = view.replicas.volumes, view.replicas.found.get(pod.name, ())
+    ids = [id_ for id_ in pod.replicated if id_ not in known and id_ not in found]
+    return ids if ids and _all_answer(view) else []
+
+
+def is_without_volume(view: View, pod: Pod) -> bool:
+    """Return whether it was rebuilt, and no storage has a volume that it could start on."""
+    waits = is_rebuilt(pod) and pod.reservation is None and pod.name in view.upkeep.down
+    return waits and pod.name not in view.replicas.found and _all_answer(view)
 
 
 def fresh_pool(view: View, storage: str) -> PoolState | None:
@@ -50,18 +69,12 @@ def fresh_pool(view: View, storage: str) -> PoolState | None:
     return seen.pool if is_last_word else None
 
 
-def order_of(view: View, volume: ReplicatedVolume) -> OrderedSize | None:
-    """Return the size that was ordered for it, or else for all of its pod type."""
-    keys = (size_key(owner, volume.path) for owner in (volume.pod, type_of(volume.pod)))
-    return next(filter(None, map(view.sizes.get, keys)), None)
-
-
 def growing_to(view: View, volume: ReplicatedVolume) -> int | None:
     """Return the size in MB that its image is yet to get; None if it is large enough."""
-    spec, order = spec_of(view.service, volume), order_of(view, volume)
+    spec = spec_of(view.service, volume)
     if spec is None:
         return None
-    wanted = max(spec.size_mb, order.size_mb if order else 0)
+    wanted = max(spec.size_mb, ordered_size(view.sizes, volume.pod, volume.path))
     return wanted if wanted > volume.size_mb else None
 
 

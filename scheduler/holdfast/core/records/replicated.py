@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Annotated, Any, ClassVar
 
 from immutables import Map
@@ -81,6 +82,7 @@ class ReplicatedVolume:
 
     # `instances/volumes.py` lists what both kinds of volume answer.
     vanished: ClassVar[None] = None  # a missing image is seen in the storage, and is not stored
+    fault: ClassVar[None] = None  # a fault ends with its mount, so it is not stored either
     outlives_agent: ClassVar[bool] = True
     has_own_file_system: ClassVar[bool] = True
     can_grow: ClassVar[bool] = True
@@ -91,6 +93,11 @@ class ReplicatedVolume:
     def is_found(self) -> bool:
         """Whether it was used later than the records knew, and has not been judged yet."""
         return self.left is not None and self.left.reason.code is FOUND.code
+
+    @property
+    def is_ignored(self) -> bool:
+        """Whether it was forgotten, and is neither being taken over nor destroyed."""
+        return self.foreign and self.left is not None and not self.destroy
 
     @property
     def group(self) -> Group | None:
@@ -126,7 +133,7 @@ class StorageSeen:
     unusable: Map[str, float] = field(default_factory=Map)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Replicas:
     """All that is known of a service's replicated volumes at one moment.
 
@@ -136,6 +143,23 @@ class Replicas:
     volumes: Map[str, ReplicatedVolume] = field(default_factory=Map)
     storages: Map[str, StorageSeen] = field(default_factory=Map)
     troubles: Map[str, Trouble] = field(default_factory=Map)
+
+    @cached_property
+    def classes(self) -> frozenset[str]:
+        """The storage classes that have volumes of the service."""
+        return frozenset(each.storage for each in self.volumes.values() if not each.is_ignored)
+
+    @cached_property
+    def found(self) -> Mapping[str, Collection[str]]:
+        """By instance, the ids of the volumes that a storage has for it, and the records lacked."""
+        found: dict[str, set[str]] = {}
+        for volume in self.volumes.values():
+            if volume.is_found and not volume.foreign:
+                found.setdefault(volume.pod, set()).add(volume.id)
+        for id_, (_, image) in self.foreign().items():
+            assert image.claim is not None
+            found.setdefault(image.claim.owner.pod, set()).add(id_)
+        return found
 
     def image_of(self, volume: ReplicatedVolume) -> ImageState | None:
         """Return None if that is not known."""
