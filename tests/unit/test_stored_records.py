@@ -9,7 +9,7 @@ from cryptography import x509
 from holdfast import releases
 from holdfast.api.routes.maintenance import maintenance_body
 from holdfast.api.routes.pod_bodies import failures_body, instance_body, instance_names
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.backup.records import records_of_copy
 from holdfast.core import effects as ef
 from holdfast.core.launch.secrets import AUTHORITY_PATH

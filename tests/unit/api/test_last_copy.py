@@ -6,7 +6,7 @@ import pytest
 from immutables import Map
 
 from holdfast.api.routes.move_bodies import move_body
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.core.instances.replace import BY_ORDER, from_backup
 from holdfast.core.progress.evacuations import emptying
 from holdfast.core.progress.last_copy import command_to_free, last_copies

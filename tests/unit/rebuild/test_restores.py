@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.api.routes.health import health
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.backups.way_back import failing_restore

@@ -13,7 +13,7 @@ from holdfast.api.routes.drain_order import serving_in, told_of
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.hosts import ask_for_machines, reservations, with_disconnected
 from holdfast.api.routes.maintenance import OutageBody, maintenance_body, outage_bodies
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.api.server.paging import (
     Page,
     Paged,

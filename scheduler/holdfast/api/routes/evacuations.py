@@ -18,7 +18,7 @@ from holdfast.api.routes.move_bodies import MoveBody, move_bodies
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.orphans import OrphanClass, Users, orphans_body, roles_of
 from holdfast.api.routes.volume_bodies import VolumeState
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.core import orders as od
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.progress.evacuations import emptying

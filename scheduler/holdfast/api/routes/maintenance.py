@@ -26,7 +26,6 @@ from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.disruption.outage import Outage
 from holdfast.core.progress.evacuations import copies_on, emptying
 from holdfast.core.progress.last_copy import last_copies
-from holdfast.core.progress.replicated import is_replicated
 from holdfast.core.progress.storage_hosts import copies_held
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -216,7 +215,7 @@ def _of_storages(views: Mapping[str, View], hosts: list[str]) -> dict[str, list[
         told_of(service, name)
         for service, view in views.items()
         for name, pod in sorted(view.pods.items())
-        if is_replicated(view, name) and pod.reservation and pod.reservation.hostname in hosts
+        if pod.data_outlives_agent and pod.reservation and pod.reservation.hostname in hosts
     ]
     found = {"replicated": replicated, "storage": storage_notes(views.values(), hosts)}
     return {key: texts for key, texts in found.items() if texts}

@@ -16,10 +16,11 @@ from holdfast.api.context import Current
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body, plan_status
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
 from holdfast.api.routes.series import Families
+from holdfast.api.routes.snapshots import latest_snapshots
 from holdfast.api.routes.storage_bodies import StorageHealth, storage_bodies
 from holdfast.api.routes.trigger_bodies import trigger_bodies
 from holdfast.api.routes.volume_bodies import VolumeState
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.api.server.paging import (
     NUMBER,
 )
@@ -317,12 +318,7 @@ def _add_storages(gauge: Callable[..., None], view: View) -> None:
 
 def _add_snapshots(families: Families, view: View) -> None:
     text = "When the latest snapshot of a volume in use was taken, in seconds since the epoch"
-    taken = (
-        (max(each.at for each in image.snapshots), volume)
-        for volume in view.replicas.volumes.values()
-        if volume.left is None and (image := view.replicas.image_of(volume)) and image.snapshots
-    )
-    for latest, volume in families.worst("snapshots", taken, lambda each: each[0]):
+    for latest, volume in families.worst("snapshots", latest_snapshots(view), lambda each: each[0]):
         where = {"pod_instance": volume.pod, "path": volume.path}
         families.gauge("snapshot_timestamp_seconds", text, latest, **where)
 

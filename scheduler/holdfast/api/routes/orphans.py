@@ -24,9 +24,9 @@ from holdfast.api.answers import (
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.drain_order import told_of
 from holdfast.api.routes.hosts import reservations
-from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.api.routes.volume_bodies import HALF, VolumeState
-from holdfast.api.routes.volumes import made_for_restore, owned
+from holdfast.api.routes.volume_list import made_for_restore, replicated_volumes
+from holdfast.api.routes.volumes import owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import orders as od
 from holdfast.core.offers.unexpected_resources import reservation_name
@@ -297,7 +297,7 @@ def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
         if left.reason.code is CauseCode.HALF_COPY:
             what = "the half copy of a move of"
         hint = f"{what} {name}; see `holdfast volumes destroy` and `forget`"
-        if left.former.replicated:
+        if left.former.data_outlives_agent:
             hint = f"left by {name}, and has no data; it is released when its agent offers it"
         owners.update((id_, (name, hint)) for id_ in _ids(left.reservation))
     for move in view.moves.values():

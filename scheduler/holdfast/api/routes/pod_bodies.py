@@ -14,10 +14,10 @@ from holdfast.core.conditions.checks import lost_readiness
 from holdfast.core.instances.data_loss import loss_of
 from holdfast.core.instances.homes import addresses, home_of
 from holdfast.core.instances.new_volumes import shortfalls
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.last_launch import shown_message, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.progress.moves import state_of, title
-from holdfast.core.progress.replicated import replicated_of
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Task
@@ -335,7 +335,7 @@ def launched(view: View, name: str) -> Pod | None:
     For an instance that is being replaced, that is the former one until the new one is launched.
     """
     pod = view.pods.get(name)
-    if pod is None or pod.tasks or (pod.replaced is None and not pod.replicated):
+    if pod is None or pod.tasks or (pod.replaced is None and not pod.data_outlives_agent):
         return pod if pod is not None and pod.tasks else None
     return former_instance(view, name)
 
@@ -399,16 +399,12 @@ def instance_body(view: View, name: str) -> InstanceBody:
         "zone": held.zone if held else None,
         "reason": explained(view, name),
         "cause": cause_body(pod),
-        "volumes": [
-            {"id": volume.id, "path": volume.path, "size": volume.size_mb}
-            for volume in (held.volumes if held else ())
-        ],
+        "volumes": [],
     }
-    for each in replicated_of(view, pod):
-        size = float(each.size_mb)
-        body["volumes"].append(
-            {"id": each.id, "path": each.path, "size": size, "storage": each.storage}
-        )
+    for each in volumes_of(view, pod):
+        body["volumes"].append({"id": each.id, "path": each.path, "size": float(each.size_mb)})
+        if each.storage:
+            body["volumes"][-1]["storage"] = each.storage
     if pod is not None and (steady_at := _steady_at(view, pod)) is not None:
         body["steady_at"] = steady_at
     if pod is not None and (home := home_of(pod)) is not None:

@@ -20,8 +20,7 @@ from holdfast.api.routes.pod_bodies import (
 from holdfast.api.server.paging import (
     Page,
 )
-from holdfast.core.records.pods import Pod
-from holdfast.core.recovery.decision import RecoveryDecision
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ServiceSpec
@@ -29,9 +28,9 @@ from holdfast.service.model import ServiceSpec
 _DEPTH = 8
 """Indentation of an instance in the whole answer."""
 
-_Basis = tuple[Pod | None, Pod | None, str | None, RecoveryDecision | None, frozenset[str] | None]
-"""All inputs for the status of one instance: its record and last launch, why it waits, the decision
-about its failure, and its paused tasks.
+_Basis = tuple[object, ...]
+"""All inputs for the status of one instance: its record, last launch and volumes, why it waits, the
+decision about its failure, and its paused tasks.
 """
 
 
@@ -72,12 +71,11 @@ class PodStatuses:
         reasons |= {
             name: f"{reasons.get(name)}, {move_in_words(view, name)}" for name in view.moves
         }
-        for volume in view.replicas.volumes.values():
-            reasons[volume.pod] = f"{reasons.get(volume.pod)}, {volume.id} {volume.size_mb}"
         instances: dict[str, tuple[_Basis, orjson.Fragment]] = {}
         for name in self._names(view):
             pod, last = pods.get(name), launched(view, name)
-            basis = (pod, last, reasons.get(name), verdicts.get(name), paused.get(name))
+            volumes = volumes_of(view, pod)
+            basis = (pod, last, volumes, reasons.get(name), verdicts.get(name), paused.get(name))
             known = before.get(name)
             # Most inputs are the same objects, which need no comparison of values.
             if known is None or known[0] != basis:

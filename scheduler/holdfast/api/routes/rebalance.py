@@ -18,7 +18,6 @@ from holdfast.core import orders as od
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.moves.rebalance import Proposal, propose
 from holdfast.core.progress.moves import used_bytes
-from holdfast.core.progress.replicated import is_replicated
 from holdfast.mesos.machines import AgentState
 
 router = new_router("moves")
@@ -105,7 +104,7 @@ async def show_rebalance(context: Current, own: OwnAnswer) -> Response:
         "unmended": [{"pod": e.pod_type, "rule": e.rule, "why": e.why} for e in found.unmended],
     }
     for move in body["moves"]:
-        if is_replicated(view, move["instance"]):
+        if view.pods[move["instance"]].data_outlives_agent:
             move["replicated"] = True
         elif warnings := list(shortfalls(view, view.evidence, move["instance"], copied=True)):
             move["new_volumes"] = warnings

@@ -10,7 +10,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, Unknown, as_json, documented, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes.pod_bodies import instance_names
-from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.api.server.parameters import in_path
 from holdfast.core import orders as od
 from holdfast.core.records.kept_kind import is_local
@@ -112,6 +112,13 @@ async def take_snapshot(context: Current, id: Target, name: Name = None) -> Resp
         body["skipped"] = skipped
         body["message"] += f". NONE is taken of the local volumes of {', '.join(skipped)}"
     return as_json(body)
+
+
+def latest_snapshots(view: View) -> Iterator[tuple[float, ReplicatedVolume]]:
+    """Yield the volumes in use that have snapshots, each after the time of its latest one."""
+    for volume in view.replicas.volumes.values():
+        if volume.left is None and (image := view.replicas.image_of(volume)) and image.snapshots:
+            yield max(each.at for each in image.snapshots), volume
 
 
 def _named(view: View, target: str | None) -> list[ReplicatedVolume]:

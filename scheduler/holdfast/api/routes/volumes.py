@@ -2,8 +2,6 @@
 
 import asyncio
 import time
-from collections import defaultdict
-from collections.abc import Iterator, Mapping
 from typing import Annotated, NotRequired
 
 import structlog
@@ -22,14 +20,11 @@ from holdfast.api.answers import (
     said,
 )
 from holdfast.api.context import Context, Current
-from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.api.routes.volume_bodies import (
-    HALF,
     VolumeBody,
     VolumeState,
-    add_use,
-    encryption_body,
 )
+from holdfast.api.routes.volume_list import volumes_body
 from holdfast.api.server.paging import (
     Instances,
     Page,
@@ -38,20 +33,12 @@ from holdfast.api.server.paging import (
 )
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import orders as od
-from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.progress.last_copy import last_copies
-from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.contents import label_of
-from holdfast.core.records.encryption import encryption_in
-from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
-from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.pods import Retired
 from holdfast.core.view import View
-from holdfast.core.volumes.from_agent import gives_up
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
-from holdfast.service.instance_names import type_and_index
-from holdfast_executor.contract.volume_use import VANISHED
 
 router = new_router("volumes")
 
@@ -134,15 +121,13 @@ def _megabytes(size: str | None) -> int:
     return required_number("size (in MB)", MEGABYTES.bare(size or ""), MAX_MB)
 
 
-def _volume(context: Context, id: str) -> VolumeBody:
-    """Return the volume with that id. Raises Unknown."""
-    return look_up("volume", id, {v["id"]: v for v in volumes_body(context.view, time.time())})
-
-
-def _with_snapshots(context: Context, id: str) -> VolumeBody:
-    """Return the volume with that id, or the one that has the snapshot `ID@NAME`."""
-    own, known = id.partition("@")[0], context.view.replicas
-    return _volume(context, own if own in known.volumes or own in known.foreign() else id)
+def _volume(context: Context, id: str, or_snapshot: bool = False) -> VolumeBody:
+    """Return the volume with that id, or the one with the snapshot `ID@NAME`. Raises Unknown."""
+    known = {each["id"]: each for each in volumes_body(context.view, time.time())}
+    own = id.partition("@")[0]
+    return look_up(
+        "volume", own if or_snapshot and "replicated" in known.get(own, ()) else id, known
+    )
 
 
 @router.get("/volumes", responses=documented(ok(list[VolumeBody]), 400))
@@ -205,7 +190,7 @@ async def destroy_volume(
 
     A volume that belongs to another service also needs its name in `owner`.
     """
-    if "replicated" not in _with_snapshots(context, id):  # its claim tells who uses it
+    if "replicated" not in _volume(context, id, or_snapshot=True):  # its claim tells who uses it
         await refuse_held(context, id)
     return await context.execute(od.DestroyVolume(id, owner or None))
 
@@ -255,7 +240,7 @@ async def restore_volume(context: Current, id: VolumeOrSnapshot, force: Force = 
 
     For a snapshot, the instance gets a new volume with that data.
     """
-    _with_snapshots(context, id)
+    _volume(context, id, or_snapshot=True)
     return await context.execute(od.RestoreVolume(id, force=force))
 
 
@@ -330,7 +315,9 @@ async def forget_retired(context: Current, name: RetiredName) -> Response:
     left = [_retired_body(one) for one in context.view.retired.values()]
     known = {n for one in left for n in (one["reservation"], one["pod"], *one["volumes"])}
     known |= {item.id for item in context.view.quarantined.values() if item.owner is None}
-    known |= {*context.view.replicas.volumes, *context.view.replicas.foreign()}
+    known |= {
+        each["id"] for each in volumes_body(context.view, time.time()) if "replicated" in each
+    }
     need("retired reservation, volume or pod instance", name, known)
     answer = await context.ask(od.ForgetVolume(name))
     return as_json({"message": answer.body["message"]}, answer.status)
@@ -382,122 +369,6 @@ async def refuse_held(context: Context, volume_id: str, needs_master: bool = Fal
                 f" {volume_id}. Nothing was changed. `holdfast orphans` shows whose it is; repeat"
                 " the command when it has ended",
             )
-
-
-def volumes_body(view: View, now: float) -> list[VolumeBody]:
-    """Return volumes in use first, then kept ones. `now` is in seconds since the epoch."""
-    bodies, last = list(_volumes(view, now)), last_copies(view)
-    for body in bodies:
-        if body["id"] in last:
-            body["last_copy"] = str(last[body["id"]])
-    return bodies
-
-
-def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
-    for pod in view.pods.values():
-        yield from _held(view, pod, VolumeState.IN_USE, None, None, now)
-    yield from replicated_volumes(view, now)
-    for name, move in view.moves.items():
-        why = f"{name} is being copied to it" if move.copies else "a half copy, being given up"
-        target = Pod(*type_and_index(name), move.target)
-        for held in _held(view, target, VolumeState.MOVE_TARGET, why, move.since, now):
-            yield {**held, "half_copy": True}
-    groups = defaultdict(list)
-    for left in view.retired.values():
-        groups[left.group].append(left.pod)
-    for left in view.retired.values():
-        together = groups[left.group] if left.group is not None else []
-        label = label_of(left.reason)
-        for held in _held(view, left.former, VolumeState.RETIRED, label, left.at, now):
-            if len(together) > 1:
-                held["together"] = together
-            if left.reason.code is CauseCode.HALF_COPY:
-                held["half_copy"] = True
-            present = view.pods[left.pod].reservation if left.pod in view.pods else None
-            if left.reason.code is CauseCode.MOVED and present is not None:
-                held["gives_up"] = gives_up(left, present)
-            yield held
-    for item in view.quarantined.values():
-        if item.kind == "volume":
-            state = VolumeState.FOREIGN if item.owner else VolumeState.QUARANTINED
-            body: VolumeBody = {
-                "id": item.id,
-                "state": state.value,
-                "pod": item.labels.get("pod"),
-                "agent": item.hostname,
-                "path": None,
-                "size": item.size,
-                "used": None,
-                "disk": None,
-                "reason": f"it belongs to {item.owner}"
-                if item.owner
-                else f"it is not in the records{made_for_restore(item.labels)}",
-                "since": item.since,
-                "age": now - item.since,
-            }
-            if item.owner:
-                body["owner"] = item.owner
-            elif (its := encryption_in(item.labels)) is not None:
-                body["encryption"] = encryption_body(
-                    view, item.id, its, EncryptionState.UNPROVEN.value
-                )
-            yield _ordered(view, body, now)
-
-
-def _held(
-    view: View,
-    pod: Pod,
-    state: VolumeState,
-    reason: str | None,
-    since: float | None,
-    now: float,
-) -> Iterator[VolumeBody]:
-    held = pod.reservation
-    if held is None:
-        return
-    for volume in held.volumes:
-        body: VolumeBody = {
-            "id": volume.id,
-            "state": state.value,
-            "pod": pod.name,
-            "agent": held.hostname,
-            "path": volume.path,
-            "size": volume.size_mb,
-            "used": None,
-            "disk": None,
-            "reason": reason,
-            "since": since,
-            "age": None if since is None else now - since,
-        }
-        add_use(view, pod.name, body)
-        if (its := volume.encryption) is not None:
-            body["encryption"] = encryption_body(view, volume.id, its, state_of(volume).value)
-        if volume.vanished is not None:
-            known = view.evidence.volumes.get(volume.id)
-            at, due = (known.counted, known.next_report) if known else (None, now)
-            body["measured"] = {"at": at, "due": due, "fault": VANISHED}
-        if is_half_restored(pod):
-            body["half_restored"] = True
-            body["reason"] = f"{HALF}; {reason}" if reason else HALF
-        yield _ordered(view, body, now)
-
-
-def _ordered(view: View, body: VolumeBody, now: float) -> VolumeBody:
-    """Return the volume, with a mark if an operator ordered its destruction."""
-    intent = view.intents.get(body["id"])
-    if intent is None:
-        return body
-    return {
-        **body,
-        "state": VolumeState.TO_BE_DESTROYED.value,
-        "since": intent.at,
-        "age": now - intent.at,
-    }
-
-
-def made_for_restore(labels: Mapping[str, str]) -> str:
-    """Return a warning on a volume that no record knows, if its labels call for one."""
-    return f". It was created for a restore, and may be {HALF}" if RESTORE_LABEL in labels else ""
 
 
 def owned(owner: str | None) -> OwnerBody:

@@ -13,6 +13,7 @@ from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.images import of_images
 from holdfast.core.conditions.move_advice import command_to_encrypt
 from holdfast.core.conditions.naming import some
+from holdfast.core.conditions.storage import breaches_in_storage
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.volumes import retired_volumes, volumes_of
@@ -21,7 +22,6 @@ from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.index import values_at
 from holdfast.core.records.pods import Reservation
-from holdfast.core.replicated.guardrails import of_pool
 from holdfast.core.view import View
 from holdfast.core.volumes.taken import taken_disk
 from holdfast.service.admission.guardrails import of_records
@@ -80,7 +80,8 @@ def running_breaches(view: View) -> list[Breach]:
     found += (each for each in held_over_limits(rails, _launched(view)) if each.rule not in asked)
     found += of_records(service, rails.policy, view.policy.records)
     if rails.applies and rails.unknown is None:
-        found += (*_outside(view), *_left_outside(view), *_in_storage(view), *_unencrypted(view))
+        found += (*_outside(view), *_left_outside(view), *breaches_in_storage(view))
+        found += _unencrypted(view)
         found = [_going(each) if each.what in view.intents else each for each in found]
         for spec in service.pods:
             found += (*_crowded(view, spec), *_old_backups(view, spec))
@@ -134,29 +135,6 @@ def _left_outside(view: View) -> Iterator[Breach]:
                 instances=(left.pod,),
                 commands=(command_to_free(volume.id, last),),
             )
-
-
-def _in_storage(view: View) -> Iterator[Breach]:
-    """Instances keep their replicated volumes when svc.yml asks for others."""
-    rails, known, last = view.guardrails, view.replicas, last_copies(view)
-    volumes = sorted((v for v in known.volumes.values() if not v.foreign), key=lambda v: v.id)
-    for volume in (each for each in volumes if each.created):
-        if breach := rails.storage_class(volume.storage):
-            mend = f"holdfast pod move {volume.pod} --storage STORAGE"
-            yield replace(
-                breach,
-                message=f"{volume.pod} has volume {volume.id}, but {breach.message}",
-                pod=type_of(volume.pod),
-                instances=(volume.pod,),
-                commands=(command_to_free(volume.id, last) if volume.left else mend,),
-            )
-    for storage in sorted({each.storage for each in volumes if each.left is None}):
-        yield from of_pool(rails, known, storage)
-        seen = known.storages.get(storage)
-        least = {Rule.MIN_COPIES: rails.rules.min_copies, Rule.MIN_ZONES: rails.rules.min_zones}
-        if seen is None or seen.pool is None:
-            text = f"storage {storage} has not told how it keeps its copies"
-            yield from (Breach(rule, text, unknown=True) for rule in least if least[rule])
 
 
 def _unencrypted(view: View) -> Iterator[Breach]:

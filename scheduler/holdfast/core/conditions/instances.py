@@ -3,9 +3,7 @@
 An instance has at most one of them: the first that applies explains the others.
 """
 
-import shlex
 from collections.abc import Collection, Iterator
-from datetime import UTC, datetime
 
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.checks import waits_for_health_check
@@ -18,21 +16,24 @@ from holdfast.core.conditions.condition import (
     instance,
 )
 from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.replicated_volumes import damaged_volumes
+from holdfast.core.conditions.replicated_volumes import (
+    damaged_volumes,
+    failover_advice,
+    failover_command,
+    pending_failover,
+)
 from holdfast.core.conditions.secret_values import ChangedSecrets
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import KEEPING_DOWN, Activity, activities
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import is_stopped_for_backup, keeps_failing, planned_tasks
-from holdfast.core.recovery.decision import Choice, RecoveryDecision, needs_operator
+from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.tasks.backup_end import owing_after
 from holdfast.core.tasks.cause import how_failed, instance_cause, may_have_ended_agent
 from holdfast.core.view import STALLED_SECONDS, View
@@ -219,7 +220,7 @@ class _Instance:
             paused = (task.launched for task in (pod.tasks if pod else ()) if task.paused)
             since = min(since, *paused, view.at)
         elif decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
-            text = f"{name}: {decision.reason}{self._fails_over()}"
+            text = f"{name}: {decision.reason}{pending_failover(view, name)}"
             command = "holdfast maintenance show"
         elif pod is not None and any(t.uncertain or (is_lost and t.live) for t in pod.tasks):
             return None  # nobody has confirmed a stop
@@ -250,43 +251,13 @@ class _Instance:
         if decision is None or decision.cause is FailureCause.DOWN:
             return None
         if decision.keeps_data:
-            return self._may_fail_over(decision)
+            return self._made(Code.AGENT_UNREACHABLE, *failover_advice(view, decision))
         waits = needs_operator(decision, view.service.pod(type_of(name)))
         text = f"{name}: {decision.reason}"
         cause = instance_cause(self._pod) if self._pod else None
         if cause is not None and may_have_ended_agent(cause.failed, decision.since):
             text = f"{name}: {cause.failed.text}. A full disk ends a Mesos agent: {decision.reason}"
         return self._made(Code.AGENT_UNREACHABLE, text, RECOVER, CRITICAL if waits else ERROR)
-
-    def _may_fail_over(self, decision: RecoveryDecision) -> Condition:
-        """Return the condition of a lost instance whose volumes any other agent can attach."""
-        text, severity = f"{self._name}: {decision.reason}", CRITICAL
-        if decision.choice is Choice.FAILOVER:  # the rest of its reason is the time, too
-            text, severity = text.partition("; ")[0] + self._fails_over(), ERROR
-        command = self._failover_command()
-        if why_unusable(self._view.replicas, self._pod):
-            command = "holdfast volumes list"
-        return self._made(Code.AGENT_UNREACHABLE, text, command, severity)
-
-    def _failover_command(self) -> str:
-        """A paused recovery refuses the failover of an instance that may still run."""
-        paused = paused_recovery(self._view.orders.get(RECOVERY), self._name)
-        if paused and self._pod and not all(task.dead for task in self._pod.tasks):
-            return shlex.join(("holdfast", "plan", "resume", *paused))
-        return f"holdfast pod failover {self._name}"
-
-    def _fails_over(self) -> str:
-        """Return the sentence on the automatic failover that is pending; "" without one."""
-        decision = self._decision
-        if decision is None or decision.choice is not Choice.FAILOVER:
-            return ""
-        if why := why_unusable(self._view.replicas, self._pod):
-            return f". Its failover has to wait: {why}"
-        left = (decision.deadline or 0.0) - self._view.at
-        if left <= 0:
-            return ". Its failover is due"
-        at = datetime.fromtimestamp(decision.deadline or 0.0, UTC)
-        return f". Unless it is back, it fails over in {duration(left)}, at {at:%T} UTC"
 
     def _restore_fails(self) -> Condition | None:
         restore = failing_restore(self._view, self._name)
@@ -362,7 +333,7 @@ class _Instance:
             why = self._waits()  # which has the failure, too, of a task that runs again
             if cause and not cause.over and not (why and _runs_again(pod, cause.task)):
                 why = f": {cause.task}: {cause.failed}"
-            text = f"{name} is down{why}{self._fails_over()}"
+            text = f"{name} is down{why}{pending_failover(view, name)}"
             return self._made(Code.INSTANCE_DOWN, text, self._explain)
         lasts = view.at - self._since()
         graces = (each.kill_grace_period for each in view.service.pod(pod.type).tasks)
@@ -385,7 +356,7 @@ class _Instance:
         if pod.deployed is not None and name not in view.starting:
             return None
         text = f"{name} cannot start: Mesos has lost its agent {host}"
-        command = self._failover_command() if pod.data_outlives_agent else self._explain
+        command = failover_command(view, name) if pod.data_outlives_agent else self._explain
         return self._made(Code.INSTANCE_DOWN, text, command)
 
     def _unstable(self) -> Condition | None:

@@ -2,12 +2,12 @@
 
 from collections.abc import Iterator
 
+from holdfast.core.conditions.storage import conversion_advice
 from holdfast.core.evidence.volumes import Short
-from holdfast.core.records.kept_kind import has_other_kind, has_storages
-from holdfast.core.records.moves import ENDED
+from holdfast.core.instances.activity import Activity, activities
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.view import View
-from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of
 
 _OF_THE_DISK = (Short.DISK, Short.DISK_SOON, Short.FULL)
@@ -16,14 +16,14 @@ _OF_THE_SIZE = (Short.SIZE, Short.SIZE_SOON)
 
 def move_advice(view: View, name: str) -> list[str]:
     """Return a sentence for each volume of the instance that a move would help. It is no alarm."""
-    pod, move = view.pods.get(name), view.moves.get(name)
+    pod = view.pods.get(name)
     if pod is None or pod.reservation is None or view.uninstalling is not None:
         return []
-    if move is not None and move.phase not in ENDED:
+    if activities(view, name, [Activity.MOVE]):
         return []
     specs = [spec for spec in view.service.pods if spec.type == pod.type and pod.index < spec.count]
-    if specs and has_other_kind(specs[0], pod, view.replicas):
-        return [_conversion(view, pod, specs[0])]
+    if specs and (conversion := conversion_advice(view, pod, specs[0])):
+        return [conversion]
     asked = {volume.path: volume for spec in specs for volume in spec.volumes}
     host, command = pod.reservation.hostname, f"`holdfast pod move {name}`"
     found = []
@@ -53,16 +53,6 @@ def command_to_encrypt(view: View, pod: Pod) -> str:
         return f"holdfast pod move {pod.name} --storage {storage}"
     to = "" if view.guardrails.region(held.region) else f" --to {held.hostname}"
     return f"holdfast pod move {pod.name}{to}"
-
-
-def _conversion(view: View, pod: Pod, spec: PodSpec) -> str:
-    has, asked = sorted(set(has_storages(pod, view.replicas).values())), storages_of(spec)
-    state = "local and do not fail over" if has == [LOCAL] else f"in storage {', '.join(has)}"
-    wanted = "local ones" if asked == [LOCAL] else f"storage {', '.join(asked)}"
-    return (
-        f"Its volumes are {state}, but svc.yml asks for {wanted}. To get that with its data, type"
-        f" `holdfast pod move {pod.name} --storage {asked[0]}`."
-    )
 
 
 def _differences(volume: Volume, asked: VolumeSpec) -> Iterator[str]:

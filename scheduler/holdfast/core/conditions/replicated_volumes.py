@@ -1,27 +1,30 @@
-"""Conditions of replicated volumes in their storage: images, claims, changes and near copies."""
+"""What only replicated volumes add to conditions: images, claims, near copies and failovers."""
 
 import shlex
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
 from holdfast.agent.ceph.rules.claim import RESTORES
 from holdfast.agent.ceph.rules.faults import Fault
-from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
 from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.progress import replicated as work
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.sizes import order_of
+from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
 from holdfast.core.replicated.foreign import choice, latest_first
 from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
-from holdfast.core.replicated.supply import way_back, why_missing
+from holdfast.core.replicated.supply import way_back, why_missing, why_unusable
 from holdfast.core.view import View
 from holdfast.service.model import NearReplica
 from holdfast.service.schedule import next_time
@@ -288,3 +291,35 @@ def _held_back(view: View) -> Iterator[Condition]:
         yield affecting(
             view, Code.VOLUME_FOREIGN, subject, _answers_since(view, storage), text, LIST
         )
+
+
+def failover_advice(view: View, decision: RecoveryDecision) -> tuple[str, str, Severity]:
+    """Return text, command and severity for a lost instance whose volumes any agent can attach."""
+    name = decision.pod
+    text, severity = f"{name}: {decision.reason}", CRITICAL
+    if decision.choice is Choice.FAILOVER:  # the rest of its reason is the time, too
+        text, severity = text.partition("; ")[0] + pending_failover(view, name), ERROR
+    waits = why_unusable(view.replicas, view.pods.get(name))
+    return text, LIST if waits else failover_command(view, name), severity
+
+
+def failover_command(view: View, name: str) -> str:
+    """A paused recovery refuses the failover of an instance that may still run."""
+    paused, pod = paused_recovery(view.orders.get(RECOVERY), name), view.pods.get(name)
+    if paused and pod and not all(task.dead for task in pod.tasks):
+        return shlex.join(("holdfast", "plan", "resume", *paused))
+    return f"holdfast pod failover {name}"
+
+
+def pending_failover(view: View, name: str) -> str:
+    """Return the sentence on the automatic failover that is pending; "" without one."""
+    decision = view.verdicts.get(name)
+    if decision is None or decision.choice is not Choice.FAILOVER:
+        return ""
+    if why := why_unusable(view.replicas, view.pods.get(name)):
+        return f". Its failover has to wait: {why}"
+    left = (decision.deadline or 0.0) - view.at
+    if left <= 0:
+        return ". Its failover is due"
+    at = datetime.fromtimestamp(decision.deadline or 0.0, UTC)
+    return f". Unless it is back, it fails over in {duration(left)}, at {at:%T} UTC"

@@ -9,11 +9,18 @@ from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code,
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, storages
-from holdfast.core.records.kept_kind import is_local
+from holdfast.core.records.kept_kind import has_other_kind, has_storages, is_local
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import StorageSeen, Trouble
+from holdfast.core.replicated.guardrails import of_pool
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.view import View
+from holdfast.service.instance_names import type_of
+from holdfast.service.model import PodSpec
+from holdfast.service.policy.breach import Breach, Rule
+from holdfast.service.volume_kinds import LOCAL, storages_of
 
 PASSING_SECONDS = 30.0
 """An election of monitors, or the start of an OSD, makes requests fail for a moment."""
@@ -128,3 +135,39 @@ def _without_volume(view: View, storage: str) -> str:
         if any(v.storage == storage and v.path not in has for v in spec.replicated_volumes):
             return name
     return ""
+
+
+def breaches_in_storage(view: View) -> Iterator[Breach]:
+    """Yield the classes that break the policy. Instances keep theirs when svc.yml names others."""
+    rails, known, last = view.guardrails, view.replicas, last_copies(view)
+    volumes = sorted((v for v in known.volumes.values() if not v.foreign), key=lambda v: v.id)
+    for volume in (each for each in volumes if each.created):
+        if breach := rails.storage_class(volume.storage):
+            mend = f"holdfast pod move {volume.pod} --storage STORAGE"
+            yield replace(
+                breach,
+                message=f"{volume.pod} has volume {volume.id}, but {breach.message}",
+                pod=type_of(volume.pod),
+                instances=(volume.pod,),
+                commands=(command_to_free(volume.id, last) if volume.left else mend,),
+            )
+    for storage in sorted({each.storage for each in volumes if each.left is None}):
+        yield from of_pool(rails, known, storage)
+        seen = known.storages.get(storage)
+        least = {Rule.MIN_COPIES: rails.rules.min_copies, Rule.MIN_ZONES: rails.rules.min_zones}
+        if seen is None or seen.pool is None:
+            text = f"storage {storage} has not told how it keeps its copies"
+            yield from (Breach(rule, text, unknown=True) for rule in least if least[rule])
+
+
+def conversion_advice(view: View, pod: Pod, spec: PodSpec) -> str:
+    """Return how its volumes get to the storage that svc.yml asks for; "" if they are there."""
+    if not has_other_kind(spec, pod, view.replicas):
+        return ""
+    has, asked = sorted(set(has_storages(pod, view.replicas).values())), storages_of(spec)
+    state = "local and do not fail over" if has == [LOCAL] else f"in storage {', '.join(has)}"
+    wanted = "local ones" if asked == [LOCAL] else f"storage {', '.join(asked)}"
+    return (
+        f"Its volumes are {state}, but svc.yml asks for {wanted}. To get that with its data, type"
+        f" `holdfast pod move {pod.name} --storage {asked[0]}`."
+    )

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from holdfast.core.progress.last_copy import last_copies
-from holdfast.core.progress.replicated import is_replicated
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
 from holdfast.core.view import View
@@ -58,7 +57,8 @@ def copies_on(view: View, host: str) -> Iterator[tuple[str, str]]:
         if move.phase in BEFORE_SWITCH and host == move.source_host:
             yield name, f"{name} is moving away from {host}"
         elif move.phase in BEFORE_SWITCH and host == (move.target_host or move.to):
-            how = "moving" if is_replicated(view, name) else "being copied"
+            pod = view.pods.get(name)
+            how = "moving" if pod and pod.data_outlives_agent else "being copied"
             yield name, f"{name} is {how} to {host}"
         elif _has_task_on(move, host):
             yield name, f"a task that copied {name} is still being stopped on {host}"

@@ -19,11 +19,6 @@ FRESH_SECONDS = 60.0
 """A storage is asked every 20 seconds. An answer that is older than this proves nothing."""
 
 
-def is_replicated(view: View, name: str) -> bool:
-    """Return whether the instance has replicated volumes, so that its data is on no agent."""
-    return name in view.pods and bool(view.pods[name].replicated)
-
-
 def replicated_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
     """Return the replicated volumes that the instance uses."""
     known = view.replicas.volumes

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.agent.ceph.rules.claim import image_name
 from holdfast.agent.ceph.rules.faults import Fault
-from holdfast.api.routes.replicated_volumes import replicated_volumes
+from holdfast.api.routes.volume_list import replicated_volumes
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions

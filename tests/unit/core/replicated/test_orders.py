@@ -9,8 +9,8 @@ from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.claim import FORGOTTEN, image_name
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.fence import change_claim
-from holdfast.api.routes.replicated_volumes import replicated_volumes
 from holdfast.api.routes.storage_bodies import nearest_copy
+from holdfast.api.routes.volume_list import replicated_volumes
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
