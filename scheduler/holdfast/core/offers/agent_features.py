@@ -38,6 +38,16 @@ class Need:
     met: Callable[[AgentFeatures], bool]
 
 
+@dataclass(frozen=True, slots=True)
+class AgentRefusal(Refusal):
+    """In its `sentence`, `{host}` stands for the name of the agent."""
+
+    sentence: str
+
+    def about(self, host: str) -> str:
+        return self.sentence.replace("{host}", host, 1)
+
+
 _FORMER_NAMES = {
     "process": ("posix/cpu", "posix/mem"),
     "cgroups": ("cgroups/cpu", "cgroups/mem"),
@@ -141,14 +151,13 @@ def _needs(pod: PodSpec) -> Iterator[Need]:
 def cannot(wanted: tuple[Need, ...], agent: AgentFeatures) -> Refusal | None:
     """Return what of it the agent cannot do; None when it can do all."""
     lacking = [f"{need.what} ({need.advice})" for need in wanted if not need.met(agent)]
-    return Refusal(RULE, f"cannot: {'; '.join(lacking)}") if lacking else None
+    detail = f"cannot: {'; '.join(lacking)}"
+    return AgentRefusal(RULE, detail, "agent {host} " + detail) if lacking else None
 
 
-def about_agent(host: str, refusal: Refusal) -> str:
-    """Return a refusal of this rule as a sentence that names the agent."""
-    if refusal.detail.startswith("cannot"):
-        return f"agent {host} {refusal.detail}"
-    return refusal.detail.replace("the agent", f"agent {host}", 1)
+def _unknown(before: str, after: str) -> Refusal:
+    """Return the refusal of an agent that has not answered, from the words around its name."""
+    return AgentRefusal(RULE, f"{before} the agent {after}", f"{before} agent {{host}} {after}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,7 +198,7 @@ class Inspections:
                 return _ASKING if patient else self._ask(pool, now)
             if now - known.at > AGAIN_SECONDS:
                 self._ask(pool, now)
-            return Refusal(RULE, f"it is not known what the agent supports: {known.reason}")
+            return _unknown("it is not known what", f"supports: {known.reason}")
         lacking = cannot(wanted, known.features)
         if lacking and now - known.at > AGAIN_SECONDS:
             self._ask(pool, now)
@@ -218,4 +227,4 @@ class Inspections:
         return _ASKING
 
 
-_ASKING = Refusal(RULE, "the scheduler is asking the agent what it supports")
+_ASKING = _unknown("the scheduler is asking", "what it supports")

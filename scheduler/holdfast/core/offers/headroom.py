@@ -9,8 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from holdfast.core.instances.requirement import Reason
-from holdfast.core.offers.agent_features import RULE as AGENT
-from holdfast.core.offers.agent_features import Inspections, about_agent, needs
+from holdfast.core.offers.agent_features import AgentRefusal, Inspections, needs
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare, role_for
@@ -81,8 +80,8 @@ class Headroom:
         if heard is not None and heard.lacks is None and now - heard.at <= VALID_SECONDS:
             return None
         self.waiting[pod.name] = spec
-        if heard and heard.lacks and heard.lacks.rule == AGENT:
-            return Reason(f"it keeps running unchanged: {about_agent(host, heard.lacks)}")
+        if heard and isinstance(heard.lacks, AgentRefusal):
+            return Reason(f"it keeps running unchanged: {heard.lacks.about(host)}")
         text = f"it keeps running unchanged until agent {host} offers the room to grow"
         if heard and heard.lacks:
             lacks = f"agent {host} lacks room ({heard.lacks})"
