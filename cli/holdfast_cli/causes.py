@@ -36,9 +36,6 @@ def show(instance: dict[str, Any]) -> None:
 def in_one_line(instance: dict[str, Any]) -> str:
     """Return why an instance does not run as it should, or did not within the last day."""
     reason, cause = instance["reason"], instance.get("cause")
-    if not cause or clock.now() - cause["at"] > RECENT_SECONDS:
+    if reason or not cause or clock.now() - cause["at"] > RECENT_SECONDS:
         return reason or ""
-    if reason:  # A full disk ends a Mesos agent, and then the reason names only the agent.
-        is_hidden = cause["kind"] == "disk_full" and cause["text"] not in reason
-        return f"{reason}; {told(cause)}" if is_hidden else str(reason)
     return f"runs again; {told(cause)}" if cause["over"] else told(cause)

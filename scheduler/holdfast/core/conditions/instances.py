@@ -35,7 +35,11 @@ from holdfast.core.records.step_status import is_stopped_for_backup, keeps_faili
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.backup_end import owing_after
-from holdfast.core.tasks.cause import how_failed, instance_cause, may_have_ended_agent
+from holdfast.core.tasks.cause import (
+    how_failed,
+    instance_cause,
+    why_agent_ended,
+)
 from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
@@ -253,10 +257,7 @@ class _Instance:
         if decision.keeps_data:
             return self._made(Code.AGENT_UNREACHABLE, *failover_advice(view, decision))
         waits = needs_operator(decision, view.service.pod(type_of(name)))
-        text = f"{name}: {decision.reason}"
-        cause = instance_cause(self._pod) if self._pod else None
-        if cause is not None and may_have_ended_agent(cause.failed, decision.since):
-            text = f"{name}: {cause.failed.text}. A full disk ends a Mesos agent: {decision.reason}"
+        text = f"{name}: {why_agent_ended(self._pod, decision.since)}{decision.reason}"
         return self._made(Code.AGENT_UNREACHABLE, text, RECOVER, CRITICAL if waits else ERROR)
 
     def _restore_fails(self) -> Condition | None:

@@ -68,7 +68,7 @@ from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.writers import possible_writers, what_to_do
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
-from holdfast.core.tasks.cause import how_failed
+from holdfast.core.tasks.cause import how_failed, why_agent_ended
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec, Strategy
@@ -450,6 +450,8 @@ class PlanCoordinator:
             waits_for += AS_ORDERED
         failed = [task for task in pod.tasks if task.dead and task.failures] if pod else []
         why = f"{how_failed(failed[0])}; " if failed else ""
+        if not why and pod and (lost := [task.since for task in pod.tasks if task.uncertain]):
+            why = why_agent_ended(pod, min(lost))
         return WorkResult(Reason(f"{why}it waits until {waits_for}"), job.wanted(name, move))
 
     def _held_up(self, job: Job, name: str, move: Start) -> str:

@@ -157,6 +157,14 @@ def may_have_ended_agent(failed: LastFailure, lost: float) -> bool:
     return failed.kind is FailureKind.DISK_FULL and lost - failed.at < NOTICED_SECONDS
 
 
+def why_agent_ended(pod: Pod | None, lost: float) -> str:
+    """Return the words that go before those on its `lost` agent, if a full disk may be why."""
+    known = instance_cause(pod) if pod is not None else None
+    if known is None or not may_have_ended_agent(known.failed, lost):
+        return ""
+    return f"{known.failed.text}. A full disk ends a Mesos agent: "
+
+
 def failure_after(task: Task, status: TaskStatus, message: str, now: float) -> LastFailure:
     """Return the failure that the status tells, which has that `message` for people, counted with
     those that the task had before."""

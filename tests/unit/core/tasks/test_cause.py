@@ -270,3 +270,21 @@ def test_out_of_memory_is_known_by_its_reason(message, limited, limit):
     status = parse_task_status({**sent, "reason": "REASON_CONTAINER_LIMITATION_MEMORY"})
     assert kind_of(status) is FailureKind.OUT_OF_MEMORY
     assert cause(status, SPEC) == f"memory limit {limit}exceeded: raise `memory` in svc.yml"
+
+
+@pytest.mark.parametrize(
+    ("runs_again", "seconds", "times"), [(False, 0.0, 1), (True, 75.0, 1), (True, 400.0, 0)]
+)
+def test_the_reason_names_a_full_disk_once_if_that_may_have_ended_the_agent(
+    runs_again, seconds, times
+):
+    world, full = World(service()).settle(), "No space left on device"
+    task, agent = world.pod("db-0").tasks[0], world.agent_of("db-0-node")
+    del agent.tasks[task.id]
+    world.step(StatusReceived(heard(task.id, TaskState.FAILED, full)))
+    if runs_again:
+        world.settle().step(after=seconds)
+    world.lose(int(world.pod("db-0").reservation.agent_id.removeprefix("agent-")))
+    reason = world.settle().core.view(world.now).explanations["db-0"].reason
+    assert "it waits until" in reason
+    assert reason.count(full) == times
