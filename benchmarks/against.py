@@ -24,12 +24,10 @@ def checkout_of(commit: str) -> Checkout:
         raise Failed(f"{commit} could not be installed; nothing was measured")
     programs = Path(done.stdout.strip())
     found = Checkout(programs.parents[1] / "source", programs / "python")
-    # Else its first start would pay for compiling.
-    folders = [
-        programs.parent / "lib",
-        *(found.source / each for each in ("scheduler", "cli", "executor")),
-    ]
-    subprocess.run([found.python, "-m", "compileall", "-q", *folders], check=True)
+    for side in (found, PRESENT):  # or its first start would pay for compiling
+        folders = [side.source / each for each in ("scheduler", "cli", "executor")]
+        folders += [programs.parent / "lib"] if side is found else []
+        subprocess.run([side.python, "-m", "compileall", "-q", *folders], check=True)
     return found
 
 

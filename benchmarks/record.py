@@ -64,7 +64,7 @@ def files(root: Path, results: Mapping[str, Result]) -> dict[str, str]:
 
 
 def _table(results: Mapping[str, Result]) -> str:
-    lines = [(*HEADINGS, "benchmark", "release"), ("---",) * 5]
+    lines: list[tuple[str, ...]] = [(*HEADINGS, "benchmark", "release"), ("---",) * 5]
     machines: dict[str, list[str]] = {}
     for name, result in results.items():
         rows = (row for row in result.report.rows if row.headline or row.missed)
