@@ -29,6 +29,12 @@ KEPT = Path(importlib.util.cache_from_source(__file__)).with_suffix(".executor")
 _HOLDFAST, _EXECUTOR = Path(__file__).parent, Path(holdfast_executor.__file__).parent
 _TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 _FAST_IMPORTS = b"from holdfast_executor.contract import archive_import\narchive_import.install()\n"
+_PREFER_RUNTIME = b"""import sys
+archive = __spec__.loader.archive
+__path__.insert(0, "%s/python-%d.%d.%d/%s" % (archive, *sys.version_info[:3], __name__))
+"""
+"""Makes the Python of the runtimes use its own byte code, which is in a folder with its name.
+That halves the CPU time of its start, from 400 ms to 200 ms."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,9 +68,15 @@ def pack(
     return Program(stream.getvalue())
 
 
-def executor(kept: Path = KEPT) -> Program:
-    """Return the executor. A `kept` file that is damaged or outdated is replaced."""
+def executor(kept: Path = KEPT, runtime: tuple[str, Path] | None = None) -> Program:
+    """Return the executor. A `kept` file that is damaged or outdated is replaced.
+
+    `runtime` is the name and the path of a second Python that gets byte code. If that Python does
+    not run here, this raises OSError or CalledProcessError.
+    """
     sources = executor_sources()
+    if runtime:
+        kept = kept.with_suffix(f".{runtime[0]}{kept.suffix}")
     inputs = sys.version.encode() + Path(__file__).read_bytes() + pack(sources).content
 
     def checksum(content: bytes) -> bytes:
@@ -74,7 +86,11 @@ def executor(kept: Path = KEPT) -> Program:
         found, _, content = kept.read_bytes().partition(b"\n")
         if found == checksum(content):
             return Program(content)
-    program = pack(sources | _byte_code(sources), compression=zipfile.ZIP_DEFLATED)
+    files = sources | _byte_code(sources, Path(sys.executable))
+    if runtime:
+        folder, python = runtime
+        files |= {f"{folder}/{name}": code for name, code in _byte_code(sources, python).items()}
+    program = pack(files, compression=zipfile.ZIP_DEFLATED)
     if not sys.dont_write_bytecode:
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
         # The installation may belong to another user.
@@ -111,7 +127,7 @@ def executor_sources() -> dict[str, bytes]:
     """Return the files of the executor, by their paths in its archive."""
     files = _read(_EXECUTOR, "**/*.py")
     files["__main__.py"] = files.pop("holdfast_executor/__main__.py")
-    files["holdfast_executor/__init__.py"] += _FAST_IMPORTS
+    files["holdfast_executor/__init__.py"] += _PREFER_RUNTIME + _FAST_IMPORTS
     return files
 
 
@@ -129,10 +145,10 @@ def _agent_sources(name: str) -> dict[str, bytes]:
 
 def _read(package: Path, *patterns: str) -> dict[str, bytes]:
     files = (file for pattern in patterns for file in package.glob(pattern))
-    return {str(file.relative_to(package.parent)): file.read_bytes() for file in files}
+    return {file.relative_to(package.parent).as_posix(): file.read_bytes() for file in files}
 
 
-def _byte_code(sources: Mapping[str, bytes]) -> dict[str, bytes]:
+def _byte_code(sources: Mapping[str, bytes], python: Path) -> dict[str, bytes]:
     """Return a .pyc file for each source. An agent with another version of Python ignores them.
 
     A new process compiles them, because the bytes depend on what a process has done before.
@@ -141,7 +157,7 @@ def _byte_code(sources: Mapping[str, bytes]) -> dict[str, bytes]:
         for name, source in sources.items():
             Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
             Path(folder, name).write_bytes(source)
-        command = (sys.executable, "-IS", "-m", "compileall", "-q", "-b")
+        command = (str(python.absolute()), "-ISB", "-m", "compileall", "-q", "-b")
         options = ("--invalidation-mode", "unchecked-hash")
-        subprocess.run([*command, *options, *sorted(sources)], cwd=folder, check=True)
+        subprocess.run([*command, *options, *sorted(os.listdir(folder))], cwd=folder, check=True)
         return {f"{name}c": Path(folder, f"{name}c").read_bytes() for name in sources}

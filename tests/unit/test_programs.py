@@ -1,6 +1,7 @@
 """The archives for agents are reproducible and complete, and the cached executor is never stale."""
 
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -12,6 +13,7 @@ import pytest
 import holdfast_executor
 from holdfast import programs
 from holdfast.agent.ceph.dvdcli import is_ours
+from holdfast.runtimes.folder import RuntimeFolder
 from tests.executor_archive import working_pythons
 
 NEED_CEPH = ("backup_calls", "backup_copy", "connection", "images", "pool", "reach", "watcher")
@@ -77,3 +79,19 @@ def test_the_oldest_python_imports_every_module_from_the_archive_alone(program, 
 def test_this_release_and_earlier_ones_recognize_the_driver(tmp_path):
     assert is_ours(programs.storage().write(tmp_path / "dvdcli"))
     assert b"holdfast/storage/ceph/dvdcli.py" in programs.storage().content[: 1 << 20]
+
+
+def test_a_python_of_the_runtimes_that_does_not_run_here_gets_no_byte_code(tmp_path):
+    runtimes = RuntimeFolder(tmp_path, {"python-3.99.0": "0" * 64})
+    assert runtimes.executor() == programs.executor()
+
+
+@pytest.mark.slow
+def test_the_python_of_the_runtimes_uses_its_own_byte_code(tmp_path):
+    name = f"python-{platform.python_version()}"
+    file = programs.executor(tmp_path / "kept", (name, Path(sys.executable))).write(
+        tmp_path / "pyz"
+    )
+    done = subprocess.run([sys.executable, "-ISv", file], env={}, capture_output=True, text=True)
+    assert "MESOS_AGENT_ENDPOINT is not set" in done.stderr
+    assert f"{name}/holdfast_executor/volumes/" in done.stderr

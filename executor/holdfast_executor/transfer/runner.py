@@ -48,7 +48,7 @@ class TransferRunner(ProcessRunner):
         plan = self._plan
         try:
             self._input = os.pipe()
-            code = os.open(os.path.dirname(holdfast_executor.__path__[0]), os.O_RDONLY)
+            code = os.open(os.path.dirname(holdfast_executor.__path__[-1]), os.O_RDONLY)
         except OSError as error:
             raise SpawnError(f"open the executor's code: {error}") from None
         try:

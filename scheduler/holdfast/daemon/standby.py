@@ -87,7 +87,7 @@ class Prepared:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
         """
-        executor = programs.executor()
+        executor = runtimes.executor()
         self.executor_sha256 = executor.sha256
         # Agents cache the archive by name, so the name contains a hash.
         self.executor = f"holdfast-executor-{self.executor_sha256}.pyz"

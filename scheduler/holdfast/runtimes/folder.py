@@ -3,15 +3,22 @@
 import hashlib
 import os
 import re
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
+from subprocess import CalledProcessError
 
+import structlog
+
+from holdfast import programs
 from holdfast.inputs.limits import SETTINGS
 from holdfast.inputs.problems import InputError
 from holdfast.inputs.text import read_text
 from holdfast.service.runtimes import RUNTIME
 from holdfast_executor.contract.start_command import ServedRuntimes
+
+log = structlog.get_logger("holdfast")
 
 SUMS = "SHA256SUMS"
 START_SCRIPT = Path(__file__).with_name("start.sh")
@@ -40,6 +47,16 @@ class RuntimeFolder:
             return {}
         archives = {served.archive(name): self.path / f"{name}.tar.gz" for name in self.digests}
         return {served.script: START_SCRIPT.read_bytes(), **archives}
+
+    def executor(self) -> programs.Program:
+        """Return the executor, with byte code also for the Python of these runtimes."""
+        name = ServedRuntimes("", "", self.digests).newest("python")
+        if name and not name.startswith(f"python-3.{sys.version_info.minor}."):
+            try:
+                return programs.executor(runtime=(name, self.path / "python/bin/python3"))
+            except (OSError, CalledProcessError) as error:
+                log.warning(f"executors on {name} start without byte code", reason=str(error))
+        return programs.executor()
 
     @property
     def restic(self) -> Path | None:
