@@ -533,7 +533,9 @@ class Core:
             needs.add("a second look at what is left behind")
         moving = filter(None, map(ledger.pods.get, ledger.moves))
         urgent = dict.fromkeys(needs, False) | dict.fromkeys(parts.countdown.needs, True)
-        urgent |= dict.fromkeys(parts.move_offers.needs(now), any(pod.replicated for pod in moving))
+        urgent |= dict.fromkeys(
+            parts.move_offers.needs(now), any(pod.data_outlives_agent for pod in moving)
+        )
         is_left = bool(ledger.retired or ledger.intents)
         parts.demand.update(urgent, is_left, now, expects_more=bool(parts.gate.down.names))
         parts.quotas.ask(waits or bool(parts.headroom.waiting), now)

@@ -240,5 +240,6 @@ def test_a_half_restored_volume_is_no_copy_and_no_former_data():
     view, (half,) = world.core.view(world.now), world.volume_ids()["db-0"]
     assert loss_of(view.service, view.pods, (), view.away, "db-0") is None
     left = Retired("left", world.pod("db-0"), BY_ORDER, world.now)
-    assert f"volumes destroy {half}" in what_is_kept(left)
-    assert "volumes restore" not in what_is_kept(left)
+    kept = what_is_kept(world.core.ledger, left.former, left.reason)
+    assert f"volumes destroy {half}" in kept
+    assert "volumes restore" not in kept

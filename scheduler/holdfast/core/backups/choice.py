@@ -147,10 +147,9 @@ def first_sources(
     judged = *chosen.values(), *last_class(found)
     require_class(rails, made_by or service.name, judged, classes or {})
     choice = _checked(pod, spec, first, chosen, found, time, None, notes, now)
-    sizes = {volume.path: float(volume.size_mb) for volume in pod.volumes}
-    sizes |= {volume.path: float(volume.size_mb) for volume in pod.replicated_volumes}
+    sizes = {volume.path: float(volume.size_mb) for volume in pod.all_volumes}
     known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
-    remedy, enforced = "Raise `size` in svc.yml", bool(pod.replicated_volumes)
+    remedy, enforced = "Raise `size` in svc.yml", pod.data_outlives_agent
     small = [too_small(each, sizes, remedy, enforced) for each in chosen.values() if known_sizes]
     unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
     more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]

@@ -4,11 +4,11 @@ it. Reading from a repository brings data in, so only the class of that data is 
 from collections.abc import Iterable, Mapping
 
 from holdfast.core.errors import CannotRestore
-from holdfast.core.placement.guardrails import forbidden_plain, forbidden_reservation
+from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.placement.guardrails import forbidden_plain
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.ledger import TARGET_PATH, Ledger, config_path
 from holdfast.core.records.load import Stored
-from holdfast.core.replicated.encryption import in_use
 from holdfast.service.hosted import split_path
 from holdfast.service.policy.breach import Breach
 from holdfast.service.policy.guardrails import Guardrails, classes_of
@@ -30,9 +30,9 @@ def forbidden_restore(ledger: Ledger, name: str) -> Breach | None:
     """Return why no backup is restored where the instance is, not even for a test."""
     pod, rails = ledger.pods.get(name), ledger.guardrails
     held = pod.reservation if pod is not None else None
-    if breach := forbidden_plain(rails, in_use(ledger.replicas, pod)):
+    if breach := forbidden_plain(rails, volumes_of(ledger, pod)):
         return breach
-    return forbidden_reservation(rails, held) if held is not None else rails.unknown
+    return rails.region(held.region) if held is not None else rails.unknown
 
 
 def forbidden_own(rails: Guardrails, backup_id: str, carried: Iterable[str]) -> Breach | None:

@@ -1,15 +1,14 @@
 """Says what has gone wrong in the last tries of backups, and what else an operator should know."""
 
 from collections.abc import Iterator
-from typing import NamedTuple
 
 from holdfast.core.backups import limits
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.volumes import departures
 from holdfast.core.plans.backup_runs import result_words
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
-from holdfast.core.records.causes import OF_MOVES, STARTS_EMPTY, CauseCode
-from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.causes import STARTS_EMPTY
 from holdfast.core.records.runs import InstanceResults, Result
 from holdfast.service.instance_names import type_and_index
 
@@ -116,7 +115,7 @@ def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
     """
     ledger = book.ledger
     record = ledger.backups.get(book.task)
-    last = {left.pod: left for left in sorted(_left(ledger, now), key=lambda left: left.at)}
+    last = {left.pod: left for left in sorted(departures(ledger, now), key=lambda left: left.at)}
     for name, left in last.items():
         wanted = record is not None and name in record.made and ledger.rank(name) is not None
         if left.code in STARTS_EMPTY and left.volume and wanted:
@@ -127,24 +126,3 @@ def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
                 f" volume {left.volume}"
             )
             yield Finding(FindingKind.NOT_RESTORED, BackupOf(book.plan, name), left.at, text)
-
-
-class _Left(NamedTuple):
-    """An instance has left its data. `volume` is one that keeps it; "" if it had none."""
-
-    pod: str
-    at: float
-    code: CauseCode
-    volume: str
-
-
-def _left(ledger: Ledger, now: float) -> Iterator[_Left]:
-    for each in ledger.retired.values():
-        if each.reason.code not in OF_MOVES and not each.former.replicated:
-            volumes = each.reservation.volumes if each.former.source is None else ()
-            yield _Left(each.pod, each.at, each.reason.code, volumes[0].id if volumes else "")
-    for id_, volume in sorted(ledger.replicas.volumes.items()):
-        if (left := volume.left) is not None and not volume.foreign:
-            has_data = volume.used and not (left.partial or volume.destroy)
-            at = left.at or now  # it gets its time only later in the step
-            yield _Left(volume.pod, at, left.reason.code, id_ if has_data else "")

@@ -3,9 +3,9 @@
 The record of a retired volume tells it only until that volume is destroyed.
 """
 
-from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.core.instances.volumes import departures
 from holdfast.core.records.causes import OF_MOVES, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
@@ -18,7 +18,8 @@ def note_renewed(ledger: Ledger, now: float) -> None:
     """Store it with each backup of their pod."""
     if not ledger.guardrails.rules.max_backup_age:
         return
-    left = [(name, at) for name, at in _left(ledger) if at <= now + TOLERANCE_SECONDS]
+    lost = (each for each in departures(ledger) if each.used and each.code not in _KEEP_DATA)
+    left = [(each.pod, each.at) for each in lost if each.at <= now + TOLERANCE_SECONDS]
     for plan, (pod, _) in ledger.service.backups.items() if left else ():
         if (record := ledger.backups.get(plan)) is None:
             continue
@@ -28,14 +29,3 @@ def note_renewed(ledger: Ledger, now: float) -> None:
                 renewed[name] = max(at, renewed.get(name, 0.0))
         if renewed != record.renewed:
             ledger.put_backup(replace(record, renewed=renewed))
-
-
-def _left(ledger: Ledger) -> Iterator[tuple[str, float]]:
-    for each in ledger.retired.values():
-        # A move that is given up retires its target, on which the instance has never run.
-        if each.reservation.volumes and each.former.tasks and each.reason.code not in _KEEP_DATA:
-            yield each.pod, each.at
-    for volume in ledger.replicas.volumes.values():
-        left = volume.left
-        if left and volume.used and not volume.foreign and left.reason.code not in _KEEP_DATA:
-            yield volume.pod, left.at

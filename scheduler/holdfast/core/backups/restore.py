@@ -95,7 +95,7 @@ def _fill_from_first(
 ) -> None:
     """Have the instance begin with empty volumes, also if it was to get a backup of its own."""
     home = home_of(pod)
-    if pod.reservation is not None or pod.replicated:
+    if pod.reservation is not None or pod.volume_ids:
         replace_pod(ledger, pod.name, new_id, now, reason)
         pod = ledger.pods[pod.name]
     if pod.replaced is None:

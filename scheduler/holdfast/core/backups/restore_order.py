@@ -15,7 +15,8 @@ from holdfast.core.backups.restore import keeps_volumes
 from holdfast.core.backups.room import must_fit_disk, new_places
 from holdfast.core.errors import CannotRestore, Conflict, NotFound
 from holdfast.core.instances.availability import is_down
-from holdfast.core.instances.replace import known_pod, replicated_sizes
+from holdfast.core.instances.new_volumes import next_sizes
+from holdfast.core.instances.replace import known_pod
 from holdfast.core.orders import AskRestoreTimes, RestorePod
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
@@ -203,14 +204,14 @@ class RestoreOrders:
 
     def _fit_replicated(self, restore: Restore) -> list[str]:
         """Each has the place that it leaves, and the storage needs room for the data."""
-        ledger, backups = self._ledger, restore.choice.backups
+        ledger, backups, spec = self._ledger, restore.choice.backups, restore.choice.pod
         notes = [
-            too_small(backup, replicated_sizes(ledger, name), _grow(name), enforced=True)
+            too_small(backup, next_sizes(ledger, name, spec), _grow(name), enforced=True)
             for name, backup in backups.items()
         ]
         lengths = [each.manifest.length for each in backups.values() if each.manifest]
         copies = len(restore.names) if restore.choice.for_all else 1
-        if why := why_no_room(ledger, restore.choice.pod, copies * sum(lengths) / MB):
+        if why := why_no_room(ledger, spec, copies * sum(lengths) / MB):
             raise CannotRestore(why)
         return list(filter(None, notes))
 

@@ -5,12 +5,12 @@ from dataclasses import dataclass
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.backups.give_up import can_give_up, give_up_command
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.homes import former_data, former_replicated
+from holdfast.core.instances.homes import former_data
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.groups import why_too_few
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.replicated.supply import why_missing
+from holdfast.core.replicated.returning import before_restore
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState
@@ -119,8 +119,8 @@ def _ways(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
 
 def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     """Return a volume with which the instance, and all that left with it, can return; or ""."""
-    if spec.replicated_volumes:
-        return _former_replicated(view, pod, spec)
+    if spec.data_outlives_agent:
+        return before_restore(view, pod, spec)
     left = former_data(view.retired.values(), view.intents, pod.name)
     if left is None:
         return ""
@@ -131,16 +131,3 @@ def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     return (
         left.reservation.volumes[0].id if whole and not why_too_few(spec, names, pod.name) else ""
     )
-
-
-def _former_replicated(view: View, pod: Pod, spec: PodSpec) -> str:
-    known = view.replicas
-    volume = former_replicated(known.volumes.values(), pod.name)
-    if volume is None:
-        return ""
-    group = known.left_with(volume)
-    whole = not any(
-        each.destroy or why_missing(known, each) or (each.left and each.left.partial)
-        for each in group.values()
-    )
-    return volume.id if whole and not why_too_few(spec, group, pod.name) else ""

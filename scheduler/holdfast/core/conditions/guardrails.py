@@ -75,7 +75,7 @@ def of_policy_file(views: Collection[View], now: float) -> Iterator[Condition]:
 def running_breaches(view: View) -> list[Breach]:
     """Return the breaches of the target definition, and those of what is really there."""
     rails, service = view.guardrails, view.service
-    found = breaches(service, rails.policy, taken_disk(view.pods, view.replicas, view.sizes))
+    found = breaches(service, rails.policy, taken_disk(view))
     asked = {each.rule for each in found}
     found += (each for each in held_over_limits(rails, _launched(view)) if each.rule not in asked)
     found += of_records(service, rails.policy, view.policy.records)

@@ -38,7 +38,7 @@ def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
             " now; `holdfast pod status` shows the names of agents"
         )
     data = "The data stays there"
-    if all(ledger.pods[name].replicated for name in names):
+    if all(ledger.pods[name].data_outlives_agent for name in names):
         data = "The data is in its storage, so with --move they run elsewhere meanwhile"
     return (
         f"{hostname} is in maintenance: {', '.join(sorted(names))} will be stopped, within"

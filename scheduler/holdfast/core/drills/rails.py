@@ -39,11 +39,11 @@ def of_the_fault(view: View, spec: DrillSpec) -> str:
             "no scheduler would take over. Start a standby, or give this one --supervised if"
             " something restarts it"
         )
-    if fault is Fault.FAIL_OVER_VOLUME and not pod.replicated_volumes:
+    if fault is Fault.FAIL_OVER_VOLUME and not pod.data_outlives_agent:
         return f"{spec.pod} has no replicated volume"
-    if fault is Fault.LOSE_DISK and (pod.replicated_volumes or not pod.keeps_data):
+    if fault is Fault.LOSE_DISK and (pod.data_outlives_agent or not pod.keeps_data):
         return f"{spec.pod} has no data on the disks of its agents"
-    if fault is Fault.FILL_VOLUME and not (pod.volumes or pod.replicated_volumes):
+    if fault is Fault.FILL_VOLUME and not pod.all_volumes:
         return f"{spec.pod} has no volume"
     if fault is Fault.RESTORE_BACKUP and backup_to_restore(view, spec) is None:
         if not view.service.backups:
@@ -136,7 +136,7 @@ def only_copies(view: View, names: Sequence[str], data: bool = False) -> dict[st
     for pod_type, of_type in wanted(view.service, names).items():
         spec = view.service.pod(pod_type)
         others = serving(spec, view.pods, of_type)
-        why = only_copy(spec, others) if spec.keeps_data and not spec.replicated_volumes else None
+        why = only_copy(spec, others) if spec.keeps_data and not spec.data_outlives_agent else None
         if not data:
             why = next((each.text for each in outages(view, of_type)), why)
         found |= dict.fromkeys(of_type, why) if why else {}

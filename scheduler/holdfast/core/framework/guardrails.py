@@ -13,7 +13,7 @@ from holdfast.core.records.policy import (
     policy_to_json,
 )
 from holdfast.core.records.stored_service import StoredService
-from holdfast.core.replicated.guardrails import forbidden_clone
+from holdfast.core.replicated.guardrails import forbidden_clones
 from holdfast.core.view import View
 from holdfast.service.admission.guardrails import guardrail_problems
 from holdfast.service.admission.policy import Policy
@@ -79,9 +79,5 @@ def not_admitted(
         f"{p.path}: {p.message}" for p in guardrail_problems(spec, policy.site, policy.records)
     ]
     rails, classes = Guardrails.of(spec, policy.site), classes_in(services, policy.site)
-    for pod in spec.pods:
-        for volume in pod.replicated_volumes:
-            clone = volume.clone
-            if clone and (breach := forbidden_clone(rails, clone.service, volume.storage, classes)):
-                found.append(f"pods.{pod.type}: {breach}")
+    found += forbidden_clones(rails, spec, classes)
     return f"{spec.name} was refused: {'; '.join(found)}. Nothing was changed" if found else None

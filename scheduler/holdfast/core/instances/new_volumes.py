@@ -1,4 +1,4 @@
-"""Says in what the next volumes of an instance fall short of those that it has."""
+"""Sizes the next volumes of an instance, and says in what they fall short of its present ones."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,8 @@ from holdfast.agent.ceph.rules.state import FILES_PER_MB
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.sizes import ordered_size
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.sizes import OrderedSize, ordered_size, size_key
 from holdfast.core.records.stored_service import StoredService
 from holdfast.service.model import PodSpec
 
@@ -54,6 +55,26 @@ def shortfalls(
                 f"{subject} has inodes for only {most} files, and the present one has {files}"
                 " files. A larger `size` in svc.yml gives it more inodes"
             )
+
+
+def next_sizes(ledger: Ledger, name: str, spec: PodSpec) -> dict[str, int]:
+    """Return by path the MB of the volumes that a replacement or a restore gives the instance."""
+    has = volumes_of(ledger, ledger.pods.get(name))
+    kept = {each.path: int(each.size_mb) for each in has if _keeps_size(each, spec)}
+    return {
+        each.path: max(each.size_mb, ledger.ordered_size(name, each.path), kept.get(each.path, 0))
+        for each in spec.all_volumes
+    }
+
+
+def keep_sizes(ledger: Ledger, pod: Pod) -> None:
+    """Store the sizes that its successor inherits, because the same data comes onto its volumes."""
+    for spec in (each for each in ledger.service.pods if each.type == pod.type):
+        sizes = next_sizes(ledger, pod.name, spec)
+        for each in spec.all_volumes:
+            if sizes[each.path] > max(each.size_mb, ledger.ordered_size(pod.name, each.path)):
+                order = OrderedSize(sizes[each.path], 0.0)
+                ledger.put_sizes({size_key(pod.name, each.path): order})
 
 
 def _keeps_size(volume: AnyVolume, spec: PodSpec) -> bool:

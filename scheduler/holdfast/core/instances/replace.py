@@ -21,10 +21,8 @@ from holdfast.core.records.pods import (
     Task,
 )
 from holdfast.core.records.preparation import spared_by_restore
-from holdfast.core.records.replicated import NO_REPLICAS, Replicas
-from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.step_status import RESTART
-from holdfast.service.instance_names import type_of
 
 CREATE = "create"
 """The hook a first instance owes."""
@@ -96,8 +94,7 @@ def replace_pod(
     retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
     if pod.reservation is not None:
         ledger.put_retired(retired)
-    ledger.keep_sizes(pod)
-    keep_replicated_sizes(ledger, pod)
+    new_volumes.keep_sizes(ledger, pod)
     before = predecessor(pod)
     ledger.put_pod(
         Pod(
@@ -112,10 +109,10 @@ def replace_pod(
         ),
         leaves=reason,
     )
-    if not pod.replicated and not (pod.reservation and pod.reservation.volumes):
+    if not pod.volume_ids:
         return f"{name} is being replaced"
     text = f"{name} is being replaced and starts with an EMPTY volume. "
-    text += what_is_kept(retired, ledger.replicas)
+    text += what_is_kept(ledger, pod, reason)
     return text + before_last_move(ledger, name) + warnings
 
 
@@ -183,8 +180,7 @@ def begin_with(
     if pod.reservation is not None:
         place = (pod.reservation.ip, pod.reservation.hostname)
         ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
-        ledger.keep_sizes(pod)
-    keep_replicated_sizes(ledger, pod)
+    new_volumes.keep_sizes(ledger, pod)
     ledger.put_pod(
         Pod(
             pod.type,
@@ -198,30 +194,6 @@ def begin_with(
     return being_restored(ledger, pod.name, source) + warnings
 
 
-def replicated_sizes(ledger: Ledger, name: str) -> dict[str, int]:
-    """Return by path the MB of the replicated volumes that a restore gives the instance. None is
-    smaller than the one that it has."""
-    has = {v.path: v.size_mb for v in ledger.replicated.of_pod(name) if v.left is None}
-    return {
-        each.path: max(each.size_mb, ledger.ordered_size(name, each.path), has.get(each.path, 0))
-        for spec in ledger.service.pods
-        if spec.type == type_of(name)
-        for each in spec.replicated_volumes
-    }
-
-
-def keep_replicated_sizes(ledger: Ledger, pod: Pod) -> None:
-    """The next replicated volumes of the instance are at least as large as its present ones."""
-    specs = (spec for spec in ledger.service.pods if spec.type == pod.type)
-    asked = {each.path: each.size_mb for spec in specs for each in spec.replicated_volumes}
-    if larger := {
-        size_key(pod.name, path): OrderedSize(size, 0.0)
-        for path, size in replicated_sizes(ledger, pod.name).items()
-        if size > max(asked[path], ledger.ordered_size(pod.name, path))
-    }:
-        ledger.put_sizes(larger)
-
-
 def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
     """Say that an instance is being restored, and where its former data is."""
     to = f" to {source.time}" if source.time else ""
@@ -230,29 +202,30 @@ def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
     if volume is not None and volume.left is not None:
         return f"{text}. {_kept_in_storage(name, volume.left.together, ledger.replicas)}"
     left = former_data(ledger.retired.values(), ledger.intents, name)
-    return f"{text}. {what_is_kept(left)}" if left is not None else text
+    return f"{text}. {what_is_kept(ledger, left.former, left.reason)}" if left is not None else text
 
 
-def what_is_kept(left: Retired, known: Replicas = NO_REPLICAS) -> str:
+def what_is_kept(ledger: Ledger, former: Pod, reason: Cause) -> str:
     """Return where the data is that an instance has left, and how it gets that back; nothing
     without."""
-    if left.former.replicated and left.reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
-        return replicated_are_kept(left.former, known)
-    volumes = [volume.id for volume in left.reservation.volumes]
-    if not volumes:
+    if former.replicated and reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
+        return replicated_are_kept(former, ledger.replicas)
+    volumes = [volume.id for volume in former.local_volumes]
+    if former.reservation is None or not volumes:
         return ""
-    if has_only_a_part(left.former):
+    host = former.reservation.hostname
+    if has_only_a_part(former):
         return (
-            f"{', '.join(volumes)} on agent {left.reservation.hostname} is half restored, and only"
+            f"{', '.join(volumes)} on agent {host} is half restored, and only"
             f" takes up room. To free that, type `holdfast volumes destroy {volumes[0]}`"
         )
-    if left.reason.code is CauseCode.MOVED or is_half_restored(left.former):
+    if reason.code is CauseCode.MOVED or is_half_restored(former):
         return (
-            f"The data of {left.pod} up to then is kept on agent {left.reservation.hostname} as"
+            f"The data of {former.name} up to then is kept on agent {host} as"
             f" {', '.join(volumes)}. `holdfast volumes list` tells whether it may be the last copy"
         )
     return (
-        f"The former data of {left.pod} is kept on agent {left.reservation.hostname} as"
+        f"The former data of {former.name} is kept on agent {host} as"
         f" {', '.join(volumes)}. To return to it, type `holdfast volumes restore {volumes[0]}`"
     )
 

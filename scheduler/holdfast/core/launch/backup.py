@@ -94,8 +94,7 @@ def as_backup(
     mode = Mode.RESTORE if pod.source else Mode.BACK_UP
     if launched is not None:
         mode = mode_of(pod, launched, backup)
-    held = pod.reservation.volumes if pod.reservation else ()
-    local = (SavedVolume(each.id, each.path, each.size_mb) for each in held)
+    local = (SavedVolume(each.id, each.path, each.size_mb) for each in pod.local_volumes)
     work = Work(
         mode=mode,
         service=service,

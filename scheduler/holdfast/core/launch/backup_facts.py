@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 
 from holdfast.agent.backup.rules.manifest import SavedVolume
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.causes import CauseCode, has_code
@@ -79,9 +80,10 @@ def _replicated(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:
 
     After `--rebuild` one has no record until its storage has answered.
     """
-    known, asked = ledger.replicas.volumes, {v.path: v.size_mb for v in spec.replicated_volumes}
+    sizes = {v.path: v.size_mb for v in spec.all_volumes}
+    known = {v.id: v.size_mb for v in volumes_of(ledger, pod)}
     return [
-        SavedVolume(id_, path, float(known[id_].size_mb if id_ in known else asked.get(path, 0)))
+        SavedVolume(id_, path, float(known.get(id_, sizes.get(path, 0))))
         for path, id_ in sorted(replicated_ids(pod.executor or {}).items())
     ]
 
@@ -152,10 +154,10 @@ def _data(ledger: Ledger, spec: PodSpec, pod: Pod, of_all: bool) -> list[str]:
 
 
 def _volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
-    yield from (volume.id for volume in (pod.reservation.volumes if pod.reservation else ()))
-    known = ledger.replicas.volumes
-    paths = spec.volume_paths  # after a rollback it may own one that it does not use
-    yield from (id_ for id_ in pod.replicated if id_ not in known or known[id_].path in paths)
+    # After a rollback it may own a volume that it does not attach.
+    attachable = (volume for volume in volumes_of(ledger, pod) if volume.outlives_agent)
+    unused = {volume.id for volume in attachable if volume.path not in spec.volume_paths}
+    yield from (id_ for id_ in pod.volume_ids if id_ not in unused)
     yield from writable_volumes(ledger.service.name, spec, pod.index)
 
 

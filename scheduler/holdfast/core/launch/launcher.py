@@ -222,7 +222,7 @@ def _left_mounted(task: Task) -> bool:
 def _has_run(pod: Pod, before: Task | None) -> bool:
     """Return whether the task is launched into an instance that served before, and not to install
     it."""
-    if pod.was_installed or (pod.replicated and pod.moved):
+    if pod.was_installed or (pod.data_outlives_agent and pod.moved):
         return True
     return before is not None and (
         before.reached is not None or before.run == RESTART or before.proving is not None

@@ -20,7 +20,7 @@ def unreachable_words(pod: Pod) -> str:
     """Say that the agent of the instance is unreachable."""
     assert pod.reservation is not None
     host = pod.reservation.hostname
-    if pod.replicated:
+    if pod.data_outlives_agent:
         return f"agent {host} is unreachable, and `holdfast pod failover {pod.name}` is for that"
     return f"agent {host}, which has its data, is unreachable"
 
@@ -45,7 +45,7 @@ def why_not_copied(records: Records, pod: Pod) -> str:
         return f"it has not started on {held.hostname} yet"
     if held.certain.volumes != {volume.id for volume in held.volumes}:
         return "one of its volumes is being created"
-    sends = pod.has_live_tasks and not pod.replicated
+    sends = pod.has_live_tasks and not pod.data_outlives_agent
     if sends and (lacking := release_of(pod.executor).lacks([features.TRANSFER])):
         return lacks_in_words(pod, lacking)
     return ""

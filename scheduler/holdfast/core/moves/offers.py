@@ -174,7 +174,7 @@ class MoveOffers:
 
         without = {pool.agent_id for pool in agents.by_key.values() if is_out(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
-        if spec.replicated_volumes:
+        if spec.data_outlives_agent:
             found = self._near.place(spec, role, peers, ask, without, agents=agents, now=now)
         else:
             found = agents.place(spec, role, peers, ask, without)

@@ -64,7 +64,7 @@ def move_pod(
             return Outcome.UNCHANGED, f"{name} is already there, on {there}. Nothing was changed"
         order = replace(order, storage="")
     stays = order.to == pod.reservation.hostname and not order.storage
-    if stays and pod.replicated:
+    if stays and pod.data_outlives_agent:
         return Outcome.UNCHANGED, f"{name} is already there, on {order.to}. Nothing was changed"
     if stays and not order.force and _has_its_volumes(ledger, pod):
         return Outcome.UNCHANGED, (
@@ -89,7 +89,11 @@ def move_pod(
         }
     move = _begin(ledger, pod, order, new_id, now)
     to = "another disk there" if move.to == move.source_host else move.to or "another agent"
-    data = ". Its data stays in its storage, and is attached there" if pod.replicated else WITH_DATA
+    data = (
+        ". Its data stays in its storage, and is attached there"
+        if pod.data_outlives_agent
+        else WITH_DATA
+    )
     if move.storage:
         to = move.to or to
         data = f". Its data is copied to {conversion.place_words(move.storage)}"

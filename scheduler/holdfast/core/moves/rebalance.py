@@ -239,7 +239,7 @@ class _Search:
             return found
         left = pool.free(spec.pre_reserved_role)
         share = self._owner.executor
-        extra = None if spec.replicated_volumes else borrowed(pool, found.reservation, share, True)
+        extra = None if spec.data_outlives_agent else borrowed(pool, found.reservation, share, True)
         pool.leave(self._free[pool.agent_id])
         if isinstance(extra, Refusal):
             return extra

@@ -333,9 +333,8 @@ class MoveRunner:
             return None
         left = switching.switch(self._ledger, move, self._new_id, now)
         text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
-        self._out.log(
-            ". ".join(filter(None, (text, what_is_kept(left), conversion.kept_words(left))))
-        )
+        kept = what_is_kept(self._ledger, left.former, left.reason)
+        self._out.log(". ".join(filter(None, (text, kept, conversion.kept_words(left)))))
         self._sweep(now)
         return None
 
@@ -467,7 +466,7 @@ class MoveRunner:
 
 
 def _left_otherwise(pod: Pod | None) -> str:
-    if pod is not None and pod.replicated:
+    if pod is not None and pod.data_outlives_agent:
         return "it has failed over, or was replaced or restored meanwhile"
     return "it was replaced or restored meanwhile"
 

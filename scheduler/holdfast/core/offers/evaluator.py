@@ -340,7 +340,7 @@ class OfferEvaluator:
                 return None, ""
             result.decisions.append(f"{pod.name}: {why}")
             agents.left(pod.reservation)
-        how = ATTACHING if wanted.spec.replicated_volumes else ANEW
+        how = ATTACHING if wanted.spec.data_outlives_agent else ANEW
         return self._place(owner, wanted, agents, home_region, result, now), how
 
     def _is_forbidden(
@@ -412,7 +412,7 @@ class OfferEvaluator:
         alike = not refusing and not (spec.placement and self._ledger.index.alive_of(name))
         alike = alike and not any(spreads(owner.guardrails, spec))
         role = role_for(owner.service, spec.pre_reserved_role)
-        if pod and home and home.preferred and not refusing and not spec.replicated_volumes:
+        if pod and home and home.preferred and not refusing and not spec.data_outlives_agent:
             offered = [pool for pool in agents.by_key.values() if pool.role == role]
             there = self._homes.place(pod, home, offered, ask, now)
             if isinstance(there, Refusal):
@@ -424,7 +424,7 @@ class OfferEvaluator:
                 elsewhere = agents.place(spec, role, peers, ask, spared)
                 if isinstance(elsewhere, Placement):
                     return elsewhere
-        if spec.replicated_volumes:
+        if spec.data_outlives_agent:
             found = self._near.place(spec, role, peers, ask, refusing, agents=agents, now=now)
         else:
             asks = ask_spread if preferences(spec.placement) else ask

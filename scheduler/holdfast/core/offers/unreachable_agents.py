@@ -149,7 +149,7 @@ class UnreachableAgents:
         if pod.reservation.volumes:
             what, but = "its volumes", ", without its data"
         command = replace_command(name, has_check(self._ledger.service, pod.type))
-        if pod.replicated:
+        if pod.data_outlives_agent:
             command, but = f"`holdfast pod failover {name}`", ", with its data"
         return (
             f"agent {pod.reservation.hostname}, which is back with another id ({agent_id}) but"

@@ -53,7 +53,7 @@ def forbidden_anywhere(rails: Guardrails, spec: PodSpec) -> Breach | None:
 
     Replicated volumes are judged when they are created: a failover leaves them where they are.
     """
-    if not spec.replicated_volumes:
+    if not spec.data_outlives_agent:
         return no_new_volumes(rails, spec)
     drivers = (each for each in of_stores(rails, spec) if each.rule is Rule.VOLUME_DRIVERS)
     return rails.unknown or next(drivers, None)

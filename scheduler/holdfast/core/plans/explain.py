@@ -297,7 +297,7 @@ class Waits:
             record = self._ledger.pods.get(name)
             attempt = max((t.launched for t in record.tasks), default=0.0) if record else 0.0
             need = f"{name} {','.join(tasks)} @{attempt}: {outcome.reason.text}"
-        attaches = outcome.wanted is not None and bool(outcome.wanted.spec.replicated_volumes)
+        attaches = outcome.wanted is not None and outcome.wanted.spec.data_outlives_agent
         self._demand.need(name, need, urgent=attaches)
 
     def refused(self, refusals: Mapping[str, Mapping[str, str]]) -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.copies import noting_peers
 from holdfast.core.instances.pod_plans import LEAVE
-from holdfast.core.instances.replace import replicated_are_kept, what_is_kept
+from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.actions import Stop
@@ -128,12 +128,10 @@ class TaskStopper:
             self.stop(pod, stop)
             return False
         self._gate.checks.done(pod.name)
-        kept = replicated_are_kept(pod, self._ledger.replicas) if pod.replicated else ""
         reason = noting_peers(self._ledger, pod, DECOMMISSIONED)
         if pod.reservation is not None:
-            left = Retired(self._new_id(), pod, reason, now)
-            self._ledger.put_retired(left)
-            kept = what_is_kept(left, self._ledger.replicas)
+            self._ledger.put_retired(Retired(self._new_id(), pod, reason, now))
+        kept = what_is_kept(self._ledger, pod, reason)
         self._ledger.drop_pod(pod.name, leaves=reason)
         orders = self._ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         forced = frozenset(each for each in orders.forced if each[0] != pod.name)

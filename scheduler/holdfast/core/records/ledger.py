@@ -50,7 +50,6 @@ from holdfast.core.records.sizes import (
     OrderedSize,
     as_ordered,
     ordered_size,
-    size_key,
     sizes_to_json,
 )
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
@@ -68,9 +67,8 @@ from holdfast.core.records.uninstall import (
 from holdfast.core.records.unrecorded import newest
 from holdfast.service.encode import to_json
 from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of
-from holdfast.service.model import PodSpec, ServiceSpec, VolumeKind
+from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
-from holdfast.service.volume_kinds import as_local
 
 TARGET_PATH = "target"
 PAUSED = "paused/"
@@ -261,21 +259,6 @@ class Ledger:
         for name in self.instance_names():
             if name in owners or type_of(name) in owners:
                 self.changes.look_again(name)
-
-    def keep_sizes(self, pod: Pod) -> None:
-        """Whoever takes over gets volumes at least as large: the same data comes on them."""
-        spec = next((spec for spec in self.service.pods if spec.type == pod.type), None)
-        if spec is None or pod.reservation is None:
-            return
-        asked = {v.path: v.size_mb for v in self.sized(as_local(spec, ()), pod.name).volumes}
-        self.put_sizes(
-            {
-                size_key(pod.name, volume.path): OrderedSize(int(volume.size_mb), 0.0)
-                for volume in pod.reservation.volumes
-                if volume.kind is not VolumeKind.MOUNT
-                and volume.size_mb > asked.get(volume.path, volume.size_mb)
-            }
-        )
 
     def drop_retired(self, id_: str) -> None:
         """Forget it; should any of it turn up again, it is known to be given up."""

@@ -22,7 +22,7 @@ def stranded(
         is_silent = agent_id in agents.silent and agents.last_offer >= since
         for name in ledger.index.on_agent(agent_id):
             pod, known = ledger.pods[name], failures.get(name)
-            if not pod.replicated or pod.reservation is None or ledger.rank(name) is None:
+            if not pod.data_outlives_agent or pod.reservation is None or ledger.rank(name) is None:
                 continue
             if known is not None and known.cause is not FailureCause.DOWN:
                 continue

@@ -50,7 +50,7 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
         told = f"volume {id_} of {known.pod} had no record, and was found in storage {storage}"
         if id_ in ledger.pods.get(known.pod, _NOBODY).replicated:  # as after `--rebuild`
             known = replace(known, left=None)
-        elif known.is_found and _was_removed(ledger, known.pod):
+        elif known.is_found and is_removed(ledger, known.pod):
             known = replace(known, left=Left(REMOVED, now))
     elif not is_ours and not claim.removed:
         ledger.replicated.drop(id_)
@@ -77,17 +77,17 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
 
 
 def is_removed(ledger: Ledger, name: str) -> bool:
-    """Return whether svc.yml lacks the instance, and it does not run. It would start EMPTY."""
+    """Return whether a found volume is that of a removed instance, which would start EMPTY.
+
+    Either the svc.yml of a rebuild lacked it, or the present one does and it does not run.
+    """
+    type_, index = type_and_index(name)
+    rebuilt = (each.rebuilt_counts for each in ledger.orders.values() if each.rebuilt_counts)
+    if any(index >= counts.get(type_, 0) for counts in rebuilt):
+        return True
     if ledger.rank(name) is not None or name in ledger.pods or ledger.observed.unrecorded.asks:
         return False
     return ledger.observed.unrecorded.instance(name, ledger.task_prefix) is None
-
-
-def _was_removed(ledger: Ledger, name: str) -> bool:
-    """Return whether the svc.yml of a rebuild lacked the instance, even if it is back by now."""
-    known = (each.rebuilt_counts for each in ledger.orders.values() if each.rebuilt_counts)
-    type_, index = type_and_index(name)
-    return any(index >= counts.get(type_, 0) for counts in known)
 
 
 def note_all_listed(ledger: Ledger) -> None:

@@ -11,8 +11,7 @@ from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.effects import DropKey, KeepKey
 from holdfast.core.records.encryption import Encryption, Keys
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import Replicas, ReplicatedVolume
+from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import EncryptionSpec, ReplicatedVolumeSpec
 
@@ -103,8 +102,3 @@ def drop_key(ledger: Ledger, id_: str) -> None:
     if kept is not None and kept.service == ledger.service.name:
         is_shared = not kept.secret and bool(ledger.keys.sharing(id_))
         ledger.key_orders.append(DropKey(id_, shred=is_shared))
-
-
-def in_use(known: Replicas, pod: Pod | None) -> list[ReplicatedVolume]:
-    """Return the records of the volumes that the instance has."""
-    return [known.volumes[id_] for id_ in (pod.replicated if pod else ()) if id_ in known.volumes]

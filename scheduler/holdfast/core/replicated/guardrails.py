@@ -6,7 +6,7 @@ from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.placement.guardrails import no_new_volumes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
-from holdfast.service.model import PodSpec
+from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.guardrails import Guardrails, classes_of
 
@@ -45,6 +45,17 @@ def forbidden_return(ledger: Ledger, volume: ReplicatedVolume) -> Breach | None:
     if breach is None and volume.foreign:
         return forbidden_clone(rails, ledger.service.name, volume.storage, {})
     return breach
+
+
+def forbidden_clones(
+    rails: Guardrails, spec: ServiceSpec, classes: Mapping[str, str]
+) -> Iterator[str]:
+    """Yield why volumes of a new service must not be the clones that it asks for."""
+    for pod in spec.pods:
+        for volume in pod.replicated_volumes:
+            clone = volume.clone
+            if clone and (breach := forbidden_clone(rails, clone.service, volume.storage, classes)):
+                yield f"pods.{pod.type}: {breach}"
 
 
 def forbidden_clone(

@@ -1,6 +1,12 @@
 """Tells which volumes of an instance return with one that is restored, and which stay."""
 
+from holdfast.core.instances.homes import former_replicated
+from holdfast.core.records.groups import why_too_few
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
+from holdfast.core.records.stored_service import StoredService
+from holdfast.core.replicated.supply import why_missing
+from holdfast.service.model import PodSpec
 
 
 def returning_with(
@@ -33,3 +39,17 @@ def _has_snapshot(known: Replicas, volume: ReplicatedVolume, name: str) -> bool:
     if image is None or not image.usable or name in volume.drop:
         return False
     return any(each.name == name for each in image.snapshots)
+
+
+def before_restore(view: StoredService, pod: Pod, spec: PodSpec) -> str:
+    """Return the volume from before a restore, if all that left with it can return; or ""."""
+    known = view.replicas
+    volume = former_replicated(known.volumes.values(), pod.name)
+    if volume is None:
+        return ""
+    group = known.left_with(volume)
+    whole = not any(
+        each.destroy or why_missing(known, each) or (each.left and each.left.partial)
+        for each in group.values()
+    )
+    return volume.id if whole and not why_too_few(spec, group, pod.name) else ""

@@ -1,14 +1,12 @@
 """Stores what executors prove of the encryption of volumes, and what they refuse."""
 
 from dataclasses import replace
-from typing import TypeVar
 
 from holdfast.core.effects import KeepKey
+from holdfast.core.instances.volumes import AnyVolume, put_volume, volumes_of
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Volume
-from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.tasks.volume_faults import store_volume
+from holdfast.core.records.pods import Pod
 from holdfast.mesos.status_signs import Sign, Signs
 from holdfast_executor.contract.volume_use import VolumeState
 
@@ -17,15 +15,12 @@ REFUSALS = (Sign.CANNOT_ENCRYPT, Sign.NOT_ENCRYPTED, Sign.KEY_REFUSED)
 OVERTAKEN_SECONDS = 30.0
 """A report from before the set-up of a volume may arrive so long after the proof."""
 
-AnyVolume = TypeVar("AnyVolume", Volume, ReplicatedVolume)
-
 
 def note_encryption(ledger: Ledger, pod: Pod, signs: Signs, now: float) -> None:
     """Take in the labels of a status of one of the instance's tasks."""
-    for volume in pod.reservation.volumes if pod.reservation is not None else ():
-        _note_signs(ledger, pod.name, volume, signs, now)
-    for replicated, _ in ledger.replicas.encrypted(pod.mounted):
-        _note_signs(ledger, pod.name, replicated, signs, now)
+    for volume in volumes_of(ledger, pod):
+        if not volume.outlives_agent or volume.id in pod.mounted:
+            _note_signs(ledger, pod.name, volume, signs, now)
 
 
 def _note_signs(ledger: Ledger, name: str, volume: AnyVolume, signs: Signs, now: float) -> None:
@@ -41,20 +36,19 @@ def _note_signs(ledger: Ledger, name: str, volume: AnyVolume, signs: Signs, now:
 
 def note_policy(
     ledger: Ledger, name: str, volume: AnyVolume, state: VolumeState, now: float
-) -> AnyVolume:
-    """Take in which key an executor reports on the folder. Return the record as it is then."""
+) -> None:
+    """Take in which key an executor reports on the folder."""
     its, found = volume.encryption, state.encrypted_with
-    if its is None or (isinstance(volume, Volume) and volume.vanished is not None):
-        return volume
+    if its is None or volume.vanished is not None:
+        return
+    answered = state.disk and not state.fault
     if found and _expected(ledger, volume.id, its) in ("", found):
         if its.secret and volume.id not in ledger.keys.known:  # a clone, or rebuilt records
             order = KeepKey(volume.id, ledger.service.name, its.secret, found, its.origin)
             ledger.key_orders.append(order)
-        return _store(ledger, name, volume, _proven(its, found, now))
-    answered = state.disk and not state.fault
-    if answered and now - state.probed_ago > (its.proven or now) + OVERTAKEN_SECONDS:
-        return _store(ledger, name, volume, replace(its, proven=None))
-    return volume
+        _store(ledger, name, volume, _proven(its, found, now))
+    elif answered and now - state.probed_ago > (its.proven or now) + OVERTAKEN_SECONDS:
+        _store(ledger, name, volume, replace(its, proven=None))
 
 
 def _expected(ledger: Ledger, volume_id: str, its: Encryption) -> str:
@@ -66,12 +60,6 @@ def _proven(its: Encryption, identifier: str, now: float) -> Encryption:
     return replace(its, new=False, identifier=identifier, proven=its.proven or now)
 
 
-def _store(ledger: Ledger, name: str, volume: AnyVolume, its: Encryption) -> AnyVolume:
-    if its == volume.encryption:
-        return volume
-    changed = replace(volume, encryption=its)
-    if isinstance(changed, Volume):
-        store_volume(ledger, name, changed)
-    else:
-        ledger.replicated.put(changed)
-    return changed
+def _store(ledger: Ledger, name: str, volume: AnyVolume, its: Encryption) -> None:
+    if its != volume.encryption:
+        put_volume(ledger, name, replace(volume, encryption=its))

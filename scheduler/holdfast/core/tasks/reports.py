@@ -15,8 +15,9 @@ from holdfast.core.evidence.checks import (
     warned_by,
 )
 from holdfast.core.evidence.volumes import measured_after
+from holdfast.core.instances.volumes import find_in_use
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod, Task, Volume
 from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_of
 from holdfast.core.tasks.encryption import note_encryption, note_policy
 from holdfast.core.tasks.readiness import health_check_of
@@ -31,24 +32,17 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
     """Remember the measurements of those volumes that pod instances have."""
     observed, known = ledger.observed, ledger.observed.evidence.volumes
     for id_ in {*report.volumes, *report.states}:
-        owner = ledger.index.volumes.get(id_)
         use, state = report.volumes.get(id_), report.states.get(id_)
-        if (replicated := ledger.replicated.volumes.get(id_)) and replicated.left is None:
-            if _is_of_former_executor(ledger.pods.get(replicated.pod), id_, state):
-                continue
-            if state is not None:
-                note_policy(ledger, replicated.pod, replicated, state, now)
-            size_mb = replicated.size_mb
-            known = known.set(id_, measured_after(known.get(id_), size_mb, use, state, now))
-            observed.used = observed.used if use is None else observed.used.set(id_, use)
-        if owner is None:
+        if (found := find_in_use(ledger, id_)) is None:
             continue
-        ledger.changes.reported(owner)
-        held = ledger.pods[owner].reservation
-        volume = next(each for each in (held.volumes if held else ()) if each.id == id_)
+        owner, volume = found
+        if isinstance(volume, Volume):  # only the instance's own executor can have it
+            ledger.changes.reported(owner)
+            volume = note_state(ledger, owner, volume, state, now) if state else volume
+        elif _is_of_former_executor(ledger.pods.get(owner), id_, state):
+            continue
         if state is not None:
-            volume = note_state(ledger, owner, volume, state, now)
-            volume = note_policy(ledger, owner, volume, state, now)
+            note_policy(ledger, owner, volume, state, now)
         known = known.set(id_, measured_after(known.get(id_), volume.size_mb, use, state, now))
         if use is not None and volume.vanished is None:
             observed.used = observed.used.set(id_, use)

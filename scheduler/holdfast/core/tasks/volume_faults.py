@@ -6,6 +6,7 @@ the volume, and the executor starts no task on an empty folder.
 
 from dataclasses import replace
 
+from holdfast.core.instances.volumes import put_volume
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Volume
 from holdfast_executor.contract.volume_use import DENIED, NO_SPACE, READ_ONLY, VANISHED, VolumeState
@@ -35,10 +36,7 @@ def note_missing(ledger: Ledger, name: str, path: str, now: float) -> None:
 
 def store_volume(ledger: Ledger, name: str, volume: Volume) -> Volume:
     """Store the changed record of a volume of that instance, and return it."""
-    pod = ledger.pods[name]
-    assert pod.reservation is not None
-    volumes = tuple(volume if each.id == volume.id else each for each in pod.reservation.volumes)
-    ledger.put_pod(replace(pod, reservation=replace(pod.reservation, volumes=volumes)))
+    put_volume(ledger, name, volume)
     if volume.vanished is not None and volume.id in ledger.observed.used:
         ledger.observed.used = ledger.observed.used.delete(volume.id)
     return volume

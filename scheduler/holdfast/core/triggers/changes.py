@@ -57,8 +57,7 @@ def data_mark(ledger: Ledger) -> tuple[str, ...]:
     for name, pod in ledger.pods.items():
         if activities(ledger, name, NEW_DATA):
             return ()
-        parts += pod.replicated
-        parts += (each.id for each in pod.reservation.volumes) if pod.reservation else ()
+        parts += pod.volume_ids
         if pod.has_live_tasks and not ledger.asks_as_target(pod.type)(pod.launched_with):
             parts.append(name)
     return (_digest(sorted(parts)),)

@@ -97,7 +97,7 @@ def existing(known: StoredService) -> Existing:
         free,
         (target, *_formers(used, known.deployed, configs)),
         {type_: _left(specs[type_], used[type_]) for type_ in specs},
-        taken_disk(known.pods, known.replicas, known.sizes),
+        taken_disk(known),
     )
 
 

@@ -219,9 +219,8 @@ class FromAgent:
             # After a move both volumes are of one member, which has another address on each.
             code = CauseCode.MOVED if moved and not pod.replaced else CauseCode.VOLUME_RESTORED
             why = reason or Cause(code, f"restored {ids} in its place")
-            newer = Retired(self._new_id(), pod, why, now)
-            ledger.put_retired(newer)
-            kept = what_is_kept(newer, ledger.replicas)
+            ledger.put_retired(Retired(self._new_id(), pod, why, now))
+            kept = what_is_kept(ledger, pod, why)
         elif last.id != left.id and last.reason.code in STARTS_EMPTY:
             # The empty volume that was to follow it was never made.
             text = f"{last.reason.text}; restored {ids} in its place"

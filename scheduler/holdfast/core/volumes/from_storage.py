@@ -6,7 +6,8 @@ from dataclasses import replace
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.encryption import missing_key
-from holdfast.core.instances.replace import CREATE, has_served, keep_replicated_sizes, origin_of
+from holdfast.core.instances.new_volumes import keep_sizes
+from holdfast.core.instances.replace import CREATE, has_served, origin_of
 from holdfast.core.orders import RestoreVolume
 from holdfast.core.records.causes import STARTS_EMPTY, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
@@ -190,8 +191,8 @@ def _copy_of(
     ledger: Ledger, volume: ReplicatedVolume, snapshot: str, id_: str, now: float
 ) -> ReplicatedVolume:
     wanted = replace(_spec_for(ledger, volume), storage=volume.storage)
-    if (pod := ledger.pods.get(volume.pod)) is not None:
-        keep_replicated_sizes(ledger, pod)
+    if (pod := ledger.pods.get(volume.pod)) is not None and pod.replicated:
+        keep_sizes(ledger, pod)
     source = Source(ledger.service.name, volume.id, snapshot)
     return new_volume(ledger, volume.pod, wanted, id_, now, source)
 

@@ -13,7 +13,7 @@ def require_disk(ledger: Ledger, named: Named, size_mb: int) -> None:
     """Raise Conflict if the order makes the service exceed its disk, or exceed it further."""
     if ledger.guardrails.limits.disk_mb is None:
         return
-    taken = taken_disk(ledger.pods, ledger.replicas, ledger.sizes)
+    taken = taken_disk(ledger)
 
     def ordered(name: str, at: str) -> int:
         is_meant = at == named.path and named.owner in (name, type_of(name))

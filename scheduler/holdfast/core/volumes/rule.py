@@ -6,17 +6,17 @@ from math import ceil
 
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.instances.activity import Activity, obstacle
+from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Volume
-from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, order_of, size_key
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.grow import have_grown
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import GrowthRule, VolumeKind
+from holdfast.service.model import GrowthRule
 from holdfast_executor.contract.volume_use import VolumeUse
 
 FOLLOWS_SECONDS = 180.0
@@ -72,22 +72,20 @@ class GrowthRules:
     def _due(self, now: float) -> Iterator[tuple[GrowthRule, ProposedGrowth]]:
         for name in self._ledger.instance_names():
             pod = self._ledger.pods.get(name)
-            for volume in self._growable(pod) if pod else ():
+            for volume in (each for each in volumes_of(self._ledger, pod) if each.can_grow):
                 rule = self._rules.get((type_of(name), volume.path))
                 if not pod or not rule or obstacle(self._ledger, Activity.GROWTH_RULE, name):
                     continue
                 use = self._ledger.observed.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)
-                if use is not None and pod.replicated:
+                if use is not None and volume.has_own_file_system:
                     used = max(used, self._taken(name, volume, use, now))
                 size = next_size(rule, volume.size_mb, used)
                 if size is not None and self._may_grow(pod, volume, rule, now):
                     why = f"volume {volume.path} of {name} uses {used:.0f} of {volume.size_mb:g} MB"
                     yield rule, ProposedGrowth(name, volume.path, size, why)
 
-    def _taken(
-        self, name: str, volume: Volume | ReplicatedVolume, use: VolumeUse, now: float
-    ) -> float:
+    def _taken(self, name: str, volume: AnyVolume, use: VolumeUse, now: float) -> float:
         """Return the MB of an image that are not free, also those that its file system needs."""
         last = order_of(self._ledger.sizes, name, volume.path)
         if not use.disk or (last is not None and now - last.at < FOLLOWS_SECONDS):
@@ -95,14 +93,7 @@ class GrowthRules:
         own = min(max(0.0, volume.size_mb - use.disk), OVERHEAD_MB + OVERHEAD * volume.size_mb)
         return use.disk - use.free + own
 
-    def _growable(self, pod: Pod) -> Iterator[Volume | ReplicatedVolume]:
-        local = pod.reservation.volumes if pod.reservation else ()
-        yield from (volume for volume in local if volume.kind is not VolumeKind.MOUNT)
-        yield from filter(None, map(self._ledger.replicated.volumes.get, pod.replicated))
-
-    def _may_grow(
-        self, pod: Pod, volume: Volume | ReplicatedVolume, rule: GrowthRule, now: float
-    ) -> bool:
+    def _may_grow(self, pod: Pod, volume: AnyVolume, rule: GrowthRule, now: float) -> bool:
         """Return whether the last order is long enough ago. One that is down does not wait for
         that: more room may be all that it lacks.
         """
@@ -122,7 +113,7 @@ def next_size(rule: GrowthRule, size_mb: float, used_mb: float) -> int | None:
     return int(size) if size > size_mb else None
 
 
-def _told_full(pod: Pod, volume: Volume | ReplicatedVolume) -> float:
+def _told_full(pod: Pod, volume: AnyVolume) -> float:
     """Return the use of a volume that was not measured: all of it if its server failed for that."""
     cause = instance_cause(pod)
     full = (

@@ -46,7 +46,7 @@ WAYS = {
     "a scale-in": (
         *("DECIDED", "replicated", "70:scale:0,100:rebuild:0,120:scale:0"),
         (changes, "is_removed", lambda ledger, name: False),
-        (adoption, "_was_removed", lambda ledger, name: False),
+        (adoption, "is_removed", lambda ledger, name: False),
     ),
     "a wrong svc.yml": (
         *("DECIDED", "local", "50:rebuild_wrongly:0"),

@@ -173,5 +173,4 @@ class ByExecutor(Means):
     def _volume(self) -> str:
         spec = self.scene.run.spec
         pod = self.scene.ledger.service.pod(spec.pod)
-        paths = [each.path for each in pod.volumes] + [each.path for each in pod.replicated_volumes]
-        return spec.volume or paths[0]
+        return spec.volume or pod.volume_paths[0]

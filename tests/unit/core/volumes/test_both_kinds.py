@@ -1,0 +1,107 @@
+"""Orders on volumes make the same refusals, and have the same effect, for both kinds of volume."""
+
+import pytest
+
+from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.orders import RestoreVolume, Verb
+from holdfast.core.records.plan import Status
+from holdfast.service.load import loads
+from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
+from tests.unit.rebuild.watched import Watched
+
+POD = "node-1"
+KINDS = {"local": YAML.replace("size: 10", "size: 512"), "replicated": REPLICATED}
+
+
+def read(kind, count=2):
+    text = KINDS[kind].replace("count: 2", f"count: {count}\n    allow-decommission: true")
+    return loads(text, source="svc.yml", read_template=str, environment={"NAME": "db", "MORE": ""})
+
+
+class World(WithStorage, Watched):
+    def volume(self, name=POD):
+        (volume,) = volumes_of(self.core.ledger, self.pod(name))
+        return volume
+
+    def retire(self):
+        former = self.volume().id
+        self.replace(POD)
+        return former
+
+    def refuses(self, status, text, verb, target, **parts):
+        ledger = self.core.ledger
+        before = (
+            dict(ledger.pods),
+            dict(ledger.sizes),
+            dict(ledger.intents),
+            ledger.replicas.volumes,
+        )
+        assert self.order(verb, target, **parts) == status
+        assert text in self.answer
+        assert before == (ledger.pods, ledger.sizes, ledger.intents, ledger.replicas.volumes)
+
+
+@pytest.fixture(params=KINDS)
+def kind(request):
+    return request.param
+
+
+@pytest.fixture
+def world(kind):
+    world = World(read(kind), 3)
+    world.until(lambda: world.status() is Status.COMPLETE)
+    world.settle(25).forget()
+    return world
+
+
+def test_orders_that_make_no_sense_change_nothing(world):
+    own = world.volume().id
+    for verb in (Verb.VOLUMES_GROW, Verb.VOLUMES_SHRINK):
+        world.refuses(404, "no volume in use", verb, "node-7", size=600)
+        world.refuses(409, "with --path", verb, POD, size=600, path="other")
+    for target in (own, POD, "node"):
+        world.refuses(409, "512 MB already", Verb.VOLUMES_GROW, target, size=512)
+    why = "at least 512 MB" if world.volume().can_shrink else "cannot shrink"
+    world.refuses(409, why, Verb.VOLUMES_SHRINK, own, size=300)
+    for verb in (Verb.VOLUMES_DESTROY, Verb.VOLUMES_RESTORE, Verb.VOLUMES_FORGET):
+        world.refuses(404, "`holdfast volumes list`", verb, "unknown")
+    for verb in (Verb.VOLUMES_DESTROY, Verb.VOLUMES_RESTORE):
+        world.refuses(409, f"uses volume {own}", verb, own)
+    world.refuses(409, "not encrypted", Verb.VOLUMES_DESTROY, own, shred=True)
+
+
+def test_a_volume_grows_and_its_successor_is_as_large(world):
+    before = world.volume()
+    assert world.order(Verb.VOLUMES_GROW, before.id, size=700) == 200
+    world.until(lambda: world.volume().size_mb == 700 and len(world.running()) == 2)
+    assert (world.volume().id, world.volume("node-0").size_mb) == (before.id, 512)
+    assert bool(world.killed) != before.grows_in_use
+    world.core.ledger.put_sizes(dict.fromkeys(world.core.ledger.sizes))
+    assert world.retire() != world.volume().id
+    assert world.volume().size_mb == 700
+
+
+def test_a_retired_volume_is_given_back(world):
+    former = world.retire()
+    newer = world.volume().id
+    world.step(RestoreVolume(former, id="back"))
+    world.until(lambda: "back" in world.replied)
+    assert f"`holdfast volumes restore {newer}`" in world.replied["back"].body["message"]
+    world.until(lambda: any(task.running for task in world.pod(POD).tasks))
+    assert world.volume().id == former
+
+
+def test_a_retired_volume_is_destroyed_only_for_its_owner(world):
+    former = world.retire()
+    world.refuses(409, "itself, not to other", Verb.VOLUMES_DESTROY, former, owner="other")
+    assert world.order(Verb.VOLUMES_DESTROY, former) == 200
+    world.settle(30).refuses(404, "no retired volume", Verb.VOLUMES_RESTORE, former)
+
+
+def test_the_volume_of_a_removed_instance_is_not_given_back_but_can_be_forgotten(world, kind):
+    former = world.volume().id
+    world.start(read(kind, count=1))
+    world.until(lambda: POD not in world.core.ledger.pods)
+    world.settle().refuses(409, f"does not ask for {POD}", Verb.VOLUMES_RESTORE, former)
+    assert world.order(Verb.VOLUMES_FORGET, former) == 200
+    assert "forgotten, but not destroyed" in world.answer
