@@ -14,10 +14,11 @@ from holdfast.core.recovery.decision import Choice
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import NO_LEADERS
 from holdfast.notify.alerts import by_subject, is_unknown
-from holdfast.service.model import NearReplica, SnapshotRule
+from holdfast.service.model import EncryptionSpec, NearReplica, SnapshotRule
+from holdfast.service.volume_kinds import as_local
 from tests.simulation.condition_judge import unsound
 from tests.unit.api import replicated_pictures as made
-from tests.unit.api.pictures import NOW, framework
+from tests.unit.api.pictures import NOW, all_well, framework
 from tests.unit.api.replicated_pictures import AT, healthy
 
 WELL = healthy()
@@ -243,3 +244,15 @@ def test_damaged_copies_are_named_and_promise_no_data(case, word):
     found = only(CASES[case][0])
     assert f"({word})" in found.text
     assert "No data is lost" not in found.data
+
+
+@pytest.mark.parametrize("storage", ["fast", "local"])
+@pytest.mark.parametrize("view", [WELL, all_well()], ids=["replicated", "local"])
+def test_a_plain_volume_gets_its_encryption_in_the_storage_of_svc_yml(view, storage):
+    (spec,) = healthy(encryption=EncryptionSpec()).service.pods
+    spec = as_local(spec, ()) if storage == "local" else spec
+    view = replace(view, service=replace(view.service, pods=(spec,)))
+    (found,) = (each for each in conditions(view) if each.code is Code.ENCRYPTION_PENDING)
+    held = view.pods["etcd-0"].reservation
+    how = f"--to {held.hostname}" if held.volumes and spec.volumes else f"--storage {storage}"
+    assert found.command == f"holdfast pod move etcd-0 {how}"
