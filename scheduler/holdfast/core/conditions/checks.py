@@ -32,12 +32,11 @@ def of_checks(view: View) -> Iterator[Condition]:
             if fresh and task.id not in evidence.failing and not not_passed:
                 continue
             if _is_checked(task):
-                hint = secrets.of(pod)
-                for each in _failing(view, name, task, hint):
+                for each in _failing(view, name, task, secrets):
                     found.setdefault(each.code, each)
                 if not fresh and (silent := _unreported(view, pod, task)):
                     found.setdefault(silent.code, silent)
-                if not_passed and (waits := _not_passed(view, pod, task, hint)):
+                if not_passed and (waits := _not_passed(view, pod, task, secrets)):
                     found.setdefault(waits.code, waits)
         yield from found.values()
         if evidence.warned:
@@ -125,7 +124,7 @@ def _warns(view: View, pod: Pod) -> Iterator[Condition]:
         yield affecting(view, Code.SERVICE_WARNS, instance(pod.name), since, text, command)
 
 
-def _failing(view: View, name: str, task: Task, hint: str) -> Iterator[Condition]:
+def _failing(view: View, name: str, task: Task, secrets: ChangedSecrets) -> Iterator[Condition]:
     failing = view.evidence.failing.get(task.id, {})
     subject, command = instance(name), f"holdfast logs {name}"
     if check := lost_readiness(view, task):
@@ -137,13 +136,15 @@ def _failing(view: View, name: str, task: Task, hint: str) -> Iterator[Condition
         reports = EVIDENCE in release_of(view.pods[name].executor).features
         if reports and not check.output and task.id not in view.evidence.checked:
             text += ". The next report tells why, and since when"
-        yield affecting(view, Code.READINESS_LOST, subject, check.since, text + hint, command)
+        text += secrets.of(view.pods[name])
+        yield affecting(view, Code.READINESS_LOST, subject, check.since, text, command)
     if (check := failing.get(HEALTH)) and check.counts(view.at):
         text = f"{name}: {task.name} is killed if its health check keeps failing{_output(check)}"
-        yield affecting(view, Code.HEALTH_CHECK_FAILING, subject, check.since, text + hint, command)
+        text += secrets.of(view.pods[name])
+        yield affecting(view, Code.HEALTH_CHECK_FAILING, subject, check.since, text, command)
 
 
-def _not_passed(view: View, pod: Pod, task: Task, hint: str) -> Condition | None:
+def _not_passed(view: View, pod: Pod, task: Task, secrets: ChangedSecrets) -> Condition | None:
     """Return the condition of a task whose health check has not passed since its start."""
     check = view.launched_as(pod, task).task(task.name).health_check
     if check is None:
@@ -154,7 +155,7 @@ def _not_passed(view: View, pod: Pod, task: Task, hint: str) -> Condition | None
         text = f"{pod.name}: {task.name} waits for its health check to pass"
         return affecting(view, Code.CHECKS_UNREPORTED, subject, task.since, text, command, INFO)
     text = f"{pod.name}: {task.name} does not pass its health check, and its grace-period is over"
-    return affecting(view, Code.HEALTH_CHECK_FAILING, subject, due, text + hint, command)
+    return affecting(view, Code.HEALTH_CHECK_FAILING, subject, due, text + secrets.of(pod), command)
 
 
 def _output(check: Failing) -> str:

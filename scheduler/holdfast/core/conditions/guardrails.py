@@ -152,9 +152,10 @@ def _unencrypted(view: View) -> Iterator[Breach]:
         elif EncryptionState.UNPROVEN in states or len(states) < len(pod.volume_ids):
             text = f"the executor of {name} has not proven yet that its volumes are encrypted"
             yield replace(about, message=text, unknown=True)
-    plain = (each for each in retired_volumes(view) if each.used and not each.volume.encryption)
+    kept = (each for each in retired_volumes(view) if each.used)
+    plain = [(each.pod, each.volume.id) for each in kept if each.volume.encryption is None]
     last = last_copies(view)
-    for name, id_ in ((each.pod, each.volume.id) for each in plain):
+    for name, id_ in plain:
         text = f"{asks}, but the retired volume {id_} is not encrypted"
         about = Breach(rule, text, pod=type_of(name), what=id_, instances=(name,))
         yield replace(about, commands=(command_to_free(id_, last),))
