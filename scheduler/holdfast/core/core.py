@@ -430,10 +430,7 @@ class Core:
         parts.gate.leaders.step(parts.gate.reconciled, now)
         if session.connected:
             parts.renewal.step(now)
-            if not any(
-                self.ledger.announced.get(e.name) for e in (Activity.DRILL, Activity.FILLED)
-            ):
-                parts.growth.step(now)
+            parts.growth.step(now)
         give_way_to_restores(self.ledger, now)
         if parts.storage.prepare(now):
             parts.demand.sweep(now)

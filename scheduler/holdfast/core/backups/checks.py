@@ -24,7 +24,7 @@ from typing import NamedTuple
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.backups.tasks import end_task, forgive, task_of
-from holdfast.core.instances.activity import KEEPING_DOWN, Activity, obstacle
+from holdfast.core.instances.activity import Activity, obstacle
 from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
 from holdfast.core.pacing import SLICE, take
@@ -173,17 +173,13 @@ class BackupChecks:
         ledger, pod = self._ledger, self._ledger.pods.get(question.name)
         if pod is None or pod.reservation is None or not pod.tasks:
             return "has no place on an agent"
-        if why := obstacle(
-            ledger, Activity.REPOSITORY_CHECK, pod.name, but=KEEPING_DOWN, subject=""
-        ):
+        but = [] if question.task in ledger.paused.get(pod.name, ()) else [Activity.PAUSE]
+        if why := obstacle(ledger, Activity.REPOSITORY_CHECK, pod.name, but=but, subject=""):
             return why.lstrip()
         if all(spec.name != question.task for spec in ledger.spec_of(pod).tasks):
             return f"does not have {question.task} yet"
         if any(task.uncertain for task in pod.tasks):
             return "is on an unreachable agent"
-        but = [] if question.task in ledger.paused.get(pod.name, ()) else [Activity.PAUSE]
-        if why := obstacle(ledger, Activity.REPOSITORY_CHECK, pod.name, but=but, subject=""):
-            return why.lstrip()
         if question.source is None and is_down(ledger, pod) and not is_stopped_for_backup(pod):
             return "does not serve"  # the check would start before its server, and hold that up
         return ""

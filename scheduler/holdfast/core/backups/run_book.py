@@ -110,12 +110,11 @@ class RunBook:
     def why_down(self, name: str) -> str:
         """Return why the instance has nothing to back up, or cannot; "" if it serves."""
         ledger, pod = self.ledger, self.ledger.pods.get(name)
-        if why := obstacle(ledger, Activity.BACKUP, name, REFUSE, but=[Activity.PAUSE]):
+        but = [] if self.task in ledger.paused.get(name, ()) else [Activity.PAUSE]
+        if why := obstacle(ledger, Activity.BACKUP, name, REFUSE, but=but):
             return why
         if pod is None or not pod.tasks or is_down(ledger, pod):
             return "it does not serve"
-        if self.task in ledger.paused.get(name, ()):
-            return f"its task {self.task} is paused"
         if all(task.name != self.task for task in ledger.spec_of(pod).tasks):
             return f"the update that adds {self.task} has not reached it"
         return ""

@@ -45,10 +45,9 @@ class ForDrills:
 
     def hold(self, names: frozenset[str], has_filled: bool) -> None:
         """Keep other instances from being stopped on purpose while a drill has taken these."""
-        taken = (
-            f"a drill has taken {', '.join(sorted(names))}, until `holdfast drill stop` or its end"
-        )
-        others = {EVERY: taken, **dict.fromkeys(names, "")} if names else {}
+        taken = ", ".join(sorted(names))
+        why = f"a drill has taken {taken}, until `holdfast drill stop` or its end"
+        others = {EVERY: why, **dict.fromkeys(names, "")} if names else {}
         announce(self._ledger, Activity.DRILL, others)
         filled = {EVERY: "a drill may have filled a volume"} if has_filled or names else {}
         announce(self._ledger, Activity.FILLED, filled)

@@ -315,7 +315,7 @@ class Gate:
         return bool(spared) and not self.down.fails(pod.name)
 
     def _under_way(self, request: StopRequest) -> str:
-        pod, ignored = request.pod, [Activity.JOB]
+        pod, ignored = request.pod, []
         if not self._spares_drill(pod):
             ignored.append(Activity.DRILL)
         if not request.tasks or not self.leaders.known.roles or self.down.fails(pod.name):

@@ -33,6 +33,9 @@ HELD_UP = (WAIT, REFUSE)
 REST = "*"
 """In a cell, all rows further up for which no row has another answer."""
 
+GO_ON = {GO: REST}
+_PLANNED = {WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
+
 EVERY = "*"
 """In an announcement, all instances that have no words of their own."""
 
@@ -65,61 +68,49 @@ class Activity(Enum):
         "task of the plan `decommission`",
         signs.last_steps,
         does={WAIT: "RESTORE REPLACE CLEANUP", GO: REST},
-        others={GO: REST},
+        others=GO_ON,
     )
     RESTORE = Row(
         "restore",
         signs.restore,
         does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
-        others={GO: REST},
+        others=GO_ON,
         new_data=True,
     )
     REPLACE = Row(
         "replacement",
         signs.replace,
         does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
-        others={GO: REST},
+        others=GO_ON,
         new_data=True,
     )
     BACKUP = Row(
-        "backup", signs.backup, does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}, others={GO: REST}
+        "backup", signs.backup, does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}, others=GO_ON
     )
     BACKUP_STOP = Row(
         "stop for a backup",
         signs.backup_stop,
         does={WAIT: "JOB SWITCHOVER DRILL", GO: REST},
-        others={GO: REST},
+        others=GO_ON,
         keeps_down=True,
     )
-    STOP = Row("any stop", signs.stop, others={GO: REST})
-    JOB = Row("one-off task", signs.job, others={GO: REST})
+    STOP = Row("any stop", signs.stop, others=GO_ON)
+    JOB = Row("one-off task", signs.job, others=GO_ON)
     PAUSE = Row(
-        "pause",
-        signs.pause,
-        does={REFUSE: "SWITCHOVER", GO: REST},
-        others={GO: REST},
-        keeps_down=True,
+        "pause", signs.pause, does={REFUSE: "SWITCHOVER", GO: REST}, others=GO_ON, keeps_down=True
     )
     MAINTENANCE = Row(
         "maintenance",
         signs.maintenance,
         does={WAIT: "SWITCHOVER DRILL", GO: REST},
-        others={GO: REST},
+        others=GO_ON,
         keeps_down=True,
     )
     OWED_RESTART = Row(
-        "restart for `after-replace`",
-        signs.owed_restart,
-        does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
-        others={GO: REST},
+        "restart for `after-replace`", signs.owed_restart, does=_PLANNED, others=GO_ON
     )
-    RESIZE = Row(
-        "restart for a resize",
-        signs.resize,
-        does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
-        others={GO: REST},
-    )
-    MOVE_STOP = Row("stop for a move", signs.move_stop, others={GO: REST}, keeps_down=True)
+    RESIZE = Row("restart for a resize", signs.resize, does=_PLANNED, others=GO_ON)
+    MOVE_STOP = Row("stop for a move", signs.move_stop, others=GO_ON, keeps_down=True)
     MOVE = Row(
         "move",
         signs.move,
@@ -128,20 +119,15 @@ class Activity(Enum):
             WAIT: "BACKUP_STOP STOP JOB SWITCHOVER DRILL",
             GO: REST,
         },
-        others={GO: REST},
+        others=GO_ON,
         cancellable=True,
     )
     RENEWAL = Row(
         "renewal of a certificate",
         does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
-        others={GO: REST},
+        others=GO_ON,
     )
-    UPDATE = Row(
-        "update",
-        signs.update,
-        does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
-        others={GO: REST},
-    )
+    UPDATE = Row("update", signs.update, does=_PLANNED, others=GO_ON)
     SWITCHOVER = Row(
         "switchover",
         signs.switchover,
@@ -150,16 +136,14 @@ class Activity(Enum):
             AVOID: "OWED_RESTART RESIZE MOVE RENEWAL UPDATE",
             GO: REST,
         },
-        others={GO: REST},
+        others=GO_ON,
     )
-    DRILL = Row("drill", does={GO: "RENEWAL", REFUSE: REST}, others={GO: REST})
-    FILLED = Row("volume filled by a drill", others={GO: REST})
-    CLEANUP = Row("task of an `after-growth` plan", others={GO: REST})
+    DRILL = Row("drill", does={GO: "RENEWAL", REFUSE: REST}, others=GO_ON)
+    FILLED = Row("volume filled by a drill", others=GO_ON)
+    CLEANUP = Row("task of an `after-growth` plan", others=GO_ON)
     DRILL_END = Row("end of a drill", does={WAIT: "RESTORE REPLACE OWED_RESTART RESIZE", GO: REST})
     RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST})
-    PLAN_STOP = Row(
-        "stop by a plan of svc.yml", does={WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
-    )
+    PLAN_STOP = Row("stop by a plan of svc.yml", does=_PLANNED)
     AUTOMATIC_PLAN = Row(
         "automatic plan", does={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
     )
@@ -266,35 +250,7 @@ def obstacle(
     By default it looks for WAIT and REFUSE. `but` are those that do not count in this case.
     """
     among = (each for each in met_with(asker, *(answers or HELD_UP)) if each not in but)
-    found = activities(records, name, among)
-    if found and (former := _FORMER_WORDS.get((asker.name, found[0].activity.name))):
-        told = found[0].words
-        return former.format(
-            it=subject, word=told.replace(",", "").split(), why=told.partition(": ")[2]
-        )
-    return found[0].about(subject) if found else ""
-
-
-_FORMER_WORDS = {  # results of backups and the journal store these texts
-    ("MOVE", "RESTORE"): "{it} is being restored from a backup",
-    ("MOVE", "REPLACE"): "{it} is being replaced, and has not got its data yet",
-    ("BACKUP_STOP", "JOB"): "a stop would break off its task {word[2]}",
-    ("REPOSITORY_CHECK", "DECOMMISSION"): "{it} has no place on an agent",
-    ("REPOSITORY_CHECK", "MAINTENANCE"): "{it} is on a host in maintenance",
-    ("SWITCHOVER", "MAINTENANCE"): "{it} is about to stop: its agent {word[3]} is in maintenance",
-    ("DRILL", "JOB"): "the task {word[2]} of {it} has not ended",
-    ("DRILL", "SWITCHOVER"): "a switchover is under way",
-    **{
-        (asker, other): words
-        for asker in ("DRILL", "DRILL_END")
-        for other, words in (
-            ("RESTORE", "the replacement of {it} is not complete"),
-            ("REPLACE", "the replacement of {it} is not complete"),
-            ("OWED_RESTART", "{it} has yet to restart: {why}"),
-            ("RESIZE", "{it} has yet to restart: {why}"),
-        )
-    },
-}
+    return next((each.about(subject) for each in activities(records, name, among)), "")
 
 
 def cancelled_by(records: Records, own: Activity, name: str, but: Container[Activity] = ()) -> str:

@@ -124,7 +124,7 @@ def test_a_restart_that_waits_for_its_turn_forbids_a_drill():
     view, cause = healthy(), Cause(CauseCode.PEER_REPLACED, "restarted since db-0 has moved")
     pods = {**view.pods, "db-2": replace(view.pods["db-2"], restart=cause)}
     (obstacle,) = asked(replace(view, pods=pods), "kill-task").obstacles
-    assert (obstacle.kind, "db-2 has yet to restart" in obstacle.text) == ("not-now", True)
+    assert (obstacle.kind, "db-2 is about to be restarted" in obstacle.text) == ("not-now", True)
 
 
 def test_a_replacement_is_work_under_way_although_its_server_is_ready():
@@ -132,7 +132,7 @@ def test_a_replacement_is_work_under_way_although_its_server_is_ready():
     view = healthy()
     new = replace(view.pods["db-2"], replaced=Predecessor("10.0.0.9", "host-9"))
     view = replace(view, pods={**view.pods, "db-2": new})
-    assert rails.under_way(view, Activity.DRILL_END) == "the replacement of db-2 is not complete"
+    assert rails.under_way(view, Activity.DRILL_END) == "db-2 is being replaced"
     assert "not-now" in kinds(asked(view, "kill-task"))
 
 
