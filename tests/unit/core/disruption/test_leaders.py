@@ -242,3 +242,12 @@ def test_an_update_in_the_midst_does_not_repeat_the_command():
     world.commands = [command]
     world.settle(3)
     assert world.core.ledger.switchovers[-1].state == "done"
+
+
+def test_an_instance_can_take_the_lead_as_soon_as_its_move_has_ended():
+    world = Led()
+    assert world.order(od.Verb.POD_MOVE, "db-1") == 200
+    assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 409
+    assert "db-1 is about to stop for its move" in world.answer
+    assert world.order(od.CancelMove.verb, "db-1") == 200
+    assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 200

@@ -76,8 +76,6 @@ class Successors:
         ledger, asker = self._ledger, Activity.SWITCHOVER
         if why := obstacle(ledger, asker, pod.name, AVOID, but=[Activity.UPDATE], subject=""):
             return Verdict(Fitness.STOPS_LATER, why.lstrip())
-        if pod.name in ledger.moves:
-            return Verdict(Fitness.STOPS_LATER, "is about to stop for its move")
         same = ledger.asks_as_target(pod.type)
         outdated = ledger.deployed != ledger.target_id and not same(pod.launched_with)
         if outdated or pod.deployed is None:
