@@ -53,14 +53,18 @@ class CertificateRenewal:
         is_deployed = ledger.deployed == ledger.target_id
         reasons = self._reasons(signer, self._before, now) if is_deployed else {}
         announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, DUE))
-        free = (n for n in reasons if not obstacle(ledger, Activity.RENEWAL, n, but=OF_PEERS))
+        urgent = {n for n in reasons if _ends_within(ledger.pods[n], self._before / 2, now)}
+        asks = {n: Activity.URGENT_RENEWAL if n in urgent else Activity.RENEWAL for n in reasons}
+        free = (n for n in reasons if not obstacle(ledger, asks[n], n, but=OF_PEERS))
         names = [name for name in free if _is_up(ledger.pods[name])]
         for name in sorted(names, key=lambda name: leaders.known.weights.get(name, 0)):
             pod, why = ledger.pods[name], reasons[name]
             tasks = [task.name for task in pod.tasks]
-            request = StopRequest(Action.RENEW_CERTIFICATE, pod, tasks, RENEWED)
+            request = StopRequest(
+                Action.RENEW_CERTIFICATE, pod, tasks, RENEWED, activity=asks[name]
+            )
             # A follower that cannot be renewed must not let the leader's certificate expire.
-            if name in leaders.known.weights and not _ends_within(pod, self._before / 2, now):
+            if name in leaders.known.weights and name not in urgent:
                 request.ahead = [other for other in names if type_of(other) == pod.type]
             if denial := self._gate.denial(request, now):
                 if denial.rule is Rule.ECHO:

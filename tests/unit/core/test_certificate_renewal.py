@@ -16,11 +16,12 @@ from holdfast.core.records.pods import Certified
 from holdfast.core.settings import CoreSettings
 from holdfast.core.shortage import Shortage, Signer, Stage
 from holdfast.core.tasks.echo import asks_for_echo
+from holdfast.mesos.messages import TaskState
 from holdfast.service.disruption_model import DisruptionCheck
-from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
+from holdfast.service.model import EncryptionType, Goal, ServiceSpec, TransportEncryptionSpec
 from tests.commands import status_of
 from tests.made_up_master import answer
-from tests.unit.core.test_plan_engine import build, task, with_pod
+from tests.unit.core.test_plan_engine import build, plan, task, with_pod
 from tests.unit.core.world import World
 
 DAY = 86400.0
@@ -243,3 +244,21 @@ def test_nothing_is_renewed_before_mesos_has_reported_all_instances():
     world.step(after=10.0)
     assert world.killed == []
     assert not any("is being restarted" in text for text in world.decisions)
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+def test_a_renewal_waits_for_a_one_off_task_until_half_of_its_time_is_over(hangs) -> None:
+    tasks = task("a", transport_encryption=TLS), task("repair", Goal.FINISH)
+    service = build(*tasks, deploy=(("a",),), plans=(plan("repair", "repair"),))
+    world = World(service)
+    world.conduct = CoreSettings(renew_before=30 * DAY)
+    world.start(service, signed_by(OURS))
+    world.settle().order(Verb.PLAN_START, "repair")
+    world.until(lambda: "db-0-repair" in world.running())
+    world.settle().now += 336 * DAY
+    assert world.settle(30).killed == []
+    if hangs:
+        world.now += 15 * DAY
+    else:
+        world.end("db-0-repair", TaskState.FINISHED)
+    assert "db-0-a" in world.settle(30).killed

@@ -124,7 +124,7 @@ class Activity(Enum):
     )
     RENEWAL = Row(
         "renewal of a certificate",
-        does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
+        does={WAIT: "STOP JOB PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
         others=GO_ON,
     )
     UPDATE = Row("update", signs.update, does=_PLANNED, others=GO_ON)
@@ -142,6 +142,9 @@ class Activity(Enum):
     FILLED = Row("volume filled by a drill", others=GO_ON)
     CLEANUP = Row("task of an `after-growth` plan", others=GO_ON)
     DRILL_END = Row("end of a drill", does={WAIT: "RESTORE REPLACE OWED_RESTART RESIZE", GO: REST})
+    URGENT_RENEWAL = Row(
+        "urgent renewal", does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST}
+    )
     RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST})
     PLAN_STOP = Row("stop by a plan of svc.yml", does=_PLANNED)
     AUTOMATIC_PLAN = Row(
