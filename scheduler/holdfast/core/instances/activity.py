@@ -67,7 +67,7 @@ class Activity(Enum):
     LAST_STEPS = Row(
         "task of the plan `decommission`",
         signs.last_steps,
-        does={WAIT: "RESTORE REPLACE CLEANUP", GO: REST},
+        does={WAIT: "RESTORE REPLACE PREPARATION CLEANUP", GO: REST},
         others=GO_ON,
     )
     RESTORE = Row(
@@ -96,6 +96,7 @@ class Activity(Enum):
     )
     STOP = Row("any stop", signs.stop, others=GO_ON)
     JOB = Row("one-off task", signs.job, others=GO_ON)
+    PREPARATION = Row("one-off task of a deployment", signs.preparation, others=GO_ON)
     PAUSE = Row(
         "pause", signs.pause, does={REFUSE: "SWITCHOVER", GO: REST}, others=GO_ON, keeps_down=True
     )

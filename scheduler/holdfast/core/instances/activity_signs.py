@@ -83,6 +83,12 @@ def job(records: Records, pod: Pod) -> str:
     return f"the task {names[0]} of {pod.name} must finish first" if names else ""
 
 
+def preparation(records: Records, pod: Pod) -> str:
+    names = [task.name for task in _jobs(records, pod) if not (task.run or task.paused)]
+    prepares = names and not last_steps(records, pod)
+    return f"{names[0]} of {pod.name} is preparing data and must finish first" if prepares else ""
+
+
 def pause(records: Records, pod: Pod) -> str:
     return "{it} is paused" if pod.name in records.paused else ""
 

@@ -390,6 +390,8 @@ class PlanCoordinator:
                 continue
             if job.work.restarts_by(move) and first is not None and first.needs_room:
                 continue  # its agent is asked about one wish at a time
+            if job.leaves and pod and (why := self._last_step_waits(job, pod, move)):
+                move = Wait(why)
             match move:
                 case Wait(reason, until):
                     left_out = LEFT_OUT.format(name) if rank == LAST and until else ""
@@ -429,7 +431,7 @@ class PlanCoordinator:
             return WorkResult(Reason(f"it waits {short}"))
         if pod is not None and move.join and cannot_encrypt(pod):
             return WorkResult(Reason("its agent cannot encrypt, so it goes to another one"))
-        if (job.leaves or self._ledger.holds) and (held := self._held_up(job, name, move)):
+        if self._ledger.holds and (held := self._held_up(job, name)):
             return WorkResult(Reason(held))
         if job.backs_up and self.down.fails(name) and not is_stopped_for_backup(pod):
             return WorkResult(Reason(f"its backup is made when {name} serves again"))
@@ -454,17 +456,22 @@ class PlanCoordinator:
             why = why_agent_ended(pod, min(lost))
         return WorkResult(Reason(f"{why}it waits until {waits_for}"), job.wanted(name, move))
 
-    def _held_up(self, job: Job, name: str, move: Start) -> str:
-        """Return why a run that nobody ordered, or the work of an instance that leaves, must not be
-        launched; "" if it may."""
+    def _held_up(self, job: Job, name: str) -> str:
+        """Return why a run that nobody ordered must not launch anything; "" if it may."""
         plan = job.work.aim.run.rpartition("/")[0]
         why = self._ledger.holds.get(plan)
-        if job.leaves and any(map(job.work.spec.ends, move.tasks)):
-            plan = DECOMMISSION  # `_leaves` has put the steps of a replacement first
-            why = obstacle(self._ledger, Activity.LAST_STEPS, name, but=NEW_DATA)
-        elif why == "" and name in self.down.names:
+        if why == "" and name in self.down.names:
             why = f"{name} is not ready"
         return f"plan {plan} waits: {why}" if why else ""
+
+    def _last_step_waits(self, job: Job, pod: Pod, move: Start | Stop | Wait) -> str:
+        """Return what a step of an instance that leaves waits for; "" if nothing. A server that has
+        run may always start again, and `_leaves` has put a replacement first."""
+        tasks = move.tasks if isinstance(move, Start) else job.work.known
+        if all(pod.task(name) and not job.work.spec.ends(name) for name in tasks):
+            return ""
+        why = obstacle(self._ledger, Activity.LAST_STEPS, pod.name, but=NEW_DATA)
+        return why and f"plan {DECOMMISSION} waits: {why}"
 
     def _stop(self, rank: Rank, request: StopRequest, now: float) -> Reason | None:
         """Stop the tasks if the gate allows it. If not, note when to ask again, and return why."""

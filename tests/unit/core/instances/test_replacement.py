@@ -18,6 +18,7 @@ from holdfast.service.model import (
     PhaseSpec,
     PlanSpec,
     PodSpec,
+    ResourceSetSpec,
     ServiceSpec,
 )
 from tests.unit.core.made_up_offers import UNIQUE_HOST, service
@@ -405,3 +406,28 @@ def test_a_replacement_ends_before_the_last_steps_unless_they_are_skipped(is_for
         world.end("db-1-bootstrap", TaskState.FINISHED)
     assert world.settle(30).running() == {"db-0-node"}
     assert world.names_launched()[1:] == ([] if is_forced else ["db-1-node", "db-1-drain"])
+
+
+@pytest.mark.parametrize("shares_resources", [False, True])
+def test_the_last_steps_wait_for_a_task_that_prepares_the_data(shares_resources: bool) -> None:
+    def spec(count: int) -> ServiceSpec:
+        tasks, sets = (FORMAT, task("node"), task("drain", Goal.FINISH)), ()
+        if shares_resources:
+            shared = (replace(t, cpus=0, memory_mb=0, resource_set="main") for t in tasks[:2])
+            tasks, sets = (*shared, tasks[2]), (ResourceSetSpec("main", 0.5, memory_mb=64),)
+        more = {"plans": (plan("decommission", "node", "drain"),), "resource_sets": sets}
+        deploy = ("format",), ("node",)
+        return build(*tasks, count=count, deploy=deploy, allow_decommission=True, **more)
+
+    world = World(spec(1), 2)
+    world.behaviour = {"format": ENDS}
+    world.settle(20).behaviour = {"drain": ENDS}
+    world.start(spec(2))
+    world.until(lambda: "db-1-format" in world.running())
+    world.forget()
+    world.start(spec(1))
+    assert (world.settle(20).names_launched(), world.killed) == ([], [])
+    assert "format of db-1" in world.core.view(world.now).explanations["db-1"].reason
+    world.end("db-1-format", TaskState.FINISHED)
+    assert world.settle(30).names_launched() == ["db-1-node", "db-1-drain"]
+    assert world.running() == {"db-0-node"}
