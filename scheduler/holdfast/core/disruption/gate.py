@@ -298,7 +298,7 @@ class Gate:
                 return blocked_by(ledger, pod.name, possible_writers(ledger, pod.name, config_id))
             case Rule.UPDATE:
                 return (how := self.other_failure(pod.name)) and f"the update is paused: {how}"
-            case Rule.ROOM if then and request.action is Action.PENDING_RESTART:
+            case Rule.ROOM if then and request.activity is Activity.RESIZE:
                 return self._room(pod, then.spec, now)
             case Rule.ROOM:  # without a pending resize: that it has no room holds up nothing else
                 return self._room(pod, ledger.configs[config_id].pod(pod.type), now)

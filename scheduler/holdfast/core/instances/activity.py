@@ -110,7 +110,12 @@ class Activity(Enum):
     OWED_RESTART = Row(
         "restart for `after-replace`", signs.owed_restart, does=_PLANNED, others=GO_ON
     )
-    RESIZE = Row("restart for a resize", signs.resize, does=_PLANNED, others=GO_ON)
+    RESIZE = Row(
+        "restart for a resize",
+        signs.resize,
+        does={WAIT: "JOB MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
+        others=GO_ON,
+    )
     MOVE_STOP = Row("stop for a move", signs.move_stop, others=GO_ON, keeps_down=True)
     MOVE = Row(
         "move",

@@ -41,7 +41,7 @@ from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.writers import possible_writers
 from holdfast.core.replicated.supply import has_lost_storage
-from holdfast.core.volumes.grow import wait_to_grow
+from holdfast.core.volumes.grow import follow_sizes
 from holdfast.mesos.messages import Offer
 from holdfast.service.external_volumes import forbidden_mount
 
@@ -256,7 +256,7 @@ class OfferEvaluator:
         result.decisions += decisions
         result.started.append(wanted.name)
         if grows_later:
-            wait_to_grow(self._ledger, wanted.name)
+            follow_sizes(self._ledger, self._ledger.pods[wanted.name])
         return placement.pool, launch
 
     def _join(

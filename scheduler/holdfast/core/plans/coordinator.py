@@ -388,7 +388,8 @@ class PlanCoordinator:
             move = next_move(job.work, pod, former, now)
             if move is None:
                 continue
-            if job.work.restarts_by(move) and first is not None and first.needs_room:
+            resizes = isinstance(move, Stop) and move.reason.code in RESIZES
+            if resizes and first is not None and first.needs_room:
                 continue  # its agent is asked about one wish at a time
             if job.leaves and pod and (why := self._last_step_waits(job, pod, move)):
                 move = Wait(why)
@@ -400,7 +401,7 @@ class PlanCoordinator:
                     assert pod is not None
                     then = job.wanted(name, Start(job.work.tasks))
                     request = StopRequest(job.action(move), pod, tasks, reason, then=then)
-                    request.activity = Activity.RESIZE if reason.code in RESIZES else None
+                    request.activity = Activity.RESIZE if resizes else None
                     if (denied := self._stop(rank, request, now)) is None:
                         return WorkResult(Reason(f"it is being stopped: {reason}"))
                     first = first or denied

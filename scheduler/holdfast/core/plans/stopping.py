@@ -17,6 +17,7 @@ from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.step_status import any_plan_tasks
+from holdfast.core.volumes.grow import follow_sizes
 
 UNPLANNED = Cause(CauseCode.UNPLANNED, "no plan needs it any more")
 LEAVING = Cause(CauseCode.DECOMMISSIONED, "it is being decommissioned")
@@ -49,6 +50,8 @@ class TaskStopper:
             self._gate.checks.done(pod.name)
             restart = None if has_code(pod.restart, stop.reason.code) else pod.restart
             self._ledger.put_pod(replace(pod, tasks=tasks, restart=restart))
+            if stop.reason.code is CauseCode.PEER_REPLACED:  # a resize may have stood back for it
+                follow_sizes(self._ledger, self._ledger.pods[pod.name])
 
     def end_unplanned(self, names: Iterable[str], leaving: Pod | None, now: float) -> bool:
         """Stop running tasks that no plan has any more, and the instance that leaves next.

@@ -1,12 +1,14 @@
 """Has volumes grow where they are, by an operator's order."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.records.causes import Cause, CauseCode, has_code
+from holdfast.core.instances.activity import Activity, activities
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.records.sizes import OrderedSize, order_of, size_key
 from holdfast.core.replicated import orders as replicated
 from holdfast.core.volumes.limit import require_disk
 from holdfast.core.volumes.named import Named, find_volumes, specs_of
@@ -39,7 +41,7 @@ def grow(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
     told = []
     if stopping := [name for name, volume in small.items() if not volume.grows_in_use]:
         for name in stopping:
-            have_grown(ledger, ledger.pods[name], path, size_mb)
+            have_grown(ledger, ledger.pods[name])
         told.append(
             f"volume {path} of {', '.join(stopping)} grows to {size_mb} MB with its data. Each"
             " instance restarts for that when its agent has the room, one after the other; those"
@@ -86,40 +88,36 @@ def _why_unchanged(ledger: Ledger, named: Named) -> str:
 
 def stop_growing(ledger: Ledger, name: str) -> None:
     """Cancel the restart of an instance for the size of a volume, unless it is still needed."""
-    restart = ledger.pods[name].restart
-    if restart is None or restart.code not in (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS):
-        return
-    order = ledger.sizes.get(size_key(name, restart.subject))
-    if order is None or not order.shrinks:
-        wait_to_grow(ledger, name)
+    if activities(ledger, name, [Activity.RESIZE]):
+        follow_sizes(ledger, ledger.pods[name])
 
 
-def wait_to_grow(ledger: Ledger, name: str) -> None:
-    """Have the instance restart once there is room, if a volume of it is smaller than ordered."""
-    pod = ledger.pods[name]
-    restart = None
-    for volume in pod.reservation.volumes if pod.reservation else ():
-        size = ledger.ordered_size(name, volume.path)
-        if size > volume.size_mb:
-            restart = _grows(volume.path, size)
-    ledger.put_pod(replace(pod, restart=restart))
-
-
-def _grows(path: str, size_mb: int) -> Cause:
-    return Cause(CauseCode.VOLUME_GROWS, f"its volume {path} grows to {size_mb} MB", path)
-
-
-def have_grown(ledger: Ledger, pod: Pod, path: str, size_mb: int) -> None:
+def have_grown(ledger: Ledger, pod: Pod) -> None:
     """Have an instance restart for its larger volume when its turn comes. One that is down starts
     without a further pause: perhaps it failed because the volume is full.
     """
     tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
-    ledger.put_pod(restarting(replace(pod, tasks=tasks), _grows(path, size_mb)))
+    follow_sizes(ledger, replace(pod, tasks=tasks))
 
 
-def restarting(pod: Pod, resize: Cause) -> Pod:
-    """Return the instance with a pending restart, unless it is down. Any restart resizes volumes,
-    so one for `after-replace` keeps its cause: it is still due if the resize is taken back."""
-    if all(task.dead for task in pod.tasks) or has_code(pod.restart, CauseCode.PEER_REPLACED):
-        return pod
-    return replace(pod, restart=resize)
+def follow_sizes(ledger: Ledger, pod: Pod) -> None:
+    """Store the instance, with a pending restart if its volumes differ from the ordered sizes.
+
+    An instance that is down, or owes another restart, needs none: each start resizes volumes. The
+    restart is stored so that it happens only once if Mesos does not change the size.
+    """
+    if not activities(ledger, pod.name, [Activity.OWED_RESTART]):
+        is_down = all(task.dead for task in pod.tasks)
+        pod = replace(pod, restart=None if is_down else next(_resizes(ledger, pod), None))
+    ledger.put_pod(pod)
+
+
+def _resizes(ledger: Ledger, pod: Pod) -> Iterator[Cause]:
+    for volume in pod.local_volumes:
+        path, order = volume.path, order_of(ledger.sizes, pod.name, volume.path)
+        if order and order.size_mb > volume.size_mb:
+            text = f"its volume {path} grows to {order.size_mb} MB"
+            yield Cause(CauseCode.VOLUME_GROWS, text, path)
+        elif order and order.shrinks:
+            text = f"its volume {path} shrinks to {order.size_mb} MB"
+            yield Cause(CauseCode.VOLUME_SHRINKS, text, path)

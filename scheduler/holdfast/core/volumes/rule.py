@@ -62,7 +62,7 @@ class GrowthRules:
             size = OrderedSize(growth.size_mb, now)
             self._ledger.put_sizes({size_key(growth.pod, growth.path): size})
             if not pod.replicated:  # such a volume grows while it is in use
-                have_grown(self._ledger, pod, growth.path, growth.size_mb)
+                have_grown(self._ledger, pod)
             self._out.log(f"{growth.why}. It grows to {growth.size_mb} MB, by the rule in svc.yml")
         for growth in proposed:
             if growth not in self.proposed:

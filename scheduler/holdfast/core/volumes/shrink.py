@@ -7,11 +7,10 @@ from holdfast.core.errors import Conflict
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.placement.difference import Json, sized
 from holdfast.core.placement.pool import AgentPool
-from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.volumes.grow import restarting, stop_growing, take_back
+from holdfast.core.volumes.grow import follow_sizes, stop_growing, take_back
 from holdfast.core.volumes.named import find_volumes, specs_of
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
@@ -53,9 +52,8 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
     ledger.put_sizes(orders)
     for name in held.keys() - large.keys():
         stop_growing(ledger, name)
-    cause = Cause(CauseCode.VOLUME_SHRINKS, f"its volume {path} shrinks to {size_mb} MB", path)
     for name in large:
-        ledger.put_pod(restarting(ledger.pods[name], cause))
+        follow_sizes(ledger, ledger.pods[name])
     return (
         f"volume {path} of {', '.join(large)} shrinks to {size_mb} MB with its data. Each instance"
         " restarts for that, one after the other"

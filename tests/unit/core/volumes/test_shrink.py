@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from holdfast.core import events as ev
 from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
@@ -120,7 +122,10 @@ def test_where_mesos_does_not_do_it_the_instance_starts_as_it_is() -> None:
     assert len(world.running()) == 2
 
 
-def test_cancelling_the_growth_of_one_volume_leaves_the_restart_that_shrinks_another() -> None:
+@pytest.mark.parametrize("grows_last", [False, True])
+def test_cancelling_the_growth_of_one_volume_leaves_the_restart_that_shrinks_another(
+    grows_last,
+) -> None:
     def two_volumes(log_mb):
         (pod,) = service(count=1).pods
         volumes = (VolumeSpec("data", 100), VolumeSpec("log", log_mb))
@@ -134,5 +139,7 @@ def test_cancelling_the_growth_of_one_volume_leaves_the_restart_that_shrinks_ano
     ledger.observed.used = {volume.id: VolumeUse(1, 9e3, 5e3) for volume in world.volumes("db-0")}
     grow_volumes(ledger, "db-0", "data", 250, world.now)
     shrink_volumes(ledger, "db-0", "log", 50, world.now)
+    if grows_last:
+        grow_volumes(ledger, "db-0", "data", 300, world.now)
     grow_volumes(ledger, "db-0", "data", 100, world.now)
     assert str(ledger.pods["db-0"].restart) == "its volume log shrinks to 50 MB"
