@@ -24,7 +24,6 @@ from holdfast.core.effects import (
     Write,
     launched_tasks,
 )
-from holdfast.core.instances.activity import Activity
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
@@ -140,7 +139,7 @@ class Core:
             or self._session.reconciling
             or self._deferred
             or parts.gate.down.names
-            or ledger.announced.get(Activity.DRILL.name)
+            or any(ledger.announced.values())
             or parts.demand.instances_wait
             or parts.failed_calls.open
             or parts.uninstall.begun

@@ -19,13 +19,13 @@ from holdfast.core.commands.plans import command_plan
 from holdfast.core.commands.state import confirm_records, store_file
 from holdfast.core.commands.triggers import command_triggered
 from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
-from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
+from holdfast.core.disruption.cordon import start_maintenance
 from holdfast.core.disruption.gate import CAN_START, FORCE_SKIPS, Action, Gate, Rule, StopRequest
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
 from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
-from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, stop_emptying
+from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, open_host
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
@@ -161,7 +161,7 @@ class CommandHandler:
             _on(od.UninstallService, lambda c, now: self._uninstall.order(c.target, now)),
             _on(od.StartMaintenance, lambda c, now: start_maintenance(ledger, c.target, now)),
             _on(od.EmptyHost, lambda c, now: empty_host(ledger, c, self._new_id, now)),
-            _on(od.EndMaintenance, self._end_maintenance),
+            _on(od.EndMaintenance, lambda c, now: open_host(ledger, c.target, now)),
             _on(od.StartPlan, self._plan),
             _on(od.StopPlan, self._plan),
             _on(od.ContinuePlan, self._plan),
@@ -196,8 +196,7 @@ class CommandHandler:
             if isinstance(command, od.RotateCertificates) and signer is not None:
                 effects.append(RotateAuthority(signer.id))
             if isinstance(command, od.SwitchOver):
-                begun = (s for s in self._ledger.switchovers if s.is_running)
-                body["switchover"] = next((s.id for s in begun if s.endpoint == target), "")
+                body["switchover"] = self._gate.leaders.under_way(target)
             elif target in self._ledger.pods:
                 body["pod"] = target
         self._news.answered(command)
@@ -232,13 +231,6 @@ class CommandHandler:
             return give_up(self._ledger, pod, self._new_id, now) + self._has_left(pod.name, now)
         carry_out = command_triggered if command.target in self._ledger.triggers else command_plan
         return carry_out(self._ledger, self._coordinator.plans(now, self._errors), command, now)
-
-    def _end_maintenance(self, command: od.EndMaintenance, now: float) -> str:
-        ledger, host = self._ledger, command.target
-        told = [stop_emptying(ledger, host, now)] if host in ledger.evacuations else []
-        if host in ledger.cordons or not told:
-            told.append(end_maintenance(ledger, host))
-        return "; ".join(told)
 
     def _grow(self, command: od.GrowVolume, now: float) -> str:
         return grow_volumes(self._ledger, command.target, command.path, command.size, now)

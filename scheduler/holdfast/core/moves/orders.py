@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core import orders as od
-from holdfast.core.disruption.cordon import closed, refuse_bad_hostname
+from holdfast.core.disruption.cordon import closed, end_maintenance, refuse_bad_hostname
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances import new_volumes
 from holdfast.core.instances.replace import known_pod
@@ -127,7 +127,15 @@ def empty_host(ledger: Ledger, order: od.EmptyHost, new_id: Callable[[], str], n
     )
 
 
-def stop_emptying(ledger: Ledger, host: str, now: float) -> str:
+def open_host(ledger: Ledger, host: str, now: float) -> str:
+    """End the maintenance of a host, with or without moves."""
+    told = [_stop_emptying(ledger, host, now)] if host in ledger.evacuations else []
+    if host in ledger.cordons or not told:
+        told.append(end_maintenance(ledger, host))
+    return "; ".join(told)
+
+
+def _stop_emptying(ledger: Ledger, host: str, now: float) -> str:
     """Open the host again, and cancel the moves away from it that have not switched."""
     ledger.drop_evacuation(host)
     of_host = [m for m in ledger.moves.values() if m.evacuates and m.source_host == host]

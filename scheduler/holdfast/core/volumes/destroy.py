@@ -27,7 +27,7 @@ def destroy_volume(
     if "@" in volume_id and replicated.is_replicated(ledger, volume_id):
         return replicated.destroy_snapshot(ledger, volume_id, now)
     _refuse_in_use(ledger, volume_id)
-    if (move := _copying_to(ledger, volume_id)) is not None:
+    if (move := copying_to(ledger, volume_id)) is not None:
         return _give_up_copy(ledger, move, volume_id, owner)
     if not replicated.is_replicated(ledger, volume_id):
         return _destroy_on_agent(ledger, volume_id, owner, quarantined, now)
@@ -50,7 +50,7 @@ def _refuse_in_use(ledger: Ledger, volume_id: str) -> None:
             )
 
 
-def _copying_to(ledger: Ledger, volume_id: str) -> Move | None:
+def copying_to(ledger: Ledger, volume_id: str) -> Move | None:
     """Return the move whose target has that volume."""
     if (image := ledger.replicated.volumes.get(volume_id)) is not None:
         return ledger.moves[image.pod] if is_target(ledger, image) else None

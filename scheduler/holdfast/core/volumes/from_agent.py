@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.disruption.gate import Rule
 from holdfast.core.errors import CommandRefused, Conflict
+from holdfast.core.instances.activity import NEW_DATA, activities
 from holdfast.core.instances.after_replace import owe_restarts
 from holdfast.core.instances.replace import (
     REPLACE,
@@ -210,14 +211,14 @@ class FromAgent:
         pod = ledger.pods.get(name)
         held = pod.reservation if pod is not None else None
         ids = ", ".join(volume.id for volume in left.reservation.volumes)
-        kept = ""
+        kept, had_data = "", held is not None and not activities(ledger, name, NEW_DATA)
         moved = left.reason.code is CauseCode.MOVED
         own = (each for each in ledger.retired.values() if each.pod == name)
         own = (each for each in own if each.reason.code is not CauseCode.HALF_COPY)
         last = max(own, key=lambda each: each.at)
         if pod is not None and held is not None:
             # After a move both volumes are of one member, which has another address on each.
-            code = CauseCode.MOVED if moved and not pod.replaced else CauseCode.VOLUME_RESTORED
+            code = CauseCode.MOVED if moved and had_data else CauseCode.VOLUME_RESTORED
             why = reason or Cause(code, f"restored {ids} in its place")
             ledger.put_retired(Retired(self._new_id(), pod, why, now))
             kept = what_is_kept(ledger, pod, why)
@@ -245,8 +246,7 @@ class FromAgent:
         for volume in left.reservation.volumes:
             settle_found(ledger, name, volume.path)
         ledger.drop_retired(left.id)
-        serves = pod is not None and held is not None and pod.replaced is None
-        if serves and back.replaced is None and reason is None and not moved:
+        if had_data and back.replaced is None and reason is None and not moved:
             owe_restarts(ledger, back)  # the others know it at another address
         host = left.reservation.hostname
         text = f"{name} starts on volume {ids} when agent {host} offers it"

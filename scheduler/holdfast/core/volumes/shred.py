@@ -8,7 +8,7 @@ from holdfast.core.records.encryption import Encryption, KeyState, encryption_in
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.replicated import shredding
 from holdfast.core.replicated.orders import is_replicated
-from holdfast.core.volumes.destroy import destroy_volume
+from holdfast.core.volumes.destroy import copying_to, destroy_volume
 from holdfast.core.volumes.quarantined import Quarantined
 
 OUT_OF_REACH = (
@@ -70,12 +70,11 @@ def shred_volume(
 
 def _refuse_half_copy(ledger: Ledger, volume_id: str) -> None:
     """Without --shred that order may give up a target that has other volumes, too."""
-    for name, move in ledger.moves.items():
-        if move.target is not None and any(v.id == volume_id for v in move.target.volumes):
-            raise Conflict(
-                f"volume {volume_id} is the target of a move of {name}. Nothing was changed. Its"
-                f" key is destroyed with the half copy: `holdfast pod move {name} --cancel`"
-            )
+    if (move := copying_to(ledger, volume_id)) is not None:
+        raise Conflict(
+            f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed. Its"
+            f" key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
+        )
 
 
 def _refusal(

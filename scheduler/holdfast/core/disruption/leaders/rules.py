@@ -152,6 +152,11 @@ class LeaderRules:
         candidates = _chosen(self.successors.judged(role, now), to, updates)
         return Outcome.DONE, self.switchovers.begin(spec, role.leader, candidates, "", now).words
 
+    def under_way(self, endpoint: str) -> str:
+        """Return the id of the endpoint's running switchover; "" if it has none."""
+        running = self.switchovers.running(self.known.roles[endpoint].pod)
+        return running.id if running and running.endpoint == endpoint else ""
+
     def _endpoint(self, name: str) -> tuple[EndpointSpec, Role]:
         specs = self._ledger.service.endpoints
         spec = next((each for each in specs if each.name == name and each.switchover), None)
