@@ -49,7 +49,7 @@ from tests.simulation.part import Part
 from tests.simulation.promises import has_runs
 from tests.simulation.scheduler import TracedFramework
 
-STOPS_OF_PLANS = (Action.CORDON, Action.UPDATE, Action.PENDING_RESTART)
+STOPS_OF_PLANS = (Action.CORDON, Action.UPDATE, Action.PENDING_RESTART, Action.RESIZE)
 
 
 class ForgetfulAgenda(PlanCoordinator):

@@ -85,11 +85,12 @@ class Row:
 class Action(Enum):
     """Why an instance is to stop, and the rules for that."""
 
-    # Plans. PLAN is a plan of svc.yml, PENDING_RESTART a resize or `after-replace`.
+    # Plans. PLAN is a plan of svc.yml, PENDING_RESTART is for `after-replace`.
     UPDATE = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, *GENTLY)
     PLAN = Row(Kind.RESTART, *PLANNED, Rule.ROOM, *GENTLY)
     BACKUP = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, *GENTLY)
     PENDING_RESTART = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GENTLY)
+    RESIZE = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GENTLY)
     RECOVERY = Row(Kind.RESTART, Rule.SECRETS)
     UPDATE_OF_REPLACEMENT = Row(Kind.RESTART, Rule.SECRETS, Rule.ROOM)
     UNPLANNED_TASK = Row(Kind.RESTART, Rule.CHECK)
@@ -125,6 +126,7 @@ _ACTIVITIES = {
     Action.PLAN: Activity.PLAN_STOP,
     Action.BACKUP: Activity.BACKUP_STOP,
     Action.PENDING_RESTART: Activity.OWED_RESTART,
+    Action.RESIZE: Activity.RESIZE,
     Action.DECOMMISSION: Activity.DECOMMISSION,
     Action.CORDON: Activity.MAINTENANCE,
     Action.INVERSE_OFFER: Activity.MAINTENANCE,
@@ -298,7 +300,7 @@ class Gate:
                 return blocked_by(ledger, pod.name, possible_writers(ledger, pod.name, config_id))
             case Rule.UPDATE:
                 return (how := self.other_failure(pod.name)) and f"the update is paused: {how}"
-            case Rule.ROOM if then and request.activity is Activity.RESIZE:
+            case Rule.ROOM if then and request.action is Action.RESIZE:
                 return self._room(pod, then.spec, now)
             case Rule.ROOM:  # without a pending resize: that it has no room holds up nothing else
                 return self._room(pod, ledger.configs[config_id].pod(pod.type), now)

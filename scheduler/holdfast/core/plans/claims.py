@@ -19,7 +19,7 @@ from holdfast.core.plans.derive import (
     step_name,
 )
 from holdfast.core.plans.progress import Share
-from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.causes import RESIZES, CauseCode
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.lost_definition import UNCONFIRMED, is_lost
@@ -68,6 +68,8 @@ class Job:
             return Action.DECOMMISSION_STEP
         if self.anew and stop.reason.code is CauseCode.NEW_CONFIGURATION:
             return Action.UPDATE_OF_REPLACEMENT
+        if stop.reason.code in RESIZES:
+            return Action.RESIZE
         if self.work.recovers:
             return Action.PENDING_RESTART if self.work.restarts_by(stop) else Action.RECOVERY
         if stop.reason.code is CauseCode.FOR_BACKUP:

@@ -57,7 +57,6 @@ from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.waiters import Waiters
 from holdfast.core.plans.work_queue import Rank, WorkQueue, next_alarm, ranked
-from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
@@ -388,7 +387,7 @@ class PlanCoordinator:
             move = next_move(job.work, pod, former, now)
             if move is None:
                 continue
-            resizes = isinstance(move, Stop) and move.reason.code in RESIZES
+            resizes = isinstance(move, Stop) and job.action(move) is Action.RESIZE
             if resizes and first is not None and first.needs_room:
                 continue  # its agent is asked about one wish at a time
             if job.leaves and pod and (why := self._last_step_waits(job, pod, move)):
@@ -401,7 +400,6 @@ class PlanCoordinator:
                     assert pod is not None
                     then = job.wanted(name, Start(job.work.tasks))
                     request = StopRequest(job.action(move), pod, tasks, reason, then=then)
-                    request.activity = Activity.RESIZE if resizes else None
                     if (denied := self._stop(rank, request, now)) is None:
                         return WorkResult(Reason(f"it is being stopped: {reason}"))
                     first = first or denied

@@ -8,6 +8,7 @@ from sortedcontainers import SortedSet
 from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.disruption.gate import Action
 from holdfast.core.plans.progress import Progress
+from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_and_index, type_of
@@ -53,4 +54,6 @@ class DueStops:
         if self._progress.is_next_to_deploy(pod.type, pod.index):
             yield Action.UPDATE
         if pod.restart is not None:
-            yield Action.PENDING_RESTART
+            yield Action.RESIZE
+            if pod.restart.code not in RESIZES:  # a resize may wait for room for ever
+                yield Action.PENDING_RESTART

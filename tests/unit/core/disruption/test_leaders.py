@@ -251,3 +251,11 @@ def test_an_instance_can_take_the_lead_as_soon_as_its_move_has_ended():
     assert "db-1 is about to stop for its move" in world.answer
     assert world.order(od.CancelMove.verb, "db-1") == 200
     assert world.order(od.Verb.SWITCHOVER, "primary", to="db-1") == 200
+
+
+def test_the_owed_restart_of_a_leader_does_not_wait_for_a_follower_that_cannot_grow():
+    more = "after-replace: [{restart: db}]\n    volume: {path: data, type: ROOT, size: 50}"
+    world = Led(SVC_YML.replace("    tasks:", f"    {more}\n    tasks:"))
+    assert world.order(od.Verb.VOLUMES_GROW, "db-1", size=50_000) == 200
+    assert world.order(od.Verb.POD_REPLACE, "db-2") == 200
+    assert world.settle(80).killed == ["db-2-server", "db-1-server", "db-0-server"]
