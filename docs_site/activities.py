@@ -1,7 +1,8 @@
 """Generates the table of which operations may meet."""
 
 from docs_site.markdown import table
-from holdfast.core.instances.activity import AVOID, CANCEL, REFUSE, WAIT, Activity, met_with
+from holdfast.core.instances.activity import met_with
+from holdfast.core.instances.activity_table import AVOID, CANCEL, REFUSE, WAIT, Activity
 
 COLUMNS = {WAIT: "waits for", REFUSE: "is refused during", CANCEL: "cancels", AVOID: "avoids"}
 

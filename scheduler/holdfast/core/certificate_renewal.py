@@ -9,7 +9,8 @@ from datetime import UTC, datetime
 
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.activity import OF_PEERS, Activity, announce, obstacle
+from holdfast.core.instances.activity import announce, obstacle
+from holdfast.core.instances.activity_table import OF_PEERS, Activity
 from holdfast.core.instances.replace import restart_pod
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.outbox import Outbox

@@ -24,7 +24,8 @@ from typing import NamedTuple
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.agent.backup.rules.work import Mode
 from holdfast.core.backups.tasks import end_task, forgive, task_of
-from holdfast.core.instances.activity import Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
 from holdfast.core.pacing import SLICE, take

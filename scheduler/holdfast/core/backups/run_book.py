@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 from holdfast.core.backups import limits
 from holdfast.core.backups.guardrails import forbidden_backup, forbidden_restore
-from holdfast.core.instances.activity import OF_PEERS, REFUSE, WAIT, Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import OF_PEERS, REFUSE, WAIT, Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.backups_in_use import may_remove, removes

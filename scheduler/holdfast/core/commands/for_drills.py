@@ -5,7 +5,8 @@ from collections.abc import Callable, Sequence
 from holdfast.core import orders as od
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.effects import Effect, Reply
-from holdfast.core.instances.activity import EVERY, Activity, announce
+from holdfast.core.instances.activity import EVERY, announce
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger

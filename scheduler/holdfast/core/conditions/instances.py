@@ -8,13 +8,7 @@ from collections.abc import Collection, Iterator
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.checks import waits_for_health_check
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
-from holdfast.core.conditions.condition import (
-    SERVICE,
-    About,
-    Condition,
-    Subject,
-    instance,
-)
+from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, instance
 from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.replicated_volumes import (
     damaged_volumes,
@@ -24,7 +18,8 @@ from holdfast.core.conditions.replicated_volumes import (
 )
 from holdfast.core.conditions.secret_values import ChangedSecrets
 from holdfast.core.disruption.disruption_budget import wanted
-from holdfast.core.instances.activity import KEEPING_DOWN, Activity, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
@@ -35,11 +30,7 @@ from holdfast.core.records.step_status import is_stopped_for_backup, keeps_faili
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.backup_end import owing_after
-from holdfast.core.tasks.cause import (
-    how_failed,
-    instance_cause,
-    why_agent_ended,
-)
+from holdfast.core.tasks.cause import how_failed, instance_cause, why_agent_ended
 from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 from holdfast.core.conditions.storage import conversion_advice
 from holdfast.core.evidence.volumes import Short
-from holdfast.core.instances.activity import Activity, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.view import View
 from holdfast.service.model import VolumeKind, VolumeSpec

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from immutables import Map
 from sortedcontainers import SortedSet
 
-from holdfast.core.instances.activity import KEEPING_DOWN, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import KEEPING_DOWN
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_and_index, type_of

@@ -15,7 +15,8 @@ from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.disruption.unready import UnreadyInstances
-from holdfast.core.instances.activity import Activity, activities, obstacle
+from holdfast.core.instances.activity import activities, obstacle
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.placement.guardrails import forbidden_anywhere

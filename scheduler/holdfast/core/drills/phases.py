@@ -10,7 +10,7 @@ from holdfast.core.drills.reading import Reading
 from holdfast.core.drills.scene import Scene
 from holdfast.core.drills.targets import leaders, place_of
 from holdfast.core.drills.verdict import Verdict
-from holdfast.core.instances.activity import Activity
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.drills import Check, Happening, Phase
 from holdfast.service.model import DrillsSpec, Fault, ProbeSpec

@@ -9,7 +9,8 @@ from holdfast.core.drills import kinds
 from holdfast.core.drills.obstacle import Kind, Obstacle
 from holdfast.core.drills.open_conditions import open_conditions
 from holdfast.core.drills.targets import Targets, in_zone, on_hosts, place_of
-from holdfast.core.instances.activity import Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.copies import only_copy, serving
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.records.drills import DrillRun

@@ -118,7 +118,7 @@ def move_stop(records: Records, pod: Pod) -> str:
     known = records.moves.get(pod.name)
     if known is None or known.phase is not MovePhase.STOPPED or known.offline:
         return ""
-    step = "" if pod.replicated else "the last pass of "
+    step = "" if pod.data_outlives_agent else "the last pass of "
     return f"{{it}} is stopped for {step}its move to {known.target_host}"
 
 

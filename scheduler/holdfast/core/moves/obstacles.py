@@ -2,8 +2,9 @@
 
 from collections.abc import Mapping
 
-from holdfast.core.instances.activity import OF_PEERS, REFUSE, WAIT, Activity, obstacle
+from holdfast.core.instances.activity import obstacle
 from holdfast.core.instances.activity_signs import Records
+from holdfast.core.instances.activity_table import OF_PEERS, REFUSE, WAIT, Activity
 from holdfast.core.instances.encryption import missing_key, missing_source, unproven_secret
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import lacks_in_words, release_of

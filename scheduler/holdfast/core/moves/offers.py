@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from holdfast.core.disruption.cordon import closed
-from holdfast.core.instances.activity import OF_PEERS, WAIT, Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import OF_PEERS, WAIT, Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.encryption import keys_to_make
 from holdfast.core.launch.task_info import LaunchSettings

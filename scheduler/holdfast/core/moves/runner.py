@@ -4,7 +4,8 @@ from collections.abc import Callable, Container
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import NEW_DATA, Activity, activities, cancelled_by
+from holdfast.core.instances.activity import activities, cancelled_by
+from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.encryption import is_left_plain
 from holdfast.core.instances.replace import what_is_kept

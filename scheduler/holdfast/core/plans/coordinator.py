@@ -18,7 +18,8 @@ from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import deactivated, rest_reason
 from holdfast.core.disruption.gate import Action, Gate, StopRequest, blocked_by
-from holdfast.core.instances.activity import NEW_DATA, Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait, unproven_secret
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult

@@ -10,7 +10,8 @@ from collections.abc import Collection, Mapping
 from math import inf
 
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import NEW_DATA, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import NEW_DATA
 from holdfast.core.instances.copies import has_copy, only_copy
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox

@@ -6,7 +6,8 @@ from dataclasses import replace
 from holdfast.agent.ceph.rules.claim import FORGOTTEN
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.agent.ceph.rules.state import why_unfit
-from holdfast.core.instances.activity import NEW_DATA, Activity, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.encryption import spec_of_key
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement

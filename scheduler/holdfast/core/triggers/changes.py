@@ -5,7 +5,8 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from holdfast.core.instances.activity import NEW_DATA, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import NEW_DATA
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec, TaskSpec

@@ -5,7 +5,8 @@ from dataclasses import replace
 
 from holdfast.core.backups.tasks import end_task
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import EVERY, Activity, Anywhere, announce
+from holdfast.core.instances.activity import EVERY, Anywhere, announce
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.derive import DEPLOY

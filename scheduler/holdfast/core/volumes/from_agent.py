@@ -12,7 +12,8 @@ from datetime import UTC, datetime
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.disruption.gate import Rule
 from holdfast.core.errors import CommandRefused, Conflict
-from holdfast.core.instances.activity import NEW_DATA, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import NEW_DATA
 from holdfast.core.instances.after_replace import owe_restarts
 from holdfast.core.instances.replace import (
     REPLACE,

@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.activity import Activity, activities
+from holdfast.core.instances.activity import activities
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod

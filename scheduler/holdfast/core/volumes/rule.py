@@ -5,7 +5,8 @@ from dataclasses import replace
 from math import ceil
 
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
-from holdfast.core.instances.activity import Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind

@@ -7,7 +7,7 @@ import pytest
 from holdfast.core import orders as od
 from holdfast.core.drills import rails
 from holdfast.core.errors import Conflict, Invalid, NotFound
-from holdfast.core.instances.activity import Activity
+from holdfast.core.instances.activity_table import Activity
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.drill_site import NO_SITE
 from holdfast.core.records.pods import Predecessor

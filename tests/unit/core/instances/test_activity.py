@@ -3,17 +3,15 @@
 import pytest
 
 from holdfast.core.instances import activity
-from holdfast.core.instances.activity import (
+from holdfast.core.instances.activity import Anywhere, activities, announce
+from holdfast.core.instances.activity_table import (
     CANCEL,
     GO,
     REFUSE,
     REST,
     WAIT,
     Activity,
-    Anywhere,
     Row,
-    activities,
-    announce,
     cells,
 )
 from holdfast.core.orders import Verb

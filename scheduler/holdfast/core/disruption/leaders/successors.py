@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from holdfast.core.disruption.disruption_budget import DownInstances
-from holdfast.core.instances.activity import AVOID, Activity, obstacle
+from holdfast.core.instances.activity import obstacle
+from holdfast.core.instances.activity_table import AVOID, Activity
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
