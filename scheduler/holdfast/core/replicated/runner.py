@@ -212,6 +212,7 @@ class StorageRunner:
             return
         if isinstance(asked.request, ask.Inspect):
             self._inspected(asked, event, now)
+            self._records.keep_storages(self._in_use | self._search.open)
         elif isinstance(event.state, ImageState):
             self._changed(asked.storage, asked.request, event.state, now)
         elif _was_cut_off(asked, event, now):

@@ -4,9 +4,6 @@ An instance keeps its class until it is converted, so svc.yml does not tell wher
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import replace
-
-from immutables import Map
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -28,37 +25,35 @@ class Search:
         self._ledger, self._first = ledger, sorted(in_use)
         known, pods = ledger.replicated.volumes, ledger.pods.values() if in_use else ()
         is_lost = any(self._waits(p) or any(id_ not in known for id_ in p.replicated) for p in pods)
-        self._open = set(allowed).difference(in_use) if is_lost else set()
+        self.open = set(allowed).difference(in_use) if is_lost else set()
 
     def due(self) -> set[str]:
         """Return those to ask. They come last: of two classes with one pool, svc.yml's counts."""
-        return self._open if self._open and not self._unanswered(self._first) else set()
+        return self.open if self.open and not self._unanswered(self._first) else set()
 
     def answered(self, storage: str) -> bool:
         """Note that its images were taken in. Return whether the service has volumes there."""
-        if storage not in self._open:
+        if storage not in self.open:
             return True
-        self._open.remove(storage)
-        ledger, seen = self._ledger, self._ledger.replicas.storages[storage]
+        self.open.remove(storage)
+        ledger = self._ledger
         found = [each for each in ledger.replicated.volumes.values() if each.storage == storage]
         for volume in found:
             if volume.pod in ledger.pods and ledger.pods[volume.pod].replicated:
                 settle_found(ledger, volume.pod, volume.path)  # it runs, or an operator has chosen
-        if not found:  # it is not asked again, so what it has shown would become outdated
-            ledger.replicated.note_storage(storage, replace(seen, images=Map()))
         return bool(found)
 
     def failed(self, storage: str) -> None:
         """Give the class up, unless an instance waits for it."""
-        if storage in self._open and not any(map(self._waits, self._ledger.pods.values())):
-            self._open.remove(storage)
+        if storage in self.open and not any(map(self._waits, self._ledger.pods.values())):
+            self.open.remove(storage)
 
     def why_not_over(self, name: str) -> str:
         """Return why the newest volume of the instance may not be found yet; "" if it must be."""
         ledger, pod = self._ledger, self._ledger.pods.get(name)
         if pod is None or not self._waits(pod):
             return ""
-        if not (storage := self._unanswered((*self._first, *sorted(self._open)))):
+        if not (storage := self._unanswered((*self._first, *sorted(self.open)))):
             return ""
         why = f"its records were lost, and {ledger.replicas.why_away(storage)}"
         own = (v for v in ledger.replicated.of_pod(name) if not v.foreign and not is_half_copy(v))

@@ -63,6 +63,7 @@ def test_another_class_is_asked_once_and_only_after_lost_records(world, asked):
     id_ = volume(world)
     lose_records(world).settle(60)
     assert asked.count("other") == 1
+    assert set(world.core.ledger.replicas.storages) == {"fast"}
     assert world.running() == {"db-0-server"}
     assert world.core.ledger.replicas.volumes[id_].storage == "fast"  # both have the same pool
 
