@@ -15,7 +15,6 @@ from typing_extensions import TypedDict  # pydantic needs this one before Python
 
 T = TypeVar("T")
 
-MESSAGE_SCHEMA = "#/components/schemas/MessageBody"
 
 INDENTED = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
 """Answers are indented, because people read them with curl, too."""
@@ -140,14 +139,23 @@ def example_of(hint: Any) -> Any:
     }
 
 
+class JsonAnswer(dict[str, Any]):
+    """Describes an answer in OpenAPI. `DocumentedApi` adds the schema of its `shape`.
+
+    Given as FastAPI's `model`, each shape would get a validator that nothing uses. That would be
+    two thirds of the time to build the routes.
+    """
+
+    def __init__(self, shape: Any, description: str, example: Any) -> None:
+        super().__init__(
+            description=description, content={"application/json": {"example": example}}
+        )
+        self.shape = shape
+
+
 def ok(model: Any, description: str = "OK", example: Any = None) -> dict[str, Any]:
     """Describe a JSON answer; the default example is that of its shape."""
-    shown = example_of(model) if example is None else example
-    return {
-        "model": model,
-        "description": description,
-        "content": {"application/json": {"example": shown}},
-    }
+    return JsonAnswer(model, description, example_of(model) if example is None else example)
 
 
 def ok_text(description: str, example: str, media_type: str = "text/plain") -> dict[str, Any]:
@@ -157,13 +165,8 @@ def ok_text(description: str, example: str, media_type: str = "text/plain") -> d
 
 
 def said(description: str, message: str) -> dict[str, Any]:
-    """Describe an answer with a message for people: the result of a command, or an error.
-
-    It refers to the schema of `MessageBody` by name instead of by class: FastAPI would build a
-    validator for each class of each answer of each route, which took most of the API's start.
-    """
-    content = {"schema": {"$ref": MESSAGE_SCHEMA}, "example": {"message": message}}
-    return {"description": description, "content": {"application/json": content}}
+    """Describe an answer with a message for people: the result of a command, or an error."""
+    return ok(MessageBody, description, {"message": message})
 
 
 BAD_REQUEST = said(
