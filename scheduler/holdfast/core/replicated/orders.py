@@ -160,7 +160,8 @@ def snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
     volumes = _in_use(ledger, target) or [record_of(ledger, target, now)]
     for volume in volumes:
         _require_own(volume)
-        require_whole(volume)
+        if is_half_copy(volume):
+            raise Conflict(f"volume {volume.id} is only the half copy of a move. {_UNCHANGED}")
         if name in (*volume.take, *(each.name for each in usable_image(ledger, volume).snapshots)):
             raise Conflict(f"volume {volume.id} has a snapshot {name} already. {_UNCHANGED}")
         count = len(usable_image(ledger, volume).snapshots) + len(volume.take)
@@ -239,11 +240,3 @@ def require_room(ledger: Ledger, spec: PodSpec, megabytes: float = 0) -> None:
     """Raise Conflict with that reason."""
     if why := why_no_room(ledger, spec, megabytes):
         raise Conflict(f"{_UNCHANGED}: {why}")
-
-
-def require_whole(volume: ReplicatedVolume) -> None:
-    if is_half_copy(volume):
-        raise Conflict(
-            f"volume {volume.id} is the target of a move of {volume.pod} that did not finish, so"
-            f" nothing can start on it. {_UNCHANGED}"
-        )

@@ -39,14 +39,10 @@ def destroy_volume(
 def _refuse_in_use(ledger: Ledger, volume_id: str) -> None:
     for name, pod in ledger.pods.items():
         if volume_id in pod.volume_ids or _held_by_executor(pod, volume_id):
-            if pod.data_outlives_agent:
-                raise Conflict(
-                    f"{name} uses volume {volume_id}. Nothing was changed. `holdfast pod replace"
-                    f" {name} --yes-empty {name}` releases it, and starts {name} EMPTY"
-                )
+            confirmed = f" --yes-empty {name}" if pod.data_outlives_agent else ""
             raise Conflict(
                 f"{name} uses volume {volume_id}. Nothing was changed. To release it first, type"
-                f" `holdfast pod replace {name}`"
+                f" `holdfast pod replace {name}{confirmed}`, which starts it EMPTY"
             )
 
 

@@ -5,7 +5,6 @@ from dataclasses import replace
 
 from holdfast.agent.ceph.rules.requests import Source
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.encryption import missing_key
 from holdfast.core.instances.new_volumes import keep_sizes
 from holdfast.core.instances.replace import CREATE, has_served, origin_of
 from holdfast.core.orders import RestoreVolume
@@ -24,7 +23,6 @@ from holdfast.core.replicated.orders import (
     record_of,
     require_room,
     require_snapshot,
-    require_whole,
     usable_image,
 )
 from holdfast.core.replicated.returning import returning_with, staying
@@ -53,7 +51,6 @@ class FromStorage:
         if not is_replicated(self._ledger, target):
             return None
         volume = record_of(self._ledger, target.partition("@")[0], now)
-        _refuse_as_before(self._ledger, volume, target)
         return self._former(volume, target) if volume.left or "@" in target else None
 
     def left_together(self, former: Former) -> list[Former]:
@@ -265,25 +262,9 @@ def _begin_on(
 
 def _spec_for(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
     spec = spec_of(ledger.service, replace(volume, left=None))
-    if spec is None or ledger.rank(volume.pod) is None:
+    if spec is None:
         raise Conflict(
             f"svc.yml does not ask for {volume.pod} with a volume {volume.path}."
             f" {_UNCHANGED}. Update the service first"
         )
     return spec
-
-
-def _refuse_as_before(ledger: Ledger, volume: ReplicatedVolume, target: str) -> None:
-    """Make the common refusals in the words that replicated volumes have had so far."""
-    id_, at, name = target.partition("@")
-    require_whole(volume)
-    usable_image(ledger, volume)
-    _spec_for(ledger, volume)
-    for each in returning_with(ledger.replicas, volume, name):
-        lacks = missing_key(ledger.keys, [each])
-        if why := forbidden_return(ledger, each) or (lacks and f"it would wait {lacks}"):
-            raise Conflict(f"{volume.pod} cannot begin on {target}: {why}. {_UNCHANGED}")
-    if not at and volume.left is None:
-        raise Conflict(f"{volume.pod} uses volume {id_} already. {_UNCHANGED}")
-    if not at and volume.left is not None and volume.left.partial:
-        raise Conflict(f"volume {id_} was never filled completely. {_UNCHANGED}")

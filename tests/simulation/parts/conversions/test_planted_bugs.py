@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core.records import kept_kind
 from holdfast.core.replicated import changes, runner
-from holdfast.core.volumes import from_storage, give_back
+from holdfast.core.volumes import give_back
 from tests.simulation.parts.conversions.stories import CONVERT, story
 from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.moves.test_planted_bugs import switches_without_equal_digests
@@ -31,7 +31,6 @@ def destroys_the_source(patch):
 
 def starts_on_the_half_copy(patch):
     patch.setattr(give_back, "_require_usable", lambda ledger, former: None)
-    patch.setattr(from_storage, "_refuse_as_before", lambda *arguments: None)
 
 
 def ignores_a_later_image(patch):
