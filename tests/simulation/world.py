@@ -776,7 +776,7 @@ class World:
         here = {agent.id for agent in self.agents if not agent.removed}
         wanted = self.pod_names()
         self._confirm_stopped()
-        for name, pod in self.newest.view.pods.items():
+        for name, pod in sorted(self.newest.view.pods.items()):
             if name not in wanted and any(task.failures > HOPELESS for task in pod.tasks):
                 self._skip_last_steps(name)
             held = pod.reservation
@@ -793,7 +793,7 @@ class World:
         """The operator confirms it of unreachable writers once nothing of them runs any more."""
         executors = (e for a in self.agents for e in (*a.executors.values(), *a.orphans))
         there = {id_ for executor in executors for id_ in executor.tasks}
-        for name in dict.fromkeys((*self.pod_names(), *self.newest.view.pods)):
+        for name in dict.fromkeys((*self.pod_names(), *sorted(self.newest.view.pods))):
             writers = unreachable_writers(self.newest.view, name)
             if writers and all(there.isdisjoint(writer.tasks) for writer in writers):
                 self.order(od.Verb.POD_RESTART, name, stopped=(name,), force=True)

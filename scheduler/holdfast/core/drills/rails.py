@@ -88,7 +88,7 @@ class Moments:
 
 def under_way(view: View, asker: Activity) -> str:
     """Return what holds up that stage of a drill. No condition may show it while all serve."""
-    found = (obstacle(view, asker, name, subject=name) for name in view.pods)
+    found = (obstacle(view, asker, name, subject=name) for name in sorted(view.pods))
     return next(filter(None, found), "")
 
 
