@@ -152,7 +152,7 @@ class CommandHandler:
             _on(od.DestroyVolume, self._destroy_volume),
             _on(od.ForgetVolume, self._forget_volume),
             _on(od.RestoreVolume, self._restore),
-            _on(od.GrowVolume, self._grow),
+            _on(od.GrowVolume, lambda c, now: grow_volumes(ledger, c.target, c.path, c.size, now)),
             _on(
                 od.ShrinkVolume,
                 lambda c, now: shrink_volumes(ledger, c.target, c.path, c.size, now),
@@ -231,9 +231,6 @@ class CommandHandler:
             return give_up(self._ledger, pod, self._new_id, now) + self._has_left(pod.name, now)
         carry_out = command_triggered if command.target in self._ledger.triggers else command_plan
         return carry_out(self._ledger, self._coordinator.plans(now, self._errors), command, now)
-
-    def _grow(self, command: od.GrowVolume, now: float) -> str:
-        return grow_volumes(self._ledger, command.target, command.path, command.size, now)
 
     def _destroy_volume(self, command: od.DestroyVolume, now: float) -> str:
         destroy = shred_volume if command.shred else destroy_volume

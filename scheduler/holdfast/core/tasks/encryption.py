@@ -18,20 +18,16 @@ OVERTAKEN_SECONDS = 30.0
 
 def note_encryption(ledger: Ledger, pod: Pod, signs: Signs, now: float) -> None:
     """Take in the labels of a status of one of the instance's tasks."""
-    for volume in volumes_of(ledger, pod):
-        if not volume.outlives_agent or volume.id in pod.mounted:
-            _note_signs(ledger, pod.name, volume, signs, now)
-
-
-def _note_signs(ledger: Ledger, name: str, volume: AnyVolume, signs: Signs, now: float) -> None:
-    if (its := volume.encryption) is None:
-        return
     fault = next((sign for sign in REFUSALS if sign in signs), None)
-    if fault is not None and volume.path == signs.encryption_volume:
-        proven = None if fault is Sign.NOT_ENCRYPTED else its.proven
-        _store(ledger, name, volume, replace(its, fault=fault.value, proven=proven))
-    elif (identifier := _expected(ledger, volume.id, its)) in signs.encrypted:
-        _store(ledger, name, volume, replace(_proven(its, identifier, now), fault=""))
+    for volume in volumes_of(ledger, pod):
+        its = volume.encryption
+        if its is None or (volume.outlives_agent and volume.id not in pod.mounted):
+            continue
+        if fault is not None and volume.path == signs.encryption_volume:
+            proven = None if fault is Sign.NOT_ENCRYPTED else its.proven
+            _store(ledger, pod.name, volume, replace(its, fault=fault.value, proven=proven))
+        elif (identifier := _expected(ledger, volume.id, its)) in signs.encrypted:
+            _store(ledger, pod.name, volume, replace(_proven(its, identifier, now), fault=""))
 
 
 def note_policy(

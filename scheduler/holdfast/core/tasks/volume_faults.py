@@ -28,8 +28,7 @@ def note_state(ledger: Ledger, name: str, volume: Volume, state: VolumeState, no
 
 def note_missing(ledger: Ledger, name: str, path: str, now: float) -> None:
     """Act on a launch that failed because the agent found no folder for the volume at `path`."""
-    held = ledger.pods[name].reservation
-    for volume in held.volumes if held else ():
+    for volume in ledger.pods[name].local_volumes:
         if volume.path == path and volume.vanished is None:
             store_volume(ledger, name, replace(volume, vanished=now))
 

@@ -34,7 +34,11 @@ def shred_volume(
     shredding.refuse_in_use(ledger, volume_id)
     ids = [volume_id, *shredding.with_same_key(ledger, volume_id)]
     if not kept.shredded and not shredding.was_forgotten(ledger, volume_id):
-        _refuse_half_copy(ledger, volume_id)
+        if move := copying_to(ledger, volume_id):  # `destroy_volume` may give up its whole target
+            raise Conflict(
+                f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed."
+                f" Its key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
+            )
         if is_replicated(ledger, volume_id):
             owner = None  # a framework that has taken it over needs the key
         try:
@@ -66,15 +70,6 @@ def shred_volume(
             f" `holdfast volumes forget {volume_id}`"
         )
     return text
-
-
-def _refuse_half_copy(ledger: Ledger, volume_id: str) -> None:
-    """Without --shred that order may give up a target that has other volumes, too."""
-    if (move := copying_to(ledger, volume_id)) is not None:
-        raise Conflict(
-            f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed. Its"
-            f" key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
-        )
 
 
 def _refusal(
