@@ -28,7 +28,7 @@ def is_down(ledger: Ledger, pod: Pod) -> bool:
 def is_recent(pod: Pod) -> bool:
     """Return whether something of it that must run has started again, and was not ready for long
     enough yet: so long it counts as down."""
-    return any(task.running and task.proving is not None for task in pod.tasks)
+    return any(task.proving is not None and task.running for task in pod.tasks)
 
 
 def is_broken(ledger: Ledger, pod: Pod) -> bool:

@@ -286,7 +286,6 @@ class PlanCoordinator:
         if (names := self.queue.with_changes(taken)) is not taken:
             wanted = [name for _, name in ranked(ledger, names)]
         self._situation = self.situation(now)
-        ledger.kinds.catch_up(names)
         self.queue.enqueue(names)
         self._update_progress(self._situation, wanted)
         other_failures = False
@@ -333,6 +332,7 @@ class PlanCoordinator:
         if leaving is not None:  # few things tell when it goes on, and it is but one
             self._look_at(LAST, leaving.name, now)
             looked_at.append(leaving.name)
+        self._ledger.kinds.catch_up((*gone, *looked_at))
         return {name: self._outcomes.get(name, NOTHING) for name in (*gone, *looked_at)}
 
     def _look_at(self, rank: Rank, name: str, now: float) -> None:

@@ -344,7 +344,7 @@ def recovery_phase(situation: PlanInputs, name: str) -> Phase | None:
 def _with_turn(situation: PlanInputs, name: str, tasks: Collection[str], status: Status) -> Status:
     """Return the status of a step whose turn has come once nothing but an offer is missing."""
     sought = situation.sought.get(name, ()) if status is Status.PENDING else ()
-    return status if set(tasks).isdisjoint(sought) else Status.PREPARED
+    return Status.PREPARED if sought and not set(tasks).isdisjoint(sought) else status
 
 
 def _recovery_tasks(situation: PlanInputs, pod: Pod) -> tuple[str, ...]:

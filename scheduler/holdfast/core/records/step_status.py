@@ -122,8 +122,8 @@ def step_status(
     if (
         pod is not None
         and not aim.run
-        and all(name in deployed and _is_not_elsewhere(pod.task(name), aim) for name in tasks)
-        and not (pod.replaced is None and any(_goes_back(pod.task(name)) for name in tasks))
+        and set(tasks).issubset(deployed)
+        and all(_stays_deployed(pod, task, aim) for task in pod.tasks if task.name in tasks)
     ):
         return Status.COMPLETE
     return least(
@@ -134,18 +134,15 @@ def step_status(
     )
 
 
-def _goes_back(task: Task | None) -> bool:
-    """Return whether an update has launched it as it was before another one, and it has yet to stay
-    ready.
+def _stays_deployed(pod: Pod, task: Task, aim: Aim) -> bool:
+    """Return whether the last launch was with the configuration aimed at.
 
+    If an update has taken the task back to that configuration, the task has yet to stay ready.
     What an operator's own plan launches is no update.
     """
-    return task is not None and task.reached is None and task.proving is not None and not task.run
-
-
-def _is_not_elsewhere(task: Task | None, aim: Aim) -> bool:
-    """Return whether the last launch, if any, was with the configuration aimed at."""
-    return task is None or aim.same_config(task.config_id, task.name)
+    if task.reached is None and task.proving is not None and not task.run and pod.replaced is None:
+        return False
+    return aim.same_config(task.config_id, task.name)
 
 
 def planned_tasks(service: ServiceSpec, pod_type: str, index: int) -> tuple[str, ...]:
