@@ -25,7 +25,7 @@ def returns_alone(spec: PodSpec) -> bool:
 
 def why_too_few(spec: PodSpec, names: Collection[str], name: str) -> str:
     """Return why `name` cannot return to its former data with only these instances; else ""."""
-    if returns_alone(spec):
+    if len(names) <= 1 and returns_alone(spec):
         return ""
     if len(names) <= 1:
         return (

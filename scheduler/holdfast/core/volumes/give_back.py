@@ -13,7 +13,7 @@ from holdfast.core.instances.replace import (
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.orders import RestoreVolume
 from holdfast.core.records.causes import Cause, CauseCode
-from holdfast.core.records.groups import returns_alone, why_too_few
+from holdfast.core.records.groups import why_too_few
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.service.instance_names import type_and_index, type_of
@@ -113,7 +113,7 @@ class GiveBack:
 
     def _together(self, keeper: Keeper, first: Former) -> list[Former]:
         spec = self.ledger.service.pod(type_of(first.pod))
-        group = [] if returns_alone(spec) else keeper.left_together(first)
+        group = keeper.left_together(first)
         if group and (why := why_too_few(spec, {each.pod for each in group}, first.pod)):
             raise Conflict(f"{why}. {KEPT}. Restore a backup instead")
         return group or [first]

@@ -2,9 +2,11 @@
 
 import pytest
 
+from holdfast.core.instances.replace import from_backup, replace_pod
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.orders import RestoreVolume, Verb
 from holdfast.core.records.plan import Status
+from holdfast.core.records.pods import BackupSource
 from holdfast.service.load import loads
 from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
 from tests.unit.rebuild.watched import Watched
@@ -105,3 +107,29 @@ def test_the_volume_of_a_removed_instance_is_not_given_back_but_can_be_forgotten
     world.settle().refuses(409, f"does not ask for {POD}", Verb.VOLUMES_RESTORE, former)
     assert world.order(Verb.VOLUMES_FORGET, former) == 200
     assert "forgotten, but not destroyed" in world.answer
+
+
+@pytest.fixture
+def group(kind):
+    """Three instances have left their volumes at once, and svc.yml has no `min-serving-copies`."""
+    world = World(read(kind, count=3), 4)
+    world.until(lambda: world.status() is Status.COMPLETE)
+    world.settle(25)
+    former = {name: world.volume(name).id for name in world.core.ledger.pods}
+    reason = from_backup(BackupSource("nightly", "0123abcd"))
+    for name in former:
+        replace_pod(world.core.ledger, name, name.upper, world.now, reason)
+    return world.settle(40), former
+
+
+def test_instances_that_left_together_return_together_whatever_svc_yml_says_now(group):
+    world, former = group
+    world.step(RestoreVolume(former[POD], id="back"))
+    world.until(lambda: "back" in world.replied)
+    assert {name: world.volume(name).id for name in former} == former
+
+
+def test_they_do_not_return_without_the_volume_of_the_first(group):
+    world, former = group
+    assert world.order(Verb.VOLUMES_DESTROY, former["node-0"]) == 200
+    world.settle(30).refuses(409, "only together", Verb.VOLUMES_RESTORE, former[POD])
