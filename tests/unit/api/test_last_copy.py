@@ -10,6 +10,7 @@ from holdfast.api.routes.volume_list import volumes_body
 from holdfast.core.instances.replace import BY_ORDER, from_backup
 from holdfast.core.progress.evacuations import emptying
 from holdfast.core.progress.last_copy import command_to_free, last_copies
+from holdfast.core.progress.moves import retired_by
 from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, SHARED, Cause, CauseCode
 from holdfast.core.records.half_restored import MARKED
 from holdfast.core.records.moves import Move, MovePhase
@@ -126,3 +127,9 @@ def test_room_is_made_with_a_spare_volume_before_an_older_last_copy():
 def test_the_data_from_before_a_restore_is_not_called_restored(kind):
     reason = listed(kind(from_backup(BACKUP)))["reason"]
     assert reason == "the data from before the restore of backup 0123abcd"
+
+
+@pytest.mark.parametrize("kind", [local, replicated])
+def test_a_conversion_names_its_retired_volume_once(kind):
+    move = replace(DONE, storage="other", source=reservation(7, "old").resource_id)
+    assert retired_by(kind(moved()), move) == ["old"]

@@ -108,7 +108,7 @@ def source_left(view: View, move: Move) -> Retired | None:
 def retired_by(view: View, move: Move) -> list[str]:
     """Return the ids of the volumes that the move has retired, while they are kept."""
     left = source_left(view, move)
-    converted = retired_volumes(view) if move.storage else ()
+    converted = (e for e in retired_volumes(view) if e.volume.storage) if move.storage else ()
     return [
         *(volume.id for volume in (left.reservation.volumes if left else ())),
         *sorted(each.volume.id for each in converted if move.id in each.reason.subject.split(",")),
