@@ -17,7 +17,17 @@ from holdfast.core.view import View
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Strategy
-from tests.unit.api.pictures import NOW, Source, all_well, backup, plan, pod, task, well
+from tests.unit.api.pictures import (
+    NOW,
+    Source,
+    all_well,
+    backup,
+    ordered_destroyed,
+    plan,
+    pod,
+    task,
+    well,
+)
 from tests.unit.api.serving import client_of
 
 
@@ -222,3 +232,8 @@ def test_another_body_is_refused(content: str) -> None:
     assert answer.status_code == 400
     assert "Nothing was changed" in answer.json()["message"]
     assert source.commands == []
+
+
+def test_a_volume_whose_destruction_is_ordered_does_not_count_as_kept() -> None:
+    view = ordered_destroyed(failed(), "volume-old")
+    assert client(Source(view)).get("/v1/recover").json()["retired_volumes"] == 0

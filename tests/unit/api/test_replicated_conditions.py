@@ -1,5 +1,6 @@
 """The edges of the conditions of replicated volumes, and what endpoints and alerts make of them."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -9,6 +10,7 @@ from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.summary import conditions
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.replicated import Replicas, Trouble
 from holdfast.core.recovery.decision import Choice
 from holdfast.discovery import instances as endpoints
@@ -18,8 +20,10 @@ from holdfast.service.model import EncryptionSpec, NearReplica, SnapshotRule
 from holdfast.service.volume_kinds import as_local
 from tests.simulation.condition_judge import unsound
 from tests.unit.api import replicated_pictures as made
-from tests.unit.api.pictures import NOW, all_well, framework
+from tests.unit.api.pictures import NOW, all_well, framework, well
 from tests.unit.api.replicated_pictures import AT, healthy
+from tests.unit.compliance.samples import POLICY
+from tests.unit.compliance.views import in_force, running
 
 WELL = healthy()
 HOURLY = healthy(snapshots=SnapshotRule("0 * * * *", 2))
@@ -256,3 +260,19 @@ def test_a_plain_volume_gets_its_encryption_in_the_storage_of_svc_yml(view, stor
     held = view.pods["etcd-0"].reservation
     how = f"--to {held.hostname}" if held.volumes and spec.volumes else f"--storage {storage}"
     assert found.command == f"holdfast pod move etcd-0 {how}"
+    view = replace(
+        view,
+        policy_in_force=in_force(re.sub(r".*regions:.*\n", "", POLICY)),
+        service=replace(view.service, data_class=running().service.data_class),
+    )
+    (broken,) = (each for each in conditions(view) if each.subject.name == "encryption-at-rest")
+    assert broken.command == found.command
+
+
+@pytest.mark.parametrize("code", [CauseCode.OTHER, CauseCode.NEVER_STARTED])
+def test_a_retired_volume_has_plain_data_only_if_a_task_has_run_on_it(code):
+    spec = as_local(healthy(encryption=EncryptionSpec()).service.pods[0], ())
+    left = replace(well().retired["retired-1"], reason=Cause(code, "it was left"))
+    view = replace(all_well(), service=replace(WELL.service, pods=(spec,)), retired={left.id: left})
+    (found,) = (each for each in conditions(view) if each.code is Code.ENCRYPTION_PENDING)
+    assert ("volume-old" in found.text) == (code is CauseCode.OTHER)
