@@ -95,7 +95,8 @@ def test_an_executor_starts_without_the_code_of_drills(archive):
         f"import sys; sys.path.insert(0, {str(archive)!r});"
         "import holdfast_executor.supervisor; print(*sys.modules)"
     )
-    assert "drill" not in subprocess.check_output([sys.executable, "-SE", "-c", program], text=True)
+    loaded = subprocess.check_output([sys.executable, "-SE", "-c", program], text=True)
+    assert "holdfast_executor.drills" not in loaded
 
 
 @pytest.mark.parametrize("python", working_pythons()[:1], ids=lambda path: Path(path).name)

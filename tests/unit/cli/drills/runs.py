@@ -33,6 +33,7 @@ EVIL = "<script>alert(1)</script> \"'&]]> \x1b[2J\x00"
 
 def with_drills(*runs, drills=DRILLS):
     view = all_well()
+    view = replace(view, deployed=view.target_id)
     service = replace(
         SERVICE, drills=drills, pods=(replace(SERVICE.pods[0], min_serving_copies=2),)
     )
