@@ -156,8 +156,8 @@ def test_a_volume_is_readable_only_while_its_executor_runs(machines, whole, user
     assert not any(each.fault for each in states())
     executor.agent.kill("t1")
     assert executor.wait() == 0
-    assert not executor.members()
     assert not machine.disk.has_key(key.identifier)
+    eventually(lambda: not executor.members(), "the end of the children that it has killed")
     (locked,) = (machine.volume / os.listdir(machine.volume)[0]).iterdir()
     assert locked.name != marker
     with pytest.raises(OSError, match=os.strerror(errno.ENOKEY)):
