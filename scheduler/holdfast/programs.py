@@ -29,12 +29,11 @@ KEPT = Path(importlib.util.cache_from_source(__file__)).with_suffix(".executor")
 _HOLDFAST, _EXECUTOR = Path(__file__).parent, Path(holdfast_executor.__file__).parent
 _TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 _FAST_IMPORTS = b"from holdfast_executor.contract import archive_import\narchive_import.install()\n"
-_PREFER_RUNTIME = b"""import sys
-archive = __spec__.loader.archive
-__path__.insert(0, "%s/python-%d.%d.%d/%s" % (archive, *sys.version_info[:3], __name__))
+_PREFER_RUNTIME = b"""from importlib.util import MAGIC_NUMBER
+__path__.insert(0, f"{__spec__.loader.archive}/{MAGIC_NUMBER.hex()}/{__name__}")
 """
-"""Makes the Python of the runtimes use its own byte code, which is in a folder with its name.
-That halves the CPU time of its start, from 400 ms to 200 ms."""
+"""Makes the Python of the runtimes use its own byte code, which halves the CPU time of its start,
+from 400 ms to 200 ms. The folder has no sources, so it is named by the code's magic number."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,8 +87,8 @@ def executor(kept: Path = KEPT, runtime: tuple[str, Path] | None = None) -> Prog
             return Program(content)
     files = sources | _byte_code(sources, Path(sys.executable))
     if runtime:
-        folder, python = runtime
-        files |= {f"{folder}/{name}": code for name, code in _byte_code(sources, python).items()}
+        compiled = _byte_code(sources, runtime[1])
+        files |= {f"{code[:4].hex()}/{name}": code for name, code in compiled.items()}
     program = pack(files, compression=zipfile.ZIP_DEFLATED)
     if not sys.dont_write_bytecode:
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW

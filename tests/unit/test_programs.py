@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import zipfile
+from importlib.util import MAGIC_NUMBER
 from pathlib import Path
 
 import pytest
@@ -94,4 +95,17 @@ def test_the_python_of_the_runtimes_uses_its_own_byte_code(tmp_path):
     )
     done = subprocess.run([sys.executable, "-ISv", file], env={}, capture_output=True, text=True)
     assert "MESOS_AGENT_ENDPOINT is not set" in done.stderr
-    assert f"{name}/holdfast_executor/volumes/" in done.stderr
+    assert f"{MAGIC_NUMBER.hex()}/holdfast_executor/volumes/" in done.stderr
+
+
+@pytest.mark.slow
+def test_the_executor_starts_if_the_unpacked_python_is_not_the_newest_runtime(tmp_path):
+    unpacked = tmp_path / "python3"
+    unpacked.write_text(
+        "#!/bin/sh\nfor each in $(find . -name '*.py'); do echo other magic >${each}c; done"
+    )
+    unpacked.chmod(0o755)
+    runtime = f"python-{platform.python_version()}", unpacked
+    file = programs.executor(tmp_path / "kept", runtime).write(tmp_path / "pyz")
+    done = subprocess.run([sys.executable, "-IS", file], env={}, capture_output=True, text=True)
+    assert "MESOS_AGENT_ENDPOINT is not set" in done.stderr
