@@ -1,18 +1,22 @@
 """The command of a backup runs only the program that it names, and fetches that once."""
 
 import os
+import subprocess
+from pathlib import Path
 
 import pytest
 
 from holdfast import programs
 from holdfast.agent.backup import download
 from holdfast.agent.backup.rules.trouble import Trouble
+from tests.file_server import FileServer
 from tests.unit.backup.archive import Archive, needs_restic
 
 pytestmark = needs_restic
 
 NAME = download.artifact(download.PROGRAM, programs.backup().sha256)
 OTHER = programs.pack({"holdfast/__init__.py": b"open('ran', 'w')"})
+PATH = f"/{download.artifact(download.PROGRAM, OTHER.sha256)}"
 
 
 @pytest.fixture
@@ -48,3 +52,43 @@ def test_a_folder_that_others_could_write_to_is_replaced(archive, tmp_path):
     assert archive.run("echo one") == ""
     assert not (tmp_path / "ran").exists()
     assert list(tmp_path.glob(f"{download.FOLDER}*")) == [folder]
+
+
+@pytest.fixture
+def fetch(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in [each for each in os.environ if each.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    return lambda url: Path(download.fetch(url, download.PROGRAM, OTHER.sha256)).read_bytes()
+
+
+@pytest.mark.parametrize("through_proxy", [False, True])
+def test_the_scheduler_is_reached_with_or_without_the_proxy(fetch, monkeypatch, through_proxy):
+    with FileServer() as scheduler, FileServer() as proxy:
+        monkeypatch.setenv("http_proxy", proxy.url)
+        if through_proxy:
+            proxy.files[scheduler.url + PATH] = OTHER.content
+        else:
+            scheduler.files[PATH] = OTHER.content
+        assert fetch(scheduler.url) == OTHER.content
+
+
+def test_the_digest_decides_and_not_the_certificate(fetch, tmp_path):
+    pair = tmp_path / "certificate.pem", tmp_path / "key.pem"
+    command = ["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=scheduler"]
+    subprocess.run([*command, "-out", pair[0], "-keyout", pair[1]], check=True, capture_output=True)
+    with FileServer({PATH: b"something else"}, tls=pair) as scheduler:
+        with pytest.raises(download.NotFetched, match="it was changed"):
+            fetch(scheduler.url)
+        scheduler.files[PATH] = OTHER.content
+        assert fetch(scheduler.url) == OTHER.content
+
+
+@pytest.mark.parametrize(
+    "answer", [b"SSH-2.0\r\n", b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n9\r\nPK"]
+)
+def test_a_broken_answer_is_reported_without_a_traceback(fetch, answer):
+    scheduler = FileServer({PATH: lambda handler: handler.wfile.write(answer)})
+    with scheduler, pytest.raises(download.NotFetched, match="cut off, or is not HTTP"):
+        fetch(scheduler.url)
+    assert not os.listdir(download.FOLDER)

@@ -10,6 +10,7 @@ import stat
 import sys
 from contextlib import suppress
 from importlib import import_module
+from typing import Any
 
 FOLDER = ".holdfast-backup"
 """In the sandbox: what is kept from one backup to the next."""
@@ -66,11 +67,11 @@ def _make_own_folder() -> None:
 
 
 def _download(url: str, sha256: str, path: str) -> None:
-    import urllib.request  # only the first backup waits for this import
+    from http.client import HTTPException  # only the first backup waits for this import
 
     partial, digest = f"{path}.{os.getpid()}", hashlib.sha256()
     try:
-        with urllib.request.urlopen(url, timeout=60) as answer, open(partial, "wb") as file:
+        with _request(url) as answer, open(partial, "wb") as file:
             while block := answer.read(1 << 20):
                 digest.update(block)
                 file.write(block)
@@ -78,6 +79,28 @@ def _download(url: str, sha256: str, path: str) -> None:
             raise OSError("it was changed or cut off on its way")
         os.chmod(partial, 0o700)
         os.replace(partial, path)
+    except HTTPException as error:
+        raise OSError("the answer was cut off, or is not HTTP") from error
     finally:
         with suppress(FileNotFoundError):
             os.unlink(partial)
+
+
+def _request(url: str) -> Any:
+    """Return the answer, whatever proxy and certificate authorities the service has set for itself.
+
+    The digest proves the content and no secret is sent, so the certificate need not be trusted.
+    """
+    from urllib import request
+
+    tls = []
+    if url.startswith("https:"):
+        import ssl  # a Python may lack it
+
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        tls.append(request.HTTPSHandler(context=context))
+    if request.getproxies():
+        with suppress(OSError):  # the proxy may lead only out of the cluster
+            return request.build_opener(*tls).open(url, timeout=60)
+    return request.build_opener(request.ProxyHandler({}), *tls).open(url, timeout=60)
