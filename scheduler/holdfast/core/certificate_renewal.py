@@ -40,6 +40,7 @@ class CertificateRenewal:
         self._before = before
         self._next = 0.0
         self._awaits_echo = False
+        self._obstacles: dict[str, str] = {}
         announce(ledger, Activity.RENEWAL, {})
 
     def step(self, now: float) -> None:
@@ -56,8 +57,10 @@ class CertificateRenewal:
         announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, DUE))
         urgent = {n for n in reasons if _ends_within(ledger.pods[n], self._before / 2, now)}
         asks = {n: Activity.URGENT_RENEWAL if n in urgent else Activity.RENEWAL for n in reasons}
-        free = (n for n in reasons if not obstacle(ledger, asks[n], n, but=OF_PEERS))
-        names = [name for name in free if _is_up(ledger.pods[name])]
+        up = (n for n in reasons if _is_up(ledger.pods[n]))
+        obstacles = {n: obstacle(ledger, asks[n], n, but=OF_PEERS) for n in up}
+        self._tell(obstacles)
+        names = [name for name, why in obstacles.items() if not why]
         for name in sorted(names, key=lambda name: leaders.known.weights.get(name, 0)):
             pod, why = ledger.pods[name], reasons[name]
             tasks = [task.name for task in pod.tasks]
@@ -76,6 +79,13 @@ class CertificateRenewal:
             self._gate.checks.done(name)
             self._out.log(f"{name} is being restarted on its volumes: {why}")
             return
+
+    def _tell(self, obstacles: dict[str, str]) -> None:
+        """Log once which operation a renewal waits for. One that stops gets new certificates."""
+        for name, why in obstacles.items():
+            if why and why != self._obstacles.get(name) and not self._ledger.pods[name].stopping:
+                self._out.log(f"the renewal of the certificates of {name} waits: {why}")
+        self._obstacles = obstacles
 
     def _reasons(self, signer: Signer, before: float, now: float) -> dict[str, str]:
         """Return why instances are due. With a leader, so are its followers that soon would be:

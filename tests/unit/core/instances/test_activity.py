@@ -16,6 +16,8 @@ from holdfast.core.instances.activity_table import (
 )
 from holdfast.core.orders import Verb
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.shortage import Signer
+from tests.unit.core.test_certificate_renewal import Renewing, signed_by
 from tests.unit.core.test_plan_engine import DATA, build, deployed, task, with_pod
 
 ROWS = {each.name: each.value for each in Activity}
@@ -113,3 +115,15 @@ def test_an_operation_on_the_whole_service_reads_only_instances_that_have_change
     assert read == ["db-1"]
     world.settle(30)
     assert anywhere.obstacle() == ""
+
+
+def test_a_renewal_logs_once_what_it_waits_for(blocked):
+    blocked("RENEWAL", WAIT)
+    world = Renewing()
+    announce(world.core.ledger, Activity.FILLED, {"db-1": "{it} is full"})
+    world.step(signed_by(Signer("another", 1e12)))
+    told = [each for each in world.settle(60).decisions if "renewal" in each]
+    assert told == ["the renewal of the certificates of db-1 waits: it is full"]
+    assert "db-1-a" not in world.killed
+    announce(world.core.ledger, Activity.FILLED, {})
+    assert "db-1-a" in world.settle(30).killed
