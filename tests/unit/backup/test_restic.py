@@ -203,7 +203,7 @@ def test_a_folder_that_is_not_shared_gets_no_backup(tmp_path, url):
     archive.use(url.format(tmp_path))
     assert archive.run("echo one")
     assert archive.trouble is Trouble.NOT_SHARED
-    assert sorted(os.listdir(tmp_path)) == ["archive", "data"]
+    assert sorted(os.listdir(tmp_path)) == [".holdfast-backup", "archive", "data"]
 
 
 @needs_root
