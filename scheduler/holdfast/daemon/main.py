@@ -2,10 +2,13 @@
 
 import os
 
+from holdfast import collector
+
 # To find its plugins, pydantic would read the metadata of all installed packages.
 os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
 
-from holdfast.daemon.command import main
+with collector.paused():  # imports leave no garbage
+    from holdfast.daemon.command import main
 
 __all__ = ["main"]
 
