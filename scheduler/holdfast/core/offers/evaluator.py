@@ -160,7 +160,7 @@ class OfferEvaluator:
         ledger, owner = self._ledger, self._owner()
         region = ledger.service.region or home_region
         most = max(MOST_WORK / 4, MOST_WORK - self.other_work / 2)
-        most_launches = SLICE if round_.is_large else MOST_LAUNCHES
+        most_launches = min(SLICE, MOST_LAUNCHES) if round_.is_large else MOST_LAUNCHES
         for tried, some in enumerate(self._turns.due(round_, wanted)):
             tries = tried + agents.asked
             if len(result.started) >= most_launches or tries >= MOST_TRIES:
