@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast.core.disruption import gate
 from holdfast.core.disruption.leaders.rules import LeaderRules
 from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
@@ -32,7 +33,7 @@ def never_hands_over(patch):
 
 
 def stops_during_a_switchover(patch):
-    patch.setattr(LeaderRules, "switchover", lambda *arguments: None)
+    patch.setattr(gate, "obstacle", lambda *arguments, **options: "")
 
 
 def trusts_the_exit_code(patch):
