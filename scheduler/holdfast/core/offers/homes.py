@@ -11,6 +11,9 @@ from holdfast.core.records.pods import Home, Pod
 WAIT_SECONDS = 30.0
 """For so long an instance waits for its former agent to offer what it has given up there."""
 
+DOUBT_SECONDS = 3.0
+"""An offer may have only a part of what is free. So a refusal must last this long to count."""
+
 COMES_FREE = frozenset({"cpus", "mem", "gpus", "ports"})
 """The rules of refusals that may end when a former reservation is given back."""
 
@@ -18,11 +21,11 @@ WAITS = Refusal("restore", f"it waits up to {WAIT_SECONDS:g} s for this agent, t
 
 
 class Homes:
-    """Remembers since when instances wait for their former agents. Nothing of it is stored."""
+    """Remembers until when instances wait for their former agents. Nothing of it is stored."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._since: dict[str, tuple[Home, float]] = {}
+        self._until: dict[str, tuple[Home, float]] = {}
 
     def place(
         self,
@@ -34,18 +37,20 @@ class Homes:
     ) -> Placement | Refusal | None:
         """Return a place on the former agent, or why the instance waits for one; None if it goes
         elsewhere. `pools` are the agents on offer for its role."""
-        known = self._since.get(pod.name)
+        known = self._until.get(pod.name)
         if known is None or known[0] is not home:
-            known = self._since[pod.name] = home, now
-        waits = home.awaited and now < known[1] + WAIT_SECONDS
+            known = self._until[pod.name] = home, now + WAIT_SECONDS
+        waits = home.awaited and now < known[1]
         there = next((pool for pool in pools if pool.hostname == home.hostname), None)
         if there is None or (waits and self._still_holds(pod.name, there)):
             return WAITS if waits else None
         found = ask(there)
         if isinstance(found, Placement):
-            del self._since[pod.name]
+            del self._until[pod.name]
             return found
-        return WAITS if waits and found.rule in COMES_FREE else None
+        if found.rule not in COMES_FREE:
+            self._until[pod.name] = home, min(known[1], now + DOUBT_SECONDS)
+        return WAITS if waits else None
 
     def of_others(self, pod: Pod, pools: Iterable[AgentPool]) -> set[str]:
         """Return the ids of the agents to which other instances of its type are to return."""

@@ -268,13 +268,24 @@ def test_instances_return_to_their_agents_and_keep_their_addresses(backups):
     assert sum("has its former address" in line for line in world.decisions) == 3
 
 
-def test_one_without_room_moves_at_once_and_takes_the_agent_of_no_other():
+def test_one_without_room_moves_soon_and_takes_the_agent_of_no_other():
     world = deployed(THREE, 4)
     before, world.behaviour["nightly"] = places(world), ENDS
     world.agent_of("db-0-server").free_disk = 0.0
     restore_backup(world, saved(count=3, for_all=True), all="db")
     world.until(lambda: is_restored(world), rounds=20)
     assert [name for name in NAMES if places(world)[name] != before[name]] == ["db-0"]
+
+
+def test_one_offer_without_the_free_disk_does_not_send_it_elsewhere():
+    world = deployed()
+    home = world.agent_of("db-0-server")
+    free, home.free_disk = home.free_disk, 0.0
+    restore_backup(world)
+    world.settle(6, after=0.1)
+    home.free_disk = free
+    world.settle(3, after=0.1)
+    assert world.agent_of(TASK) is home
 
 
 def test_it_does_not_wait_for_ever_for_its_agent():
