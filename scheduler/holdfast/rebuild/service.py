@@ -328,6 +328,13 @@ class FoundService:
                     f"what framework {each.framework_id} reserved for {name} on"
                     f" {each.agent.hostname} is kept as foreign: nothing shows that it was this one"
                 )
+        held, has_others = self.present.get(name), any(each.volumes for each in left)
+        if held and held.volumes and has_others and not self.instances[name].tasks:
+            notes.append(
+                f"Mesos has forgotten which volumes {name} used last. It continues with"
+                f" {', '.join(held.volumes)}. If its data is outdated, `holdfast volumes list`"
+                " shows the others, and `holdfast volumes restore` returns to them"
+            )
         if len({path for each in left if each.loose for path in each.paths}) > 1:
             notes.append(
                 f"Mesos does not tell which of the volumes that {name} has left behind belong"

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core import orders as od
+from holdfast.core.placement.owner import POD
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.rebuild import decisions, older_copy
@@ -158,11 +159,20 @@ class Rebuilds(Part):
         self.seen.add("rebuilt records")
         if not any("`holdfast maintenance start`" in line for line in decisions.LOST.values()):
             self.closed |= self.world.newest.ledger.cordons.keys()
+        self._allow_quarantined()
         self._exchange(made.writes, spec)
         for name in self.world.pod_names():
             if name not in self._used:  # it was added again, and looks like a stopped instance
                 self.removed = {id_: pod for id_, pod in self.removed.items() if pod != name}
         self.clock.after(10.0, self._confirm)
+
+    def _allow_quarantined(self) -> None:
+        """To Mesos, an instance that has left its data looks stopped on a quarantined volume."""
+        view = self.world.newest.view
+        for each in view.quarantined.values():
+            pod = view.pods.get(each.labels.get(POD, ""))
+            if each.kind == "volume" and pod and not pod.reservation:
+                self.world.moves.data.on(each.id).named = True
 
     def _rebuilt(self, spec: ServiceSpec, cluster):
         now, choices = START + self.clock.now, Choices((NEIGHBOUR,))

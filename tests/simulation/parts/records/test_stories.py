@@ -173,3 +173,20 @@ def test_nothing_runs_on_a_half_copy_that_mesos_has_forgotten_and_the_way_back_i
     pod = world.newest.view.pods["db-0"]
     assert pod.has_live_tasks
     assert world.rebuilds._used["db-0"] == {volume.id for volume in pod.reservation.volumes}
+
+
+@pytest.mark.slow
+def test_a_rebuild_amid_a_replacement_says_its_doubt_and_keeps_the_newer_volume(monkeypatch):
+    """Only a quarantined copy has CPUs, exactly as the volume of any stopped instance has."""
+    faults = (
+        "81.07:scale:8691,100.44:pod_move:1175,102.07:copy_records:6922,"
+        "109.16:restore_records:1153,141.24:go_back:2867,158.91:start_empty:2582,177.40:rebuild:0"
+    )
+    world = briefly(301170, faults, 30.0, "records")
+    assert not world.judge.violations
+    assert any("has forgotten which volumes db-0 used last" in line for line in world.trace)
+    kept = {v.id for left in world.newest.view.retired.values() for v in left.reservation.volumes}
+    monkeypatch.setattr(part.Rebuilds, "_allow_quarantined", lambda self: None)
+    (lacking,) = briefly(301170, faults, 30.0, "records").judge.violations
+    assert lacking.startswith("WRITES")
+    assert lacking.split()[-1] in kept
