@@ -399,9 +399,7 @@ class Core:
         soon = parts.countdown.look(parts.offers.values(), now)
         if parts.countdown.keeps_offers:
             parts.news.is_confirmed(now)  # asks now for the echo that the failover will need
-        may_start = (
-            self.ledger.observed.unrecorded.settled(now) or not parts.coordinator.starts_instances
-        )
+        may_start = self.ledger.observed.unrecorded.settled(now) or not parts.coordinator.wanted
         if may_start and not (parts.countdown.keeps_offers or parts.relabelling.holds_offers(now)):
             # Those of moves are read after the offers were used: a target may be new by then.
             closing = chain(parts.restores.agents(), parts.move_offers.agents(), soon)
