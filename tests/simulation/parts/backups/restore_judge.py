@@ -53,9 +53,12 @@ class RestoreJudge:
             if volume := volume_of(pods[name]):
                 self._chosen[volume] = made
         if any(name not in before or before[name].source != pods[name].source for name in sources):
-            self._judge_choice(sources)
+            had = {name: volume_of(pod) for name, pod in before.items()}
+            returned = {n for n, pod in pods.items() if volume_of(pod) not in ("", had.get(n))}
+            self._judge_choice(sources, returned)
 
-    def _judge_choice(self, sources: Mapping[str, Made]) -> None:
+    def _judge_choice(self, sources: Mapping[str, Made], returned: set[str]) -> None:
+        """A second order of the same step has given the `returned` instances other volumes."""
         for name, made in sources.items():
             if self._kind is not Kind.COPIES and made.job.work.instance != name:
                 self._violate("RESTORED", f"{name} gets {made.id} of {made.job.work.instance}")
@@ -65,7 +68,7 @@ class RestoreJudge:
             return
         self._note("a restore of all shards")
         named = [made for made in sources.values() if made.id in self.asked]
-        if not any(self.parts.get(made.job, set()) <= sources.keys() for made in named):
+        if not any(self.parts.get(made.job, set()) <= sources.keys() | returned for made in named):
             ids = ", ".join(made.id for made in sources.values())
             self._violate("RESTORED", f"only {sorted(sources)} get {ids}: a part is left out")
         elif len({made.job.work.count for made in sources.values()}) > 1:

@@ -11,7 +11,7 @@ from tests.simulation.faults import Fault
 from tests.simulation.parts.backups.faults import DEPLOYED
 from tests.simulation.parts.backups.services import BACK_UP
 from tests.simulation.parts.backups.stories import ALONE, MEMBERS, SCHEDULED, STOPS, after_a_backup
-from tests.simulation.run import briefly, run, scenario_of
+from tests.simulation.run import briefly, played, run, scenario_of
 from tests.simulation.world import quiet
 
 pytestmark = pytest.mark.slow
@@ -153,3 +153,16 @@ def test_an_instance_that_is_to_leave_amid_its_restore_gets_all_its_data_first()
     assert not world.judge.violations
     steps = "db.count.*db-1 begins to restore.*restored db-1.*db-1-server.*db-1-leave"
     assert re.search(steps, " ".join(world.trace))
+
+
+@pytest.mark.slow
+def test_a_shard_returns_to_a_named_volume_in_the_step_that_restores_all():
+    """Both orders were deferred. The later one wins for its instance, as it does a step later."""
+    world = played(301803, scenario_of(301803, "mixed"), 10.0)
+    assert not world.judge.violations
+    restores, returns = (
+        next(line for line in world.trace if f"reply 200: {words}" in line)
+        for words in ("all instances of db are being stopped", "db-0 starts on volume")
+    )
+    assert restores.split()[0] == returns.split()[0]
+    assert world.trace.index(restores) < world.trace.index(returns)
