@@ -41,7 +41,7 @@ def goes_on_without_the_health_check(patch):
 
 
 def takes_silence_for_health(patch):
-    patch.setattr(checks, "_not_passed", lambda view, pod, task: None)
+    patch.setattr(checks, "_not_passed", lambda *arguments: None)
 
 
 @pytest.mark.parametrize(

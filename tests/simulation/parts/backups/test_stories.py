@@ -155,7 +155,7 @@ def test_an_instance_that_is_to_leave_amid_its_restore_gets_all_its_data_first()
     assert re.search(steps, " ".join(world.trace))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_shard_returns_to_a_named_volume_in_the_step_that_restores_all():
     """Both orders were deferred. The later one wins for its instance, as it does a step later."""
     world = played(301803, scenario_of(301803, "mixed"), 10.0)
