@@ -25,6 +25,8 @@ NOT_MESSAGES = {
     "REPLACE_POD": "the name of a command",
     "FAIL_OVER": "the name of a command",
     "_DATA": "texts by the codes of conditions, of which only the codes are compared",
+    "_AGENT_LOST": "texts by the codes of conditions, of which only the codes are compared",
+    "_PLANNED": "names of rows in the table of operations",
     "_CHECKS": "what the checks of backups have in the place of a plan's name",
     "_FAILED": "the text of the fetcher of Mesos",
     "_NO_REASON": "the output of Mesos and of the executor",
