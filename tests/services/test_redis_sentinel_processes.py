@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import requests
 from redis import ConnectionError as ConnectionLost
-from redis import Redis
+from redis import Redis, ResponseError
 
 from holdfast.service.load import load
 from holdfast_executor.output import LONGEST_LINE
@@ -293,6 +293,16 @@ def test_a_server_that_refuses_the_commands_of_a_failover_warns(servers):
     assert "commands" not in servers.faults(0)
 
 
+def fails_over(servers):
+    try:
+        servers.ask(0, "sentinel", "failover", "redis", port=1)
+    except ResponseError as error:
+        if "NOGOODSLAVE" not in str(error):
+            raise
+        return False
+    return True
+
+
 def test_users_and_values_warn_until_they_are_in_the_settings(servers):
     for index in range(3):
         assert servers.spawn(index, "settled").wait() == 0
@@ -309,7 +319,7 @@ def test_users_and_values_warn_until_they_are_in_the_settings(servers):
     servers.settings = task.env["SETTINGS"]
     for index in (2, 1, 0):
         if index == 0:
-            servers.ask(0, "sentinel", "failover", "redis", port=1)
+            wait_until("its Sentinel knows a replica again", lambda: fails_over(servers), 60)
             wait_until("it follows", lambda: servers.ask(0, "role")[0] == b"slave", 60)
         servers.kill(index)
         servers.start(index)
