@@ -57,7 +57,7 @@ from holdfast_executor.volumes.mounted import why_not_mounted
 from holdfast_executor.volumes.paths import Volumes, in_subfolders, mounts_of, volumes_of
 
 if TYPE_CHECKING:
-    from holdfast_executor.container_runner import ContainerRunner
+    from holdfast_executor.containers.runner import ContainerRunner
     from holdfast_executor.drills.orders import Drills
     from holdfast_executor.tls import Tls
     from holdfast_executor.transfer.runner import TransferRunner
@@ -384,7 +384,7 @@ class Supervisor:
             return self._process(plan)
         if not launch.beside:
             return self._container(plan, info)
-        from holdfast_executor.entered_container import EnteredContainer
+        from holdfast_executor.containers.entered import EnteredContainer
 
         entered = os.urandom(8).hex()
         own = {
@@ -415,7 +415,7 @@ class Supervisor:
         return all(other == task_id or other in self._senders for other in living)
 
     def _container(self, plan: TaskPlan, info: Message) -> ContainerRunner:
-        from holdfast_executor.container_runner import ContainerRunner
+        from holdfast_executor.containers.runner import ContainerRunner
 
         if self._container_id is None:
             raise ContractError("the agent did not say which container the executor runs in")

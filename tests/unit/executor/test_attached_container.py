@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any, cast
 
-from holdfast_executor.attached_container import AttachedContainer
+from holdfast_executor.containers.attached import AttachedContainer
 from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.runner import Exit, OperatorCommand
 

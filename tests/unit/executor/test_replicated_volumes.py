@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from holdfast.mesos.status_signs import signs_of
-from holdfast_executor.container_runner import with_sandbox
+from holdfast_executor.containers.runner import with_sandbox
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.replicated import DRIVER, FENCED
 from holdfast_executor.contract.report import decode

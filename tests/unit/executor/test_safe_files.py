@@ -5,7 +5,7 @@ import os
 import pytest
 
 from holdfast_executor import interpreter, secret_files, templates
-from holdfast_executor.container_runner import make_mount_point
+from holdfast_executor.containers.runner import make_mount_point
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import ConfigTemplate
 from holdfast_executor.output import RotatingFile

@@ -14,12 +14,12 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from holdfast_executor import proctree, safe_files
-from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.container_check import ContainerCheck, command_info
+from holdfast_executor.containers.attached import AttachedContainer
+from holdfast_executor.containers.check import ContainerCheck, command_info
+from holdfast_executor.containers.nested import NestedContainer
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
 from holdfast_executor.linux.processes import Process, read_processes
-from holdfast_executor.nested import NestedContainer
 from holdfast_executor.operator_api import Message, OperatorApi
 from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line
 from holdfast_executor.preparation import TaskPlan

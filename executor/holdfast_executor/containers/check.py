@@ -14,7 +14,7 @@ from typing import Callable, Mapping
 from holdfast_executor.check_output import CheckOutput
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.connection import Post
-from holdfast_executor.nested import session_refusal, wait_for_debug
+from holdfast_executor.containers.nested import session_refusal, wait_for_debug
 from holdfast_executor.operator_api import AGENT_BUSY, Message, OperatorApi, call_of
 from holdfast_executor.runner import CheckResult, Exit, Refusal
 from holdfast_executor.stream import RecordParser, StreamError, message_in

@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable, Sequence
 
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.container_runner import ContainerRunner
+from holdfast_executor.containers.runner import ContainerRunner
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.linux.processes import Process
 from holdfast_executor.process_runner import ProcessRunner

@@ -10,8 +10,8 @@ import base64
 import os
 
 from holdfast_executor.connection import Connection
-from holdfast_executor.container_check import command_info
-from holdfast_executor.nested import session_refusal, wait_for_debug
+from holdfast_executor.containers.check import command_info
+from holdfast_executor.containers.nested import session_refusal, wait_for_debug
 from holdfast_executor.operator_api import Message, OperatorApi, call_of, record
 from holdfast_executor.runner import Exit, Operator, OperatorCommand, Terminal
 from holdfast_executor.stream import RecordParser, StreamError, message_in

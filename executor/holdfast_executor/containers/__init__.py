@@ -1,0 +1,1 @@
+"""Runs the commands of a pod with an image in containers, which the agent starts."""
