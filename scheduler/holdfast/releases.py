@@ -220,6 +220,15 @@ DECLARED: Mapping[str, Feature] = {
     "reservation-labels": Feature(12),
     "rebuild-holds": Feature(12),
     "drills-across-midnight": Feature(12),
+    "docker-images": Feature(
+        12,
+        (
+            "TaskSpec.runs_image",
+            "TaskSpec.entrypoint",
+            "TaskSpec.args",
+            "TaskSpec.user",
+        ),
+    ),
 }
 """Declare each new feature here."""
 

@@ -90,11 +90,12 @@ def _renamed(old: PodSpec, service: ServiceSpec) -> Iterator[Refusal]:
     if new is None or not old.keeps_data:
         return
     kept = {task.name for task in old.tasks} & {task.name for task in new.tasks}
-    gone = {t.cmd.strip(): t.name for t in old.tasks if t.goal is Goal.ONCE and t.name not in kept}
-    for task in (t for t in new.tasks if t.name not in kept and t.cmd.strip() in gone):
+    once = (t for t in old.tasks if t.goal is Goal.ONCE and t.name not in kept)
+    gone = {t.command_line.strip(): t.name for t in once}
+    for task in (t for t in new.tasks if t.name not in kept and t.command_line.strip() in gone):
         ways = product(range(min(old.count, new.count)), (True, False))
         if any(task.name in launched_by_updates(service, new, *way) for way in ways):
-            was = gone[task.cmd.strip()]
+            was = gone[task.command_line.strip()]
             why = f"the ONCE task {was} would run AGAIN on the existing data. Keep its name"
             yield f"pods.{new.type}.tasks.{task.name}", f"{why}, or to repeat it, keep both tasks"
 
@@ -221,7 +222,7 @@ def running_part(pod: PodSpec) -> PodSpec:
 
 def _without_work(task: TaskSpec) -> TaskSpec:
     if task.reruns:
-        return replace(task, cmd="", env={}, configs=(), secrets=())
+        return replace(task, cmd="", entrypoint=None, args=None, env={}, configs=(), secrets=())
     return replace(task, cmd="", kill_grace_period=0, backup=None) if task.backup else task
 
 

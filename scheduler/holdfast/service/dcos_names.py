@@ -88,7 +88,7 @@ def _texts(pod: PodSpec) -> Iterator[tuple[Path, str]]:
 
 
 def _of_task(task: TaskSpec) -> Iterator[tuple[Path, str]]:
-    yield ("cmd",), task.cmd
+    yield ("args" if task.runs_image else "cmd",), task.command_line
     for name, value in task.env.items():
         yield ("env", name), value
     for config in task.configs:

@@ -64,7 +64,7 @@ def task_differences(old: PodSpec, new: PodSpec) -> Iterator[str]:
             yield f"{name} added"
         else:
             for field in fields(was[name]):
-                if _differs(field.name, was[name], now[name]):
+                if field.name != "runs_image" and _differs(field.name, was[name], now[name]):
                     yield f"{name}.{field_name(field.name)}"
 
 

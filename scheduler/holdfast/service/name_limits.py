@@ -71,7 +71,7 @@ def _of_task(at: Path, task: TaskSpec) -> Findings:
     for number, encryption in enumerate(task.transport_encryption):
         longest = max(encryption.files, key=_size)
         yield from _files((*at, "transport-encryption", number, "name"), longest)
-    yield from _text((*at, "cmd"), task.cmd)
+    yield from _text((*at, "args" if task.runs_image else "cmd"), task.command_line)
     for name, value in task.env.items():
         yield from _text((*at, "env", name), f"{name}={value}")
     if task.health_check:

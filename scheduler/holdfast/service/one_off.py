@@ -37,6 +37,8 @@ def work_changes(old: PodSpec, new: PodSpec, name: str) -> tuple[str, ...]:
     was, now = old.task(name), new.task(name)
     pairs = {
         "cmd": (was.cmd, now.cmd),
+        "entrypoint": (was.entrypoint, now.entrypoint),
+        "args": (was.args, now.args),
         "env": (was.env, now.env),
         "configs": (was.configs, now.configs),
         "uris": (old.uris, new.uris),

@@ -59,7 +59,7 @@ def tasks_in(phase: PhaseSpec, pod: PodSpec) -> Iterator[tuple[PodSpec, TaskSpec
 
 
 def _texts(task: TaskSpec) -> Iterator[str]:
-    yield task.cmd
+    yield task.command_line
     yield from task.env
     yield from task.env.values()
     yield from (config.content for config in task.configs if config.render)

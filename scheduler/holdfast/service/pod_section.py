@@ -76,7 +76,9 @@ def read_pod(
     """
     check_name(section, type_)
     sets = _resource_sets(section)
-    sources = TaskSources(read_template, routed_settings(settings, type_), tuple(sets))
+    sources = TaskSources(
+        read_template, routed_settings(settings, type_), tuple(sets), section.has("image")
+    )
     owners = {spec.id: (f"resource set {spec.id!r}", where) for spec, where in sets.values()}
     tasks: list[TaskSpec] = []
     replicated = list(read_replicated(section, service))

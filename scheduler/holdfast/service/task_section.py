@@ -11,6 +11,7 @@ from holdfast.inputs.problems import InputError
 from holdfast.inputs.section import Entry, Section, open_section
 from holdfast.inputs.units import MEGABYTES, SECONDS
 from holdfast.service import vocabulary
+from holdfast.service.command_section import with_command
 from holdfast.service.container_section import read_secrets
 from holdfast.service.model import (
     ConfigSpec,
@@ -50,6 +51,7 @@ class TaskSources:
     read_template: Callable[[str], str]
     routed_env: Mapping[str, str]
     resource_sets: Sequence[str]
+    has_image: bool
 
 
 def read_task(section: Section, name: str, sources: TaskSources) -> TaskSpec:
@@ -64,10 +66,10 @@ def read_task(section: Section, name: str, sources: TaskSources) -> TaskSpec:
         section.error(
             "shm-size", "has no effect with SHARE_PARENT, which uses the pod's /dev/shm; remove it"
         )
-    return TaskSpec(
+    task = TaskSpec(
         name=name,
         goal=_goal(section),
-        cmd=section.words("cmd"),
+        cmd=section.words("cmd", "" if sources.has_image else None),
         cpus=own.cpus,
         memory_mb=own.memory_mb,
         env={**_env(section), **sources.routed_env},
@@ -91,6 +93,7 @@ def read_task(section: Section, name: str, sources: TaskSources) -> TaskSpec:
         shm_size_mb=shm_size,
         secrets=read_secrets(section),
     )
+    return with_command(task, section, sources.has_image)
 
 
 def _labels(section: Section) -> dict[str, str]:

@@ -126,9 +126,10 @@ TASK = Keys(
         *("goal", "cmd", "env", "essential", "resource-set", *_RESOURCES),
         *("configs", "health-check", "readiness-check", "kill-grace-period", "kill-signal"),
         *("labels", "discovery", "transport-encryption", "ipc-mode", "shm-size", "secrets"),
+        *("args", "entrypoint", "user"),
     ),
     synonyms={
-        **dict.fromkeys(("command", "args", "entrypoint"), "cmd"),
+        "command": "cmd",
         **_FOR_VOLUME,
         "environment": "env",
         "ram": "memory",

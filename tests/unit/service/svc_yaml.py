@@ -300,7 +300,7 @@ def _task(pod: PodSpec, task: TaskSpec) -> Yaml:
     return {
         **(own or _resources(pod.resources(task))),
         "goal": str(task.goal),
-        "cmd": task.cmd,
+        "cmd": task.cmd or None,
         "env": dict(task.env),
         "essential": task.essential,
         "labels": dict(task.labels),
@@ -325,7 +325,10 @@ def _task(pod: PodSpec, task: TaskSpec) -> Yaml:
             "timeout": ready.timeout,
         },
         "kill-grace-period": task.kill_grace_period,
-        "kill-signal": str(task.kill_signal),
+        "kill-signal": task.kill_signal and str(task.kill_signal),
+        "entrypoint": None if task.entrypoint is None else list(task.entrypoint),
+        "args": None if task.args is None else list(task.args),
+        "user": task.user or None,
         "discovery": task.discovery
         and {"prefix": task.discovery.prefix, "visibility": str(task.discovery.visibility)},
         "transport-encryption": [

@@ -109,7 +109,7 @@ def _task(service: ServiceSpec, pod: PodSpec, task: TaskSpec) -> Json:
         "goal": task.goal.value,
         "essential": task.essential,
         "resource-set": _resource_set(service, pod, pod.resources(task)),
-        "command-spec": {"value": task.cmd, "environment": dict(task.env)},
+        "command-spec": {"value": task.command_line, "environment": dict(task.env)},
         "task-labels": dict(task.labels),
         "health-check-spec": health
         and {

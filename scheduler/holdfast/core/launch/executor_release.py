@@ -100,7 +100,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         command=task.cmd,
         environment={},
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
-        kill_signal=task.kill_signal.value,
+        kill_signal=str(task.kill_signal or "SIGTERM"),
         reports=backs_up,
         beside=backs_up and spec.image is not None,
         volumes=launch_volumes(spec),

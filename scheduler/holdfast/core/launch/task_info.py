@@ -343,7 +343,7 @@ def _data(
         else (),
         certificates=_certificates(launch, spec, task, settings.domains),
         container=container,
-        kill_signal=spec.kill_signal.value,
+        kill_signal=str(spec.kill_signal or "SIGTERM"),
         for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
         volumes=launch_volumes(launch.spec),
         encryption=volume_keys(launch.reservation, launch.spec)

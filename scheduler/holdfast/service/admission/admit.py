@@ -18,7 +18,7 @@ from holdfast.service.expansion import beyond_limits
 from holdfast.service.external_volumes import forbidden_mount
 from holdfast.service.model import ServiceSpec
 from holdfast.service.name_clashes import new_endpoint_clashes
-from holdfast.service.places import Locate
+from holdfast.service.places import Locate, nowhere
 from holdfast.service.policy.limits import Taken
 from holdfast.service.problems import ServiceError
 
@@ -65,6 +65,7 @@ def admit(
     problems = list(_user(definition, policy))
     if locate is not None:
         problems += (*broken_rules(definition, locate), *_same_files(definition, locate))
+    problems += _users_of_tasks(definition, locate or nowhere)
     if source is not Source.FILE:
         problems += _commands(definition, target, source, policy)
         problems += beyond_limits(definition, target)
@@ -99,6 +100,17 @@ def _user(definition: ServiceSpec, policy: Policy) -> Iterator[Problem]:
             f" {' or '.join(policy.task_users)} (--task-user)"
         )
         yield Problem(0, "scheduler.user", text, f"the svc.yml of {definition.name}")
+
+
+def _users_of_tasks(definition: ServiceSpec, locate: Locate) -> Iterator[Problem]:
+    """Mesos and the operator judge only `scheduler.user`, so only root may become another user."""
+    for pod in definition.pods if definition.user != "root" else ():
+        for task in (each for each in pod.tasks if each.user not in ("", definition.user)):
+            text = (
+                f"the service runs as {definition.user!r}, which cannot become {task.user!r}. "
+                "Remove this key, or set `scheduler.user: root` if your operator allows that"
+            )
+            yield Problem(*locate(("pods", pod.type, "tasks", task.name, "user")), text)
 
 
 def _same_files(definition: ServiceSpec, locate: Locate) -> Iterator[Problem]:

@@ -1,5 +1,6 @@
 """A task, with its checks and files."""
 
+import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -137,6 +138,9 @@ class TaskSpec:
     If `resource_set` names its resources, cpus, memory and so on are empty here; use
     `PodSpec.resources` to read them. If an `essential` task fails, the whole pod restarts. One that
     `reruns` is named in the `after-change` of a plan; only such a task has `secrets` of its own.
+
+    A task that `runs_image` has an empty `cmd`. Its `entrypoint`, `args` and `kill_signal` are
+    None, and its `user` is empty, where the image decides.
     """
 
     name: str
@@ -160,10 +164,19 @@ class TaskSpec:
     transport_encryption: tuple[TransportEncryptionSpec, ...] = ()
     ipc_mode: IpcMode | None = None
     shm_size_mb: int | None = None
-    kill_signal: KillSignal = KillSignal.SIGTERM
+    kill_signal: KillSignal | None = KillSignal.SIGTERM
     backup: BackupSpec | None = None
     reruns: bool = False
     secrets: tuple[SecretSpec, ...] = ()
+    runs_image: bool = False
+    entrypoint: tuple[str, ...] | None = None
+    args: tuple[str, ...] | None = None
+    user: str = ""
+
+    @property
+    def command_line(self) -> str:
+        """Return what svc.yml says of the command as one text, to show, search or compare it."""
+        return self.cmd or shlex.join((*(self.entrypoint or ()), *(self.args or ())))
 
     @cached_property
     def own_resources(self) -> ResourceSetSpec:
