@@ -223,6 +223,16 @@ DECLARED: Mapping[str, Feature] = {
     "docker-images": Feature(
         12,
         (
+            "ImagePin.config",
+            "ImagePin.source",
+            "ImagePin.blobs",
+            "ImageConfig.entrypoint",
+            "ImageConfig.cmd",
+            "ImageConfig.user",
+            "ImageConfig.workdir",
+            "ImageConfig.stop_signal",
+            "ImageConfig.volumes",
+            "ImageConfig.preload",
             "TaskSpec.runs_image",
             "TaskSpec.entrypoint",
             "TaskSpec.args",

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from holdfast import releases
-from holdfast.service.model import ImagePin, ServiceSpec
+from holdfast.service.model import ImageConfig, ImagePin, ServiceSpec
 from tests.collecting import some
 from tests.releases import write_sites, written_keys
 from tests.releases.captured import captures
@@ -108,6 +108,6 @@ def test_the_svc_yml_for_defaults_has_every_section():
             yield from (kind for inner in value for kind in used(inner))
 
     sections = set(filter(dataclasses.is_dataclass, classes(ServiceSpec)))
-    sections.remove(ImagePin)  # the scheduler adds it: svc.yml has no such section
+    sections -= {ImagePin, ImageConfig}  # the scheduler adds them: svc.yml has no such sections
     missing = sections - set(used(written_keys.with_defaults()))
     assert not missing, f"add them to {written_keys.DEFAULTS_YML}"

@@ -1,6 +1,23 @@
-"""The digest that the image of a pod was resolved to."""
+"""What the scheduler has found out about the image of a pod."""
 
 from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class ImageConfig:
+    """How an image asks to be run, in its own spelling. What it does not say is empty.
+
+    `user` is NAME, UID, NAME:GROUP or UID:GID. `stop_signal` is such as SIGINT, INT or 2.
+    `preload` is its variable LD_PRELOAD.
+    """
+
+    entrypoint: tuple[str, ...] = ()
+    cmd: tuple[str, ...] = ()
+    user: str = ""
+    workdir: str = ""
+    stop_signal: str = ""
+    volumes: tuple[str, ...] = ()
+    preload: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -10,12 +27,18 @@ class ImagePin:
     Agents pull the manifest `digest`. `index` is the digest of the list that has it, if the name
     led to one. `signed_by` is the fingerprint of the key whose signature was verified, and
     `scanned_by` the digest of the scanner's command that accepted the image; "" if there was none.
+
+    If Mesos cannot pull that manifest, the executor serves it a translation. Then `source` is the
+    URL of the repository, and `blobs` has the digests of the config and of the layers.
     """
 
     digest: str
     index: str = ""
     signed_by: str = ""
     scanned_by: str = ""
+    config: ImageConfig | None = None
+    source: str = ""
+    blobs: tuple[str, ...] = ()
 
     def reference(self, image: str) -> str:
         """Return the name under which agents pull exactly this manifest."""
