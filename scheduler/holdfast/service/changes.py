@@ -201,6 +201,7 @@ def running_part(pod: PodSpec) -> PodSpec:
         max_unavailable=1,
         min_serving_copies=None,
         lost_majority="",
+        remount=(),
         min_ready_secs=0,
         shutdown_delay=0,
         read_by=None,

@@ -80,7 +80,7 @@ def read_secrets(section: Section) -> tuple[SecretSpec, ...]:
                 path,
                 "without `file`, the secret's path is also the path of its file",
             )
-        elif file:
+        elif file and not _ABSOLUTE_PATH.match(file):
             _check_path(secret, "file", file)
         for other in secrets:
             if key and key == other.env_key:
@@ -109,7 +109,8 @@ def read_host_volumes(section: Section) -> tuple[HostVolumeSpec, ...]:
             volume.error(
                 "host-path", f"expected an absolute path, such as /var/log, found {host!r}"
             )
-        _check_path(volume, "container-path", inside)
+        if not inside.startswith("/"):
+            _check_path(volume, "container-path", inside)
         mode = volume.member("mode", AccessMode) or AccessMode.RW
         volumes.append(HostVolumeSpec(entry.name, host, inside, mode))
     return tuple(volumes)

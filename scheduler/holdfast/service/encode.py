@@ -66,6 +66,8 @@ def _encoded(spec: ServiceSpec) -> tuple[dict[str, Any], list[str]]:
             continue
         if isinstance(value, DrillSchedule) and value.hours[0] > value.hours[1]:
             required.add("drills-across-midnight")
+        if isinstance(value, PodSpec) and value.mounts_into_image:
+            required.add("docker-images")
         for key in [key for key in encoded if f"{kind}.{key}" in feature_of]:
             if _has(used, (*path, key)):
                 required.add(feature_of[f"{kind}.{key}"])

@@ -33,6 +33,7 @@ from holdfast.service.model import (
     VolumeSpec,
     implicit_set_id,
 )
+from holdfast.service.mount_section import check_targets, read_mounts
 from holdfast.service.placement_rule import read_placement
 from holdfast.service.replicated_section import (
     check_replicated,
@@ -109,6 +110,7 @@ def read_pod(
     image = section.words("image", "")
     if image.strip() and parse_image(image) is None:  # not repeated: it may have a password
         section.error_if_new("image", f"{NOT_AN_IMAGE}, such as registry.example.org/team/db:1.4")
+    used = dict.fromkeys(task.resource_set or implicit_set_id(task.name) for task in tasks)
     pod = PodSpec(
         type=type_,
         count=count,
@@ -144,9 +146,12 @@ def read_pod(
         disruption_check=read_disruption_check(section),
         replicated_volumes=of_the_pod(replicated),
         failover=read_failover(section, bool(replicated)),
+        mounts=read_mounts(section, (section, *(owners[id_][1] for id_ in used if id_ in owners))),
+        remount=tuple(posixpath.normpath(text) for _, _, text in section.texts("remount")),
     )
     _check_together(section, pod, owners)
     _check_own_containers(section, pod, owners)
+    check_targets(section, pod)
     if replicated:
         check_replicated(section, replicated, list(_local_paths(pod)))
     elif not list(_local_paths(pod)):
@@ -325,12 +330,11 @@ def _check_own_containers(
                 "which has the total size that they and the pod ask for",
             )
         for config in task.configs if pod.image is not None else ():
-            if config_leads_out(config.dest):
+            if config_leads_out(config.dest) and not posixpath.isabs(config.dest):
                 section.report.error(
                     where.node.lines.get("configs", where.line),
                     where.at(f"configs.{config.name}.dest"),
-                    f"expected a path inside the sandbox, found {config.dest!r}: config files "
-                    "of a pod with an image can only be written there; `cmd` can copy them",
+                    f"expected a path inside the sandbox or an absolute one, found {config.dest!r}",
                 )
 
 

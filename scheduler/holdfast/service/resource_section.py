@@ -212,14 +212,29 @@ def read_encryption(volume: Section) -> EncryptionSpec | None:
     return EncryptionSpec(path)
 
 
+def sandbox_name(path: str) -> str:
+    """Return the name in the sandbox of a volume with this `path`: var-lib-db for /var/lib/db.
+
+    The name is the volume's identity, so this rule must never change.
+    """
+    if not path.startswith("/"):
+        return path
+    name = "-".join(re.findall(r"[a-zA-Z0-9_]+", path))
+    return name if _VOLUME_PATH.match(name) and name not in TAKEN else f"volume-{name}"
+
+
 def read_volume_path(volume: Section) -> str:
     """Return the name of a volume's folder in the sandbox."""
-    path = volume.text("path")
+    written = volume.text("path")
+    path = sandbox_name(written)
+    # An empty variable must not turn the mount off, so a key without a value is an error.
+    if "mount" in volume.node.entries and volume.text("mount") and path != written:
+        volume.error("mount", f"needs a name as `path`, such as {path}; found {written!r}")
     if isinstance(volume.node.entries.get("path"), Scalar) and not _VOLUME_PATH.match(path):
         volume.error(
             "path",
             f"expected letters, digits, _ and - starting with a letter or digit, and no "
-            f"slash, found {path!r}",
+            f"slash, found {path!r}. With an `image`, it can also be an absolute path",
         )
     if path in TAKEN:
         volume.error("path", f"{path!r} is a file or folder that every sandbox has; choose another")

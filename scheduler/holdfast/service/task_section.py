@@ -75,7 +75,7 @@ def read_task(section: Section, name: str, sources: TaskSources) -> TaskSpec:
         env={**_env(section), **sources.routed_env},
         ports=own.ports,
         volumes=own.volumes,
-        configs=_configs(section, sources.read_template),
+        configs=_configs(section, sources),
         health_check=_health_check(section),
         readiness_check=_readiness_check(section),
         kill_grace_period=section.whole(
@@ -173,7 +173,7 @@ def _texts_by_name(section: Section, key: str, what: str) -> Iterator[tuple[Entr
                 section.unexpected(entry, "a text")
 
 
-def _configs(section: Section, read_template: Callable[[str], str]) -> tuple[ConfigSpec, ...]:
+def _configs(section: Section, sources: TaskSources) -> tuple[ConfigSpec, ...]:
     configs: list[ConfigSpec] = []
     for entry in section.named("configs", what="config"):
         config = open_section(entry, vocabulary.CONFIG, section.report)
@@ -187,7 +187,7 @@ def _configs(section: Section, read_template: Callable[[str], str]) -> tuple[Con
         clean = posixpath.normpath(dest) if dest else ""
         if clean and posixpath.normpath(posixpath.join("/sandbox", dest)) in ("/", "/sandbox"):
             config.error("dest", f"expected the path of a file, found {dest!r}")
-        elif config_leads_out(dest):
+        elif config_leads_out(dest) and not sources.has_image:
             config.warn(
                 "dest",
                 f"{dest!r} is outside the sandbox, so the file stays on the agent after the task "
@@ -201,7 +201,9 @@ def _configs(section: Section, read_template: Callable[[str], str]) -> tuple[Con
         render = config.boolean("render", True)
         content = ""
         if template.strip():
-            content = read_template_file(config, template, read_template, render, _FOR_OTHERS)
+            content = read_template_file(
+                config, template, sources.read_template, render, _FOR_OTHERS
+            )
         configs.append(ConfigSpec(entry.name, template, dest, content, render))
     return tuple(configs)
 

@@ -81,7 +81,7 @@ POD = Keys(
         *("secrets", "resource-sets", "pre-reserved-role", "share-pid-namespace"),
         *("seccomp-unconfined", "seccomp-profile-name", "ipc-mode", "shm-size"),
         *("tasks", "hooks", "after-replace", "replacement-failure-policy", "disruption-check"),
-        *("failover", "lost-majority"),
+        *("failover", "lost-majority", "mounts", "remount"),
     ),
     ignored={
         "user": "is ignored: all pods run as `scheduler.user`; set that and remove this key",
@@ -112,6 +112,7 @@ RLIMIT = Keys(("soft", "hard"))
 NETWORK = Keys(("host-ports", "container-ports", "labels"))
 SECRET = Keys(("secret", "env-key", "file"))
 HOST_VOLUME = Keys(("host-path", "container-path", "mode"))
+MOUNT = Keys(("from", "mode"), synonyms={"source": "from"})
 OF_DOCKER = ("driver-name", "volume-name", "driver-options")
 OF_CSI = ("plugin", "volume-id", "context", "access-mode", "fs-type", "mount-flags")
 EXTERNAL_VOLUME = Keys(
@@ -148,7 +149,7 @@ VIP = Keys(
 RANGE = Keys(("begin", "end"))
 OF_REPLICATED = ("storage", "near-replica", "snapshots", "clone")
 VOLUME = Keys(
-    ("path", "type", "size", "profiles", "grow", "encryption", *OF_REPLICATED),
+    ("path", "mount", "type", "size", "profiles", "grow", "encryption", *OF_REPLICATED),
     synonyms=dict.fromkeys(("class", "storage-class", "storageclassname", "pool"), "storage"),
 )
 ENCRYPTION = Keys(("secret",))

@@ -213,6 +213,8 @@ def _pod(pod: PodSpec) -> Yaml:
         "resource-sets": {each.id: _resources(each) for each in pod.resource_sets},
         "pre-reserved-role": pod.pre_reserved_role,
         "secrets": {secret.name: _secret(secret) for secret in pod.secrets},
+        "mounts": {m.target: {"from": m.source, "mode": str(m.mode)} for m in pod.mounts},
+        "remount": list(pod.remount),
         "host-volumes": {
             v.name: {
                 "host-path": v.host_path,

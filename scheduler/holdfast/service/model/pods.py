@@ -18,6 +18,7 @@ from holdfast.service.model.resources import (
     VolumeSpec,
 )
 from holdfast.service.model.tasks import Goal, IpcMode, SecretSpec, TaskSpec
+from holdfast_executor.contract.mounts import clean
 
 
 class Operator(StrEnum):
@@ -128,6 +129,15 @@ class HostVolumeSpec:
     mode: AccessMode = AccessMode.RW
 
 
+@dataclass(frozen=True, slots=True)
+class MountSpec:
+    """Tasks see `source`, a path in the sandbox such as a volume, at `target` in their image."""
+
+    source: str
+    target: str
+    mode: AccessMode = AccessMode.RW
+
+
 class CsiAccess(StrEnum):
     """The access modes of CSI: how many hosts may mount a volume, and write to it."""
 
@@ -222,6 +232,8 @@ class PodSpec:
     which of the `uris` are proven and cached. `pin` has the digest that `image` was resolved to.
     `runtimes` are the archives of programs that its tasks get, as NAME-VERSION. With
     `lost_majority` a new instance joins only through a majority; it says what to do without one.
+    `mounts` include those that volumes ask for. An update may take the data away from the paths in
+    `remount`.
     """
 
     type: str
@@ -258,6 +270,8 @@ class PodSpec:
     pin: ImagePin | None = None
     runtimes: tuple[str, ...] = ()
     lost_majority: str = ""
+    mounts: tuple[MountSpec, ...] = ()
+    remount: tuple[str, ...] = ()
 
     @property
     def image_reference(self) -> str | None:
@@ -302,6 +316,28 @@ class PodSpec:
     def volume_paths(self) -> tuple[str, ...]:
         """Return the paths of `all_volumes`."""
         return tuple(volume.path for volume in self.all_volumes)
+
+    @cached_property
+    def mounts_into_image(self) -> bool:
+        """Return True if its own volumes, host volumes or files have absolute paths in an image."""
+        paths = [config.dest for task in self.tasks for config in task.configs]
+        paths += [secret.file or "" for secret in self.secrets]
+        paths += [volume.container_path for volume in self.host_volumes]
+        return bool(self.image and (self.mounts or any(path.startswith("/") for path in paths)))
+
+    @cached_property
+    def data_mounts(self) -> Mapping[str, str]:
+        """Return the absolute paths of the image at which data persists, each with its source."""
+        own = {
+            m.target: m.source for m in self.mounts if m.source.split("/")[0] in self.volume_paths
+        }
+        hosts = [(v, f"the agent's {clean(v.host_path)}") for v in self.host_volumes]
+        external = [(v, f"the external volume {v.name}") for v in self.external_volumes]
+        return own | {
+            clean(volume.container_path): source
+            for volume, source in (*hosts, *external)
+            if self.image and volume.container_path.startswith("/") and volume.mode != AccessMode.RO
+        }
 
     @property
     def data_outlives_agent(self) -> bool:

@@ -1,0 +1,48 @@
+"""The mounts at absolute paths of an image, as scheduler, executor and backups know them."""
+
+from __future__ import annotations
+
+import os
+from typing import NamedTuple
+
+from holdfast_executor.contract import SANDBOX_IN_CONTAINER
+
+FILES = ".mounted"
+"""The private folder of the sandbox with the config files and secrets that have absolute paths."""
+
+ENV_MOUNTS = "HOLDFAST_MOUNTS"
+"""In the container of a backup: all its mounts at absolute paths in their order, as JSON."""
+
+LONGEST_TARGET = 240
+"""Bytes. The name of a volume in the sandbox is made of its path, and must fit a file name."""
+
+
+class Mount(NamedTuple):
+    """`source` is a path in the sandbox, or "" for a volume that the agent finds elsewhere."""
+
+    source: str
+    target: str
+    writable: bool = True
+
+
+def clean(path: str) -> str:
+    """Return an absolute path in its shortest form."""
+    return os.path.normpath("/" + path.lstrip("/"))
+
+
+def is_within(path: str, folder: str) -> bool:
+    """Return whether a normalized path is that folder, or lies below it."""
+    return f"{path}/".startswith(os.path.join(folder, ""))
+
+
+def why_no_target(path: str) -> str:
+    """Return why nothing can be mounted at this path of a container; "" if something can."""
+    if not path.startswith("/") or ".." in path.split("/") or not path.isprintable():
+        return f"expected an absolute path without '..', such as /var/lib/db; found {path!r}"
+    if len(path.encode()) > LONGEST_TARGET:
+        return f"expected a path of at most {LONGEST_TARGET} bytes"
+    if clean(path) in ("/", "/dev", "/sys") or is_within(clean(path), "/proc"):
+        return f"the container needs {path} itself; choose another path"
+    if is_within(clean(path), SANDBOX_IN_CONTAINER) or is_within(SANDBOX_IN_CONTAINER, clean(path)):
+        return f"{path} overlaps the sandbox at {SANDBOX_IN_CONTAINER}; choose another path"
+    return ""
