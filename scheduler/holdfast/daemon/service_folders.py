@@ -76,7 +76,7 @@ def _service(folder: Path, framework: Framework, warn: Warn) -> tuple[Hosted, Se
     if names := undecided(text, variables):
         raise ServiceError(source, [Problem(0, "", why_undecided(names))])
     hosted = Hosted(read.name, text, variables, files)
-    spec = hosted.spec(framework.principal, region=framework.region, in_use=True)
+    spec = framework.service(hosted, in_use=True)
     require_admission(spec, None, Source.FILE, framework.policy)
     return hosted, spec
 

@@ -8,6 +8,7 @@ from holdfast.inputs.problems import Warn
 from holdfast.service.instance_names import service_key
 from holdfast.service.load import loads
 from holdfast.service.model import EncryptionSpec, PodSpec, SecretSpec, ServiceSpec
+from holdfast.service.service_section import DEFAULT_USER
 
 HOSTED_PATH = "definition"
 """Where the records of a service that was added to a framework have it."""
@@ -22,17 +23,25 @@ class Hosted:
     environment: Mapping[str, str]
     files: Mapping[str, str]
 
-    def spec(self, principal: str, region: str | None = None, in_use: bool = False) -> ServiceSpec:
+    def spec(
+        self,
+        principal: str,
+        region: str | None = None,
+        in_use: bool = False,
+        user: str = DEFAULT_USER,
+    ) -> ServiceSpec:
         """Return the definition as one of many services of a framework. Raises ServiceError.
 
         It gets the framework's `principal`, `region` applies to pods that name none, and paths of
         secrets are relative to the folder with the service's name. `admit` checks a new one.
         """
-        read = self.read(in_use=in_use)
+        read = self.read(in_use=in_use, user=user)
         pods = tuple(_with_own_secrets(pod, service_key(read.name)) for pod in read.pods)
         return replace(read, pods=pods, principal=principal, region=region)
 
-    def read(self, warn: Warn | None = None, in_use: bool = False) -> ServiceSpec:
+    def read(
+        self, warn: Warn | None = None, in_use: bool = False, user: str = DEFAULT_USER
+    ) -> ServiceSpec:
         """Return the definition without settings of the framework. Raises ServiceError."""
         return loads(
             self.yaml,
@@ -41,6 +50,7 @@ class Hosted:
             environment=self.environment,
             warn=warn,
             in_use=in_use,
+            user=user,
         )
 
     def _template(self, name: str) -> str:

@@ -36,7 +36,7 @@ from holdfast.service.patterns import OverBudget, budget
 from holdfast.service.places import Locate, places_in
 from holdfast.service.problems import ServiceError
 from holdfast.service.sandbox_files import BOOTSTRAP_URI, SDK_BOOTSTRAP
-from holdfast.service.service_section import read_service
+from holdfast.service.service_section import DEFAULT_USER, read_service
 from holdfast.service.settings.section import KEY, MISPLACED, declared_in
 from holdfast.service.settings.staying import would_not_stay
 from holdfast.service.settings.texts import render_with_texts
@@ -109,13 +109,14 @@ def loads(
     environment: Mapping[str, str],
     warn: Warn | None = None,
     in_use: bool = False,
+    user: str = DEFAULT_USER,
 ) -> ServiceSpec:
     """Return the service in `text`; `source` is its name in messages. Otherwise like `load`.
 
     `read_template` returns the text of a config template, or raises OSError or InputError.
-    `in_use` is as in `Report`.
+    `in_use` is as in `Report`. `user` is the default of `scheduler.user`.
     """
-    definition = read_definition(text, source, read_template, environment, in_use=in_use)
+    definition = read_definition(text, source, read_template, environment, in_use=in_use, user=user)
     for problem in definition.warnings if warn else ():
         assert warn
         warn(problem)
@@ -185,6 +186,7 @@ def read_definition(
     folder: Path = _HERE,
     in_use: bool = False,
     escapes: bool = True,
+    user: str = DEFAULT_USER,
 ) -> Definition:
     """Like `loads`, but return the warnings and lines too. Messages name templates in `folder`.
 
@@ -195,7 +197,7 @@ def read_definition(
     given = environment
     try:
         rendered, environment = _rendered(text, report, given, escapes)
-        found = _definition(rendered, report, read_template, environment, folder)
+        found = _definition(rendered, report, read_template, environment, folder, user)
         if found is not None and not report.errors:
             for problem in would_not_stay(text, given, found[0]):
                 report.error(problem.line, problem.path, problem.message)
@@ -207,7 +209,14 @@ def read_definition(
         if numbers := bare_numbers(rendered, environment, report):
             given = {**given, **numbers}
             return read_definition(
-                text, source, read_template, given, folder=folder, in_use=in_use, escapes=escapes
+                text,
+                source,
+                read_template,
+                given,
+                folder=folder,
+                in_use=in_use,
+                escapes=escapes,
+                user=user,
             )
         report.errors = [with_rendered_line(each, rendered, environment) for each in report.errors]
     report.warnings.sort(key=lambda each: (each.source != source, each.source, each.line))
@@ -222,6 +231,7 @@ def _definition(
     read_template: ReadTemplate,
     environment: Mapping[str, str],
     folder: Path,
+    user: str,
 ) -> tuple[ServiceSpec, Locate] | None:
     root = parse(rendered.text, rendered.lines, report, DEFINITION)
     warn_of_lost_text(rendered, environment, root, report)
@@ -243,7 +253,7 @@ def _definition(
     others = (BOOTSTRAP_URI, *REPLACEMENT_SETTINGS)
     settings = for_tasks | {name: environment[name] for name in others if name in environment}
     beside = _beside(read_template, environment.get(CONFIG_TEMPLATE_PATH, ""))
-    spec = read_service(section, _all_within(beside), settings)
+    spec = read_service(section, _all_within(beside), settings, user)
     if not report.errors:
         if large := too_large(spec):
             report.stop(*locate(large[0]), large[1])

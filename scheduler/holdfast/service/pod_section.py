@@ -44,6 +44,7 @@ from holdfast.service.replicated_section import (
 from holdfast.service.resource_section import read_resources, read_volumes
 from holdfast.service.runtimes import read_pod_runtimes
 from holdfast.service.sandbox_files import check_files
+from holdfast.service.short_form import completed_task
 from holdfast.service.size import MOST_INSTANCES, MOST_TASKS
 from holdfast.service.task_env import routed_settings
 from holdfast.service.task_section import (
@@ -91,6 +92,7 @@ def read_pod(
         task = open_section(entry, vocabulary.TASK, section.report)
         if task is None:
             continue
+        task = completed_task(task, section)
         check_name(task, entry.name)
         tasks.append(read_task(task, entry.name, sources))
         if tasks[-1].resource_set is None:

@@ -20,6 +20,7 @@ from holdfast.service.model import (
     VolumeSpec,
 )
 from holdfast.service.sandbox_files import TAKEN
+from holdfast.service.short_form import with_defaults
 
 HIGHEST_PORT = 65535
 REPLICATED = "REPLICATED"
@@ -176,6 +177,7 @@ def read_volumes(section: Section) -> tuple[VolumeSpec, ...]:
         path = read_volume_path(volume)
         if path and any(path == other.path for other in volumes):
             volume.error("path", f"{path!r} is already the path of another volume; choose another")
+        volume = with_defaults(volume, {"type": VolumeKind.ROOT})
         written = volume.choice("type", [*map(str, VolumeKind), REPLICATED])
         kind = VolumeKind(written or VolumeKind.ROOT)
         for key in filter(volume.has, vocabulary.OF_REPLICATED if written else ()):

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 
-from holdfast.inputs.section import Section, open_section
+from holdfast.inputs.section import Section
 from holdfast.service import vocabulary
 from holdfast.service.backup_section import read_backups
 from holdfast.service.client_section import read_clients
@@ -19,6 +19,7 @@ from holdfast.service.pods_together import PodsTogether
 from holdfast.service.policy.lists import CLASS_NAME, NOT_A_CLASS_NAME
 from holdfast.service.redact import has_login
 from holdfast.service.service_name import why_no_service_name
+from holdfast.service.short_form import open_pod
 from holdfast.service.trigger_section import with_reruns
 
 DEFAULT_ZOOKEEPER = "master.mesos:2181"
@@ -29,11 +30,11 @@ _ZOOKEEPER_PATH = re.compile(r"([^\s,/]+/)*[^\s,/]*\Z")
 
 
 def read_service(
-    section: Section, read_template: Callable[[str], str], settings: Mapping[str, str]
+    section: Section, read_template: Callable[[str], str], settings: Mapping[str, str], user: str
 ) -> ServiceSpec:
     """Return the service in `section`; errors go to the section's report.
 
-    `settings` are variables of the scheduler that change the service.
+    `settings` are variables of the scheduler that change the service. `user` is the default.
     """
     name = section.words("name")
     if name.strip() and (why := why_no_service_name(name)):
@@ -42,7 +43,7 @@ def read_service(
     together = PodsTogether()
     replacement = read_replacement(section, replacement_set(settings, section.report))
     for entry in section.named("pods", what="pod", required=True):
-        pod = open_section(entry, vocabulary.POD, section.report)
+        pod = open_pod(entry, section)
         if pod is not None:
             spec = read_pod(
                 pod,
@@ -54,7 +55,7 @@ def read_service(
             )
             together.add(pod, spec)
             pods.append(spec)
-    user, principal, zookeeper = DEFAULT_USER, f"{name}-principal", DEFAULT_ZOOKEEPER
+    principal, zookeeper = f"{name}-principal", DEFAULT_ZOOKEEPER
     scheduler = section.child("scheduler", vocabulary.SCHEDULER)
     if scheduler is not None:
         user = scheduler.words("user", user)

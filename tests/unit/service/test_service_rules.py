@@ -51,7 +51,7 @@ from tests.unit.service.definitions import TASK, definition, only, problems, rea
         ("volume: {type: ROOT, size: 1}", "volume.path", "is required"),
         ("volume: {path: a, type: ROOT, size: 0}", "volume.size", "at least 1, found '0'"),
         ("volume: {path: a, type: ROOT}", "volume.size", "is required"),
-        ("volume: {path: a, size: 1}", "volume.type", "is required"),
+        ("volume: {path: a, size: 1, type: }", "volume.type", "has no value"),
         ("volume: {path: a, type: DOCKER, docker_volume_name: a}", "volume.type", "external-vol"),
         ("volume: {path: a, type: root, size: 1}", "volume.type", "did you mean 'ROOT'?"),
         (

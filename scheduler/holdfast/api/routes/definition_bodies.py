@@ -219,7 +219,7 @@ async def _read(context: Context, hosted: Hosted) -> ServiceSpec:
 def _admitted(context: Context, hosted: Hosted) -> ServiceSpec:
     """Read the definition of one of many services. Raises ServiceError."""
     framework, source = context.framework, context.source
-    spec = hosted.spec(framework.principal, region=framework.region)
+    spec = framework.service(hosted)
     running = source.view.services.get(spec.name)
     former = Former(running.service) if running is not None else None
     policy = replace(source.view.policy, task_users=framework.task_users)

@@ -4,7 +4,9 @@ from dataclasses import dataclass
 
 from holdfast.service.admission.admit import Source, require_admission
 from holdfast.service.admission.policy import Policy
+from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
+from holdfast.service.service_section import DEFAULT_USER
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +33,12 @@ class Framework:
     def policy(self) -> Policy:
         """What definitions may do."""
         return Policy(self.task_users, self.allowed_commands, records=self.records)
+
+    def service(self, hosted: Hosted, in_use: bool = False) -> ServiceSpec:
+        """Read one of many services. If root is forbidden, the default user is the framework's."""
+        allows_root = not self.task_users or DEFAULT_USER in self.task_users
+        user = DEFAULT_USER if allows_root else self.user
+        return hosted.spec(self.principal, self.region, in_use, user)
 
 
 def framework_of(service: ServiceSpec, task_users: tuple[str, ...] = ()) -> Framework:

@@ -125,7 +125,7 @@ def _definition(
     only: ServiceSpec | None, hosted: Hosted | None, framework: Framework
 ) -> ServiceSpec:
     if hosted is not None:
-        return hosted.spec(framework.principal, region=framework.region, in_use=True)
+        return framework.service(hosted, in_use=True)
     assert only is not None
     return only
 
