@@ -2,7 +2,6 @@
 
 import base64
 import gzip
-import hashlib
 import json
 import os
 import re
@@ -18,14 +17,11 @@ import requests
 
 from holdfast.images.registry import DOCKER_LIST, DOCKER_MANIFEST, OCI_MANIFEST
 from tests.cluster.image_archive import layer_of
+from tests.images.layers import digest_of
 from tests.services import makers
 
 USER, PASSWORD = "reader", "open-sesame"
 _HTPASSWD = "$2b$04$OE9mEb8a1AcU5wpo4W.45earvfzDlXpHzRlRXZdOYTglCBwF4fdWO"
-
-
-def digest_of(content):
-    return f"sha256:{hashlib.sha256(content).hexdigest()}"
 
 
 @cache

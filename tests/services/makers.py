@@ -38,7 +38,7 @@ def jars(*artifacts: str) -> list[Path]:
         options = ("--batch-mode", "--quiet", "--strict-checksums", "-DincludeScope=runtime")
         _run("mvn", *options, f"--file={folder}/pom.xml", f"-DoutputDirectory={folder}", COPY)
 
-    return sorted(_folder("jars", artifacts, resolve).glob("*.jar"))
+    return sorted(cached("jars", artifacts, resolve).glob("*.jar"))
 
 
 def conda(*packages: str) -> Path:
@@ -48,7 +48,7 @@ def conda(*packages: str) -> Path:
         options = ("--quiet", "--yes", "--channel=conda-forge", f"--prefix={folder / 'env'}")
         _run("micromamba", "create", *options, *packages)
 
-    return _folder(packages[0].replace("=", "-"), packages, install) / "env"
+    return cached(packages[0].replace("=", "-"), packages, install) / "env"
 
 
 def debian(package: str, suite: str) -> Path:
@@ -71,7 +71,7 @@ def debian(package: str, suite: str) -> Path:
             (file,) = Path(apt).glob("*.deb")
             _run("dpkg-deb", "--extract", str(file), str(folder))
 
-    return _folder(package, suite, unpack)
+    return cached(package, suite, unpack)
 
 
 def archive(name: str, recipe: object, fill: Callable[[tarfile.TarFile], None]) -> Path:
@@ -81,7 +81,7 @@ def archive(name: str, recipe: object, fill: Callable[[tarfile.TarFile], None]) 
         with tarfile.open(folder / f"{name}.tar", "w", dereference=True) as release:
             fill(release)
 
-    return _folder(name, recipe, pack) / f"{name}.tar"
+    return cached(name, recipe, pack) / f"{name}.tar"
 
 
 def add_text(release: tarfile.TarFile, name: str, text: str) -> None:
@@ -91,7 +91,7 @@ def add_text(release: tarfile.TarFile, name: str, text: str) -> None:
     release.addfile(file, BytesIO(text.encode()))
 
 
-def _folder(name: str, recipe: object, make: Callable[[Path], None]) -> Path:
+def cached(name: str, recipe: object, make: Callable[[Path], None]) -> Path:
     """Return a folder that `make` has filled. Programs of conda-forge cannot move afterwards."""
     folder = CACHE / f"{name}-{hashlib.sha256(repr(recipe).encode()).hexdigest()[:8]}"
     with _locked(folder.with_name(f"{folder.name}.lock")):
