@@ -85,8 +85,8 @@ class EnteredContainer:
             else:
                 on_exit(exited)
 
-        hold = f"read -r _ <{SANDBOX_IN_CONTAINER}/{self._file}"
-        self._container.start(hold, up, gone, on_failure)
+        pipe = f"{SANDBOX_IN_CONTAINER}/{self._file}"
+        self._container.start(f"read -r _ <{pipe}", up, gone, on_failure, wait_for=pipe)
 
     def _let_go(self) -> None:
         """Let the container end when nobody is in it any more."""

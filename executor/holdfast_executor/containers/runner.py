@@ -11,13 +11,17 @@ import contextlib
 import os
 import signal
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from holdfast_executor import proctree, safe_files
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.containers.attached import AttachedContainer
 from holdfast_executor.containers.check import ContainerCheck, command_info
+from holdfast_executor.containers.entry import ImageEntry
+from holdfast_executor.containers.lent_python import FOLDER
 from holdfast_executor.containers.nested import NestedContainer
+from holdfast_executor.containers.starter import NO_SHELL
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
 from holdfast_executor.linux.processes import Process, read_processes
 from holdfast_executor.operator_api import Message, OperatorApi
@@ -67,13 +71,19 @@ class ContainerRunner:
         self._no_cores = NO_CORES if plan.launch.encryption and not limits_cores(container) else ""
         self._mark = plan.mark
         self._outputs = outputs
-        self._kill_signal = signal.Signals[plan.launch.kill_signal]
+        self._kill_signal: int = signal.Signals[plan.launch.kill_signal]
         self._count = 0
         self._current: NestedContainer | None = None
         self._pumps: list[Pump] = []
         self._fifos: list[str] = []
         self._complaint = ""
         self._asked: set[int] = set()
+        self._runs_image = self._is_pulled = self._is_ending = False
+        self._entry: ImageEntry | None = None
+        if plan.launch.entry is not None:
+            self._entry = ImageEntry(plan, plan.launch.entry, bool(self._no_cores))
+            self._launch["container"]["volumes"] += self._entry.volumes
+            self._environment.update(self._entry.variables)
 
     def start(
         self,
@@ -81,21 +91,58 @@ class ContainerRunner:
         on_started: Callable[[], None],
         on_exit: Callable[[Exit], None],
         on_failure: Callable[[str], None],
+        wait_for: str = "",
     ) -> None:
+        """`wait_for` names the pipe if the command only waits for one, which needs no shell."""
+        entry = self._entry
+        if entry is None:
+            self._run(partial(self._in_shell, command), on_started, on_exit, on_failure)
+            return
+
+        def pulled(exited: Exit) -> None:
+            self._is_pulled = True
+            if self._is_ending or exited.code != 0:
+                on_exit(exited)
+            else:
+                self.start(command, on_started, on_exit, on_failure, wait_for)
+
+        image = self._launch["container"]["mesos"]["image"]["docker"]["name"]
+        if not (why := entry.learn(image, self._is_pulled)):
+            self._runs_image = not command
+            self._run(partial(entry.first, command, wait_for), on_started, on_exit, on_failure)
+        elif self._is_pulled:
+            on_failure(why)
+        else:  # a container that runs nothing makes the agent pull the image
+            self._run(
+                lambda pipes: entry.command((), pipes=pipes), lambda: None, pulled, on_failure
+            )
+
+    def _in_shell(self, command: str, pipes: list[str]) -> str:
+        return f"{self._no_cores}exec 1>{pipes[0]} 2>{pipes[1]}\n{command}"
+
+    def _run(
+        self,
+        command_for: Callable[[list[str]], str | tuple[str, ...]],
+        on_started: Callable[[], None],
+        on_exit: Callable[[Exit], None],
+        on_failure: Callable[[str], None],
+    ) -> None:
+        """`command_for` takes the pipes for the output, and returns a script or arguments."""
         self._close_output()
         self._count += 1
         name = f"{self._mark}-{self._count}"
         try:
             for path, is_file in self._mount_points:
                 make_mount_point(self._sandbox, path, is_file)
-            redirection = self._open_output(name)
+            command = command_for(self._open_output(name))
         except OSError as error:
             on_failure(f"cannot prepare its sandbox: {error}")
             return
-        launch = {
-            **self._launch,
-            "command": command_info(f"{self._no_cores}{redirection}\n{command}", self._environment),
-        }
+        except ValueError as error:
+            on_failure(str(error))
+            return
+        script, arguments = (command, ()) if isinstance(command, str) else ("", command)
+        launch = {**self._launch, "command": command_info(script, self._environment, arguments)}
 
         def ended(exited: Exit) -> None:
             self._complaint = self._complaint_of(name)
@@ -109,7 +156,7 @@ class ContainerRunner:
             on_started,
             ended,
             on_failure,
-            lambda: bool(self._processes()),
+            lambda: bool(self.processes(True)),
         )
 
     def terminate(self) -> None:
@@ -117,10 +164,15 @@ class ContainerRunner:
 
         An agent signals only the first process, which is usually a shell. So it is only asked to
         signal processes that are invisible from here. A container that has not started yet is
-        killed.
+        killed. Of an image's own command, only the first process gets the signal, as under Docker.
         """
+        self._is_ending = True
         self._asked.clear()
-        if self._processes():
+        if self._entry is not None and self._runs_image:
+            self._kill_signal = self._entry.stop_signal
+        if self._runs_image and (processes := self.processes(True)):
+            self._ask_once(_first(processes).pid)
+        elif self._processes():
             self._ask()
         elif self._current is not None and self._current.launched:
             self._current.signal(self._kill_signal)
@@ -134,7 +186,7 @@ class ContainerRunner:
         processes = self._processes()
         if not processes:
             return
-        first = min(processes, key=lambda process: (process.started, process.pid))
+        first = _first(processes)
         members = {process.pid for process in processes}
         groups = {process.group for process in processes if process.parent not in members}
         for process in processes:
@@ -152,14 +204,15 @@ class ContainerRunner:
                 os.kill(pid, self._kill_signal)
 
     def kill(self) -> None:
-        kill([process.pid for process in self._processes()])
+        self._is_ending = True
+        kill([process.pid for process in self.processes(True)])
         if self._current is not None:
             self._current.kill()
 
     def left(self) -> list[str]:
         if self._current is None or self._current.ended:
             return []
-        pids = [f"process {process.pid}" for process in self._processes()]
+        pids = [f"process {process.pid}" for process in self.processes(True)]
         return pids or [f"container {self._current.id['value']}"]
 
     def processes(self, with_strays: bool) -> list[Process]:
@@ -179,6 +232,9 @@ class ContainerRunner:
     def check_run(self, check: CommandCheck) -> CheckRun:
         assert self._current is not None
         environment = {**self._environment, **check.environment, ENV_ATTACHED: "check"}
+        if self._entry is not None:
+            words = check.arguments or ("/bin/sh", "-c", check.command)
+            check = check._replace(arguments=self._entry.command(words))
         return ContainerCheck(self._api, self._current.id, check, environment)
 
     def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
@@ -186,6 +242,8 @@ class ContainerRunner:
             raise CannotAttach("its container does not run")
         # So marked, they are not taken for processes of the task that are to be asked to end.
         variables = {**self._environment, **command.environment, ENV_ATTACHED: os.urandom(8).hex()}
+        if self._entry is not None:
+            command = command._replace(arguments=self._entry.command(command.arguments))
         return AttachedContainer(
             self._api, self._current.id, command._replace(environment=variables), operator
         )
@@ -209,24 +267,25 @@ class ContainerRunner:
 
     # Output
 
-    def _open_output(self, name: str) -> str:
-        """Create the pipes and return the shell command that redirects its output to them."""
-        words = []
+    def _open_output(self, name: str) -> list[str]:
+        """Create the pipes, and return their paths in the container."""
+        paths = []
         self._pumps = []
-        for number, (stream, sink) in enumerate(zip(("stdout", "stderr"), self._outputs), 1):
+        for stream, sink in zip(("stdout", "stderr"), self._outputs):
             file = f".{name}.{stream}"
             path = os.path.join(self._sandbox, file)
             self._fifos.append(path)
             self._pumps.append(Pump(self._reactor, sink.write, make_fifo(path)))
-            words.append(f"{number}>{SANDBOX_IN_CONTAINER}/{file}")
-        return f"exec {' '.join(words)}"
+            paths.append(f"{SANDBOX_IN_CONTAINER}/{file}")
+        return paths
 
     def _close_output(self) -> None:
         for pump in self._pumps:
             pump.started()
             pump.finish()
         for path in self._fifos:
-            os.unlink(path)
+            with contextlib.suppress(FileNotFoundError):  # the starter removes them
+                os.unlink(path)
         self._fifos = []
 
     def _complaint_of(self, name: str) -> str:
@@ -236,7 +295,13 @@ class ContainerRunner:
             line = telling_line(safe_files.read(path, Volumes(self._sandbox, ()), FILE_LIMIT))
         except OSError:
             return ""
-        return line if line.startswith("Failed to") else ""
+        if line.startswith("Failed to execute 'sh': No such file"):
+            return f"{line}: {NO_SHELL}"
+        return line if line.startswith("Failed to") or FOLDER in line else ""
+
+
+def _first(processes: list[Process]) -> Process:
+    return min(processes, key=lambda process: (process.started, process.pid))
 
 
 def limits_cores(container: Mapping[str, Any]) -> bool:

@@ -24,6 +24,9 @@ VOLUME_USE = "volume-use"
 OF_0_2_0 = frozenset({BASH, BESIDE, EXEC, KILL_SIGNAL, REPORTS, UNRENDERED, VOLUME_USE})
 """What executors of 0.2.0 have. Those of 0.1.0 have none. Neither release reads `requires`."""
 
+ENTRY = "entry"
+"""It runs an image's own command, as the image's user, and needs no shell for that."""
+
 EVIDENCE = "evidence"
 """Its reports have the state of volumes and checks, and come once a minute whatever the size of the
 volumes. No launch requires it."""
@@ -46,7 +49,7 @@ VOLUME_SETTING = "volume."
 
 FEATURES = (
     OF_0_2_0
-    | {EVIDENCE, TRANSFER, ENCRYPTION, DRILLS}
+    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS}
     | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 )
 """What this executor has. Add new features here."""

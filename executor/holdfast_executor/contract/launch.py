@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from holdfast_executor.contract import confidential, features
 from holdfast_executor.contract.encryption import VolumeKey
+from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1
@@ -75,6 +76,7 @@ class TaskLaunch(NamedTuple):
     `output`: empty for the sandbox's `stdout` and `stderr`; a name for `<name>.stdout` and
     `<name>.stderr`, used by pods with several tasks. `container`: the ContainerInfo (JSON) of the
     nested container for the task, with its rlimits; None runs it as a process next to the executor.
+    `entry`: how to enter the image; then an empty `command` stands for the image's own.
     `kill_signal`: the name of the signal that asks the command to end.
     `repository`: where the task backs up to. The scheduler puts its credentials in the place of its
     name, as a secret, just before the launch is sent.
@@ -102,6 +104,7 @@ class TaskLaunch(NamedTuple):
     repository: str = ""
     reports: bool = False
     beside: bool = False
+    entry: Entry | None = None
     for_0_2_0: bool = False
     volumes: tuple[Volume, ...] = ()
     transfer: Transfer | None = None
@@ -115,6 +118,7 @@ class TaskLaunch(NamedTuple):
             features.KILL_SIGNAL: self.kill_signal != "SIGTERM",
             features.REPORTS: self.reports,
             features.BESIDE: self.beside,
+            features.ENTRY: self.entry is not None,
             features.TRANSFER: self.transfer is not None,
             features.ENCRYPTION: bool(self.encryption),
         }
@@ -149,6 +153,7 @@ class TaskLaunch(NamedTuple):
             "repository": self.repository,
             "reports": self.reports,
             "beside": self.beside,
+            "entry": self.entry and self.entry._asdict(),
             "volumes": [volume._asdict() for volume in self.volumes if volume.settings],
             "transfer": self.transfer and self.transfer._asdict(),
             "encryption": [key.to_json() for key in self.encryption],
@@ -169,6 +174,7 @@ class TaskLaunch(NamedTuple):
 _PARTS: Mapping[str, tuple[str, ...]] = {
     "templates": ConfigTemplate._fields,
     "hook": Hook._fields,
+    "entry": Entry._fields,
     "rlimits": RLimit._fields,
     "volumes": Volume._fields,
     "transfer": Transfer._fields,
@@ -247,6 +253,7 @@ def _decode(data: str) -> TaskLaunch:
         repository=_text(document, "repository") if "repository" in document else "",
         reports=document.get("reports") is True,
         beside=document.get("beside") is True,
+        entry=Entry(**_object(document["entry"], "entry")) if "entry" in document else None,
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
         volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
         transfer=_transfer(document["transfer"]) if "transfer" in document else None,

@@ -52,8 +52,8 @@ def task_info(view: View, pod: Pod, held: Reservation, task: Task) -> Json:
     ((info, data),) = described(launch, view.settings)
     variables = shown_pairs({n: v for n, v in data.environment.items() if n != _OF_OTHERS})
     command = {
-        "shell": True,
-        "value": data.command,
+        "shell": bool(data.command),
+        "value": data.command or spec.task(task.name).command_line,
         "environment": {"variables": [{"name": n, "value": v} for n, v in variables.items()]},
         "user": service.user,
     }

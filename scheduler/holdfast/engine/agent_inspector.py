@@ -101,6 +101,8 @@ def features(flags: Any, version: Any) -> AgentFeatures:
         image_providers=_names(values.get("image_providers", "")),
         has_cni=bool(values.get("network_cni_config_dir")),
         version=_version(version["version"]),
+        image_store=values.get("docker_store_dir", ""),
+        registry=values.get("docker_registry", ""),
     )
 
 

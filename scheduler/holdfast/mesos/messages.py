@@ -182,6 +182,7 @@ class AgentFeatures:
 
     `isolation`: the names in its flag. `image_providers`: where it gets images from. `has_cni`:
     whether CNI networks are configured. `version`: of Mesos, such as (1, 11, 0).
+    `image_store` and `registry`: its --docker_store_dir and --docker_registry.
     """
 
     launcher: str
@@ -189,6 +190,8 @@ class AgentFeatures:
     image_providers: frozenset[str]
     has_cni: bool
     version: tuple[int, ...]
+    image_store: str = ""
+    registry: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,6 +3,7 @@
 import re
 from bisect import bisect
 from collections.abc import Iterator, Mapping
+from itertools import pairwise
 from typing import Any, TypeGuard
 from urllib.parse import quote, quote_plus
 
@@ -107,10 +108,20 @@ def redacted(document: Any) -> Any:
     name, value = document.get("key", document.get("name")), document.get("value")
     if isinstance(name, str) and isinstance(value, str):  # a label or variable in a Mesos message
         document = {**document, "value": shown_pairs({name: value})[name]}
+    for key in ("entrypoint", "args", "cmd"):
+        if isinstance(document.get(key), list):
+            document = {**document, key: list(_shown_arguments(document[key]))}
     return {
         key: shown_pairs(value) if key in _PAIRS and _is_pairs(value) else redacted(value)
         for key, value in document.items()
     }
+
+
+def _shown_arguments(words: list[str]) -> Iterator[str]:
+    """An argument is also secret if it follows an option such as `--password`."""
+    for before, word in pairwise(["", *words]):
+        is_secret = credentials.hidden(f"{before} value").endswith(NOT_SHOWN)
+        yield NOT_SHOWN if is_secret else without_logins(word, anywhere=True)
 
 
 def _is_pairs(value: object) -> TypeGuard[dict[str, str]]:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from holdfast import __version__
+from holdfast.core.launch.entry import entry_of
 from holdfast.core.records.pods import Json, Pod
 from holdfast.mesos.parse import parse_labels
 from holdfast.service.changes import pod_changed
@@ -98,6 +99,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     configs = (config for owner in owners for config in owner.configs)
     return TaskLaunch(
         command=task.cmd,
+        entry=entry_of(spec, task),
         environment={},
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         kill_signal=str(task.kill_signal or "SIGTERM"),

@@ -24,7 +24,7 @@ from holdfast.core.replicated.attachments import mounts_for
 from holdfast.core.shortage import Signer
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
-from holdfast.mesos.messages import TaskState
+from holdfast.mesos.messages import AgentFeatures, TaskState
 from holdfast.service.instance_names import executor_id, task_id
 from holdfast.service.task_env import asked_peers
 
@@ -40,7 +40,12 @@ class Launcher:
         """The signer of the certificates of launched tasks."""
 
     def launch(
-        self, wanted: Requirement, placement: Placement, how: str, now: float
+        self,
+        wanted: Requirement,
+        placement: Placement,
+        how: str,
+        now: float,
+        agent: AgentFeatures | None,
     ) -> tuple[list[Json], list[str]]:
         """Put the instance into the records as it is once its tasks are launched.
 
@@ -96,6 +101,7 @@ class Launcher:
             paused=ledger.paused.get(name, frozenset()),
             spares=bool(spared),
             replicas=ledger.replicas,
+            agent=agent,
             other_peers={
                 variable: ledger.addresses[pod_type].all()
                 for variable, pod_type in asked_peers(service, spec).items()

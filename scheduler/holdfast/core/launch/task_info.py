@@ -11,6 +11,7 @@ from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts,
 from holdfast.core.launch.complete import encoded
 from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
+from holdfast.core.launch.entry import entry_of
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
     launch_volumes,
@@ -27,6 +28,7 @@ from holdfast.core.records.pin_label import PIN_LABEL, pin_label
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.core.records.replicated import NO_REPLICAS, REPLICATED_LABEL, Replicas
 from holdfast.core.records.turns import mode_of
+from holdfast.mesos.messages import AgentFeatures
 from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
 from holdfast.service.model import (
@@ -101,6 +103,7 @@ class Launch:
     spares: bool = False
     other_peers: Mapping[str, str] = field(default_factory=dict)
     replicas: Replicas = NO_REPLICAS
+    agent: AgentFeatures | None = None
 
     @property
     def reservation(self) -> Reservation:
@@ -324,6 +327,7 @@ def _data(
     alone = len([task for task in launch.spec.tasks if task.backup is None]) == 1
     made = TaskLaunch(
         command=spec.cmd,
+        entry=entry_of(launch.spec, spec, launch.agent),
         environment={
             "POD_HOSTNAME": launch.reservation.hostname,
             **environment,

@@ -204,6 +204,11 @@ class Inspections:
             self._ask(pool, now)
         return lacking
 
+    def features(self, agent_id: str) -> AgentFeatures | None:
+        """Return what the agent has answered, if anything."""
+        known = self._known.get(agent_id)
+        return known.features if known else None
+
     def asked_at(self, agent_id: str) -> float | None:
         """Return when the agent was asked, if its answer is still to come."""
         known = self._known.get(agent_id)

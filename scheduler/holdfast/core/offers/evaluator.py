@@ -252,7 +252,8 @@ class OfferEvaluator:
                     self._headroom.fell_back(wanted.name, placement.reservation, now)
         if placement is None:
             return None
-        launch, decisions = self.launcher.launch(wanted, placement, how, now)
+        agent = self._inspections.features(placement.reservation.agent_id)
+        launch, decisions = self.launcher.launch(wanted, placement, how, now, agent)
         result.decisions += decisions
         result.started.append(wanted.name)
         if grows_later:

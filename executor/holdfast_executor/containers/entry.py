@@ -1,0 +1,114 @@
+"""Applies Docker's rules to an image's config and svc.yml, and builds commands for `starter`."""
+
+from __future__ import annotations
+
+import os
+import pkgutil
+import signal
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from holdfast_executor.containers import lent_python, stored_config
+from holdfast_executor.contract import SANDBOX_IN_CONTAINER
+from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
+from holdfast_executor.contract.entry import Entry
+from holdfast_executor.preparation import TaskPlan
+from holdfast_executor.volumes.scratch import TEMPORARY
+
+STARTER = (pkgutil.get_data("holdfast_executor.containers", "starter.py") or b"").decode()
+_learned: dict[str, Mapping[str, Any]] = {}
+"""The configs that were read on this agent. A later launch may not say where they are."""
+
+
+class ImageEntry:
+    """The way into the image of one task. Its containers need `volumes` and `variables`."""
+
+    def __init__(self, plan: TaskPlan, entry: Entry, no_cores: bool) -> None:
+        self._plan = plan
+        self._entry = entry
+        self._no_cores = no_cores
+        self._config = entry.config or {}
+        self.volumes, self._python = lent_python.lend()
+        self.variables = {"LD_PRELOAD": ""}  # a library of the image does not fit the lent Python
+        if plan.environment.get("TMPDIR") == f"{SANDBOX_IN_CONTAINER}/{TEMPORARY}":
+            # An entry point that drops root can no longer pass through the sandbox.
+            path = self.variables["TMPDIR"] = f"{lent_python.FOLDER}/tmp"
+            source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": TEMPORARY}}
+            self.volumes.append({"mode": "RW", "container_path": path, "source": source})
+
+    def learn(self, image: str, is_pulled: bool) -> str:
+        """Read the image's config if the launch lacks it. Return why the task cannot do without."""
+        entry = self._entry
+        try:
+            if entry.config is None:
+                if image not in _learned:
+                    _learned[image] = stored_config.read_config(image, entry.store, entry.archives)
+                self._config = _learned[image]
+        except stored_config.ERRORS as error:
+            has_command = self._plan.launch.command or entry.entrypoint is not None
+            if not (is_pulled and has_command and (entry.user or os.geteuid() != 0)):
+                return (
+                    f"cannot read the ENTRYPOINT and USER of {image} on the agent: {error}. Let the"
+                    " scheduler reach the registry, or set the task's `entrypoint` and `user`"
+                )
+        return ""
+
+    @property
+    def user(self) -> str:
+        return self._entry.user or str(self._config.get("User") or "")
+
+    @property
+    def stop_signal(self) -> int:
+        return signal_number(self._entry.stop_signal or str(self._config.get("StopSignal")))
+
+    def first(self, command: str, wait_for: str, pipes: Sequence[str]) -> tuple[str, ...]:
+        """Return the arguments of a container, which runs the image's own command if `command` is
+        empty. Raises ValueError."""
+        words = ["/bin/sh", "-c", command] if command else command_of(self._entry, self._config)
+        if wait_for or self._entry.paused:
+            words = []
+        elif not any(words[:1]):
+            raise ValueError("the image has no ENTRYPOINT or CMD; set the task's `args` or `cmd`")
+        given, paused = given_paths(self._plan), self._entry.paused
+        return self.command(words, pipes=pipes, given=given, wait_for=wait_for, paused=paused)
+
+    def command(self, words: Sequence[str], **order: object) -> tuple[str, ...]:
+        """Return the arguments that run a program of the image as the task's user."""
+        variables = dict(each.partition("=")[::2] for each in self._config.get("Env") or ())
+        # Without a WORKDIR Mesos starts in the sandbox, where `chown -R .` would do harm.
+        folder = os.path.join("/", self._config.get("WorkingDir") or "")
+        order.update(
+            user=self.user,
+            folder="." if self._plan.launch.command else folder,
+            preload={**variables, **self._plan.environment}.get("LD_PRELOAD", ""),
+            no_cores=self._no_cores,
+        )
+        return (*self._python, "-c", f"{STARTER}\nmain(**{order!a})", *words)
+
+
+def command_of(entry: Entry, config: Mapping[str, Any]) -> list[str]:
+    """Return the program and its arguments. Another entry point also discards the image's CMD."""
+    if entry.entrypoint is not None:
+        return [*entry.entrypoint, *(entry.args or ())]
+    args = config.get("Cmd") if entry.args is None else entry.args
+    return [*(config.get("Entrypoint") or ()), *(args or ())]
+
+
+def signal_number(text: str) -> int:
+    """Return the signal of SIGINT, int, 2 or RTMIN+3; for other texts SIGTERM, as Docker does."""
+    names = {name[3:]: int(number) for name, number in signal.Signals.__members__.items()}
+    for number in range(1, signal.NSIG):
+        real_time = f"RTMIN{number - signal.SIGRTMIN:+}", f"RTMAX{number - signal.SIGRTMAX:+}"
+        names.update(dict.fromkeys((str(number), *real_time), number))
+    return names.get(text.upper().replace("SIG", "", 1), signal.SIGTERM)
+
+
+def given_paths(plan: TaskPlan) -> list[str]:
+    """Return the volumes and files in the sandbox that the task's user must own."""
+    return [
+        *(volume.path for volume in plan.persistent),
+        *plan.replicated,
+        *(os.path.join(disk_path(path), SUBFOLDER) for path in plan.in_subfolders),
+        *(secret.file for secret in plan.launch.secrets if secret.file),
+        *(template.destination for template in plan.launch.templates),
+    ]

@@ -1,0 +1,54 @@
+"""Mounts the executor's Python into a container, with all that it needs to run in any image."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sys
+from collections.abc import Iterator
+
+from holdfast_executor.operator_api import Message
+
+FOLDER = "/.holdfast"
+
+
+class _LinkMap(ctypes.Structure):
+    """The start of `struct link_map` (dlinfo(3)), to which a handle of dlopen points."""
+
+    _fields_ = (
+        ("address", ctypes.c_void_p),
+        ("name", ctypes.c_char_p),
+        ("dynamic", ctypes.c_void_p),
+        ("next", ctypes.c_void_p),
+    )
+
+
+def lend() -> tuple[list[Message], list[str]]:
+    """Return the read-only volumes, and the command that starts Python from them."""
+    modules = os.path.dirname(os.__file__)
+    files = {"bin/python": sys.executable, os.path.relpath(modules, sys.base_prefix): modules}
+    command = [f"{FOLDER}/bin/python", "-ISB", "-Xutf8"]
+    for path in _libraries():
+        name = f"lib/{os.path.basename(path)}"
+        if os.path.isabs(path) and not path.startswith(f"{modules}/"):
+            files[name] = path
+        if name.startswith("lib/ld-"):
+            command[:0] = [f"{FOLDER}/{name}", "--library-path", f"{FOLDER}/lib"]
+    volumes = [
+        {
+            "mode": "RO",
+            "container_path": f"{FOLDER}/{name}",
+            "source": {"type": "HOST_PATH", "host_path": {"path": os.path.realpath(path)}},
+        }
+        for name, path in files.items()
+    ]
+    return volumes, command
+
+
+def _libraries() -> Iterator[str]:
+    """Yield the loaded libraries under the names that programs ask for, unlike /proc/self/maps."""
+    address = ctypes.CDLL(None)._handle
+    while address:
+        library = _LinkMap.from_address(address)
+        yield os.fsdecode(library.name or b"")
+        address = library.next

@@ -1,0 +1,151 @@
+"""The first program in an image. It sets the user and the output, then runs the command.
+
+This text is the argument of `python -c`, so it imports nothing of the executor. It starts as
+`scheduler.user`, and can only give up rights.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import stat
+import sys
+from collections.abc import Sequence
+
+SANDBOX_GROUP = 60999
+"""A group that distributions leave unused. Through it a task's user reads the sandbox of root."""
+LARGEST_ID = 2**31 - 1
+LONGEST_TABLE = 4 * 1024 * 1024
+PR_SET_NO_NEW_PRIVS = 38
+NOT_FOUND, NOT_EXECUTABLE = 127, 126
+SHELL = "/bin/sh"
+NO_SHELL = (
+    "the image has no /bin/sh, which each `cmd` needs. Use `args` for a task, `http` or `tcp` for a"
+    " check, and a ONCE task in place of a hook. With `holdfast exec`, name a program of the image"
+)
+
+
+def main(
+    user: str,
+    folder: str,
+    preload: str,
+    no_cores: bool,
+    pipes: Sequence[str] = (),
+    given: Sequence[str] = (),
+    wait_for: str = "",
+    paused: bool = False,
+) -> None:
+    """Run the program in the arguments, if any, after all writers of the pipe `wait_for` have left.
+
+    `pipes` take stdout and stderr. `given` are the paths in the sandbox that the user must own.
+    """
+    for number in (signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ):  # Python has changed these
+        signal.signal(number, signal.SIG_DFL)
+    if pipes:
+        redirect(pipes)
+    with open("/proc/self/environ", "rb") as file:  # Python adds LC_CTYPE to os.environ
+        variables = dict(each.partition(b"=")[::2] for each in file.read().split(b"\0") if each)
+    if no_cores:
+        import resource
+
+        resource.setrlimit(resource.RLIMIT_CORE, (0, resource.getrlimit(resource.RLIMIT_CORE)[1]))
+    os.chdir(folder)
+    os.umask(0o022)
+    variables.setdefault(b"HOME", os.fsencode(become(user, given)))
+    variables.setdefault(b"HOSTNAME", os.fsencode(os.uname().nodename))
+    del variables[b"LD_PRELOAD"]
+    if preload:
+        variables[b"LD_PRELOAD"] = os.fsencode(preload)
+    if paused:
+        os.write(1, b"This task is PAUSED until it is resumed\n")
+        signal.pause()
+    if wait_for:
+        os.read(os.open(wait_for, os.O_RDONLY), 1)
+    if sys.argv[1:]:
+        run(sys.argv[1:], variables)
+
+
+def redirect(pipes: Sequence[str]) -> None:
+    """Write to the pipes. They lose their names, so any user may open them as /dev/stdout."""
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    for number, path in enumerate(pipes, 1):
+        os.dup2(os.open(path, os.O_WRONLY | os.O_NOFOLLOW), number)
+        os.unlink(path)
+        os.fchmod(number, 0o622)
+
+
+def become(user: str, given: Sequence[str]) -> str:
+    """Change to the user if this process is root, and return the home folder."""
+    users, groups = table("/etc/passwd", 6), table("/etc/group", 4)
+    if os.geteuid() != 0:
+        import ctypes
+
+        if ctypes.CDLL(None).prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0):
+            sys.exit("cannot disable the setuid programs of the image")
+        return resolve(str(os.geteuid()), users, groups)[2]
+    uid, gids, home = resolve(user, users, groups)
+    if uid != 0:
+        sandbox = os.environ["MESOS_SANDBOX"]
+        os.chown(sandbox, -1, SANDBOX_GROUP)
+        for path in given:
+            give(os.path.join(os.path.realpath(sandbox), path), uid, gids[0])
+        for number in range(3):
+            if os.isatty(number) or stat.S_ISFIFO(os.fstat(number).st_mode):
+                os.fchown(number, uid, -1)
+        gids.append(SANDBOX_GROUP)
+    if user:
+        os.setgroups(gids)
+        os.setgid(gids[0])
+        os.setuid(uid)
+    return home
+
+
+def table(path: str, columns: int) -> list[list[str]]:
+    """Return the valid rows of /etc/passwd or /etc/group. An image need not have these files."""
+    if not os.path.isfile(path):
+        return []
+    with open(path, errors="replace") as file:
+        rows = [line.strip().split(":") for line in file.read(LONGEST_TABLE).splitlines()]
+    return [row for row in rows if len(row) >= columns and row[2].isdecimal()]
+
+
+def resolve(
+    text: str, users: list[list[str]], groups: list[list[str]]
+) -> tuple[int, list[int], str]:
+    """Return the id, the groups (its own first) and the home of USER[:GROUP], by Docker's rules."""
+    user, _, group = text.partition(":")
+    uid = id_of(user or "0", users, "/etc/passwd")
+    rows = [row for row in users if row[0] == user] or [r for r in users if int(r[2]) == uid]
+    name, gid, home = (rows[0][0], rows[0][3], rows[0][5]) if rows else (None, "0", "/")
+    others = [] if group else [int(row[2]) for row in groups if name in row[3].split(",")]
+    return uid, [id_of(group or gid, groups, "/etc/group"), *others], home or "/"
+
+
+def id_of(name: str, rows: list[list[str]], path: str) -> int:
+    ids = {"root": "0", **{row[0]: row[2] for row in reversed(rows)}}
+    found = name if name.isdecimal() else ids.get(name)
+    if found is None or int(found) > LARGEST_ID:
+        sys.exit(
+            f"the image's {path} has no {name!r}. Set the task's `user` to a name from that file,"
+            f" or to a number up to {LARGEST_ID}"
+        )
+    return int(found)
+
+
+def give(path: str, uid: int, gid: int) -> None:
+    """Make the user the owner of a file or folder of root, unless a link leads there."""
+    if os.path.lexists(path):
+        opened = f"/proc/self/fd/{os.open(path, os.O_PATH | os.O_NOFOLLOW)}"
+        if os.readlink(opened) == os.path.normpath(path) and os.stat(opened).st_uid == 0:
+            os.chown(opened, uid, gid)
+
+
+def run(words: list[str], variables: dict[bytes, bytes]) -> None:
+    try:
+        os.execvpe(words[0], words, variables)
+    except OSError as error:
+        is_missing = isinstance(error, FileNotFoundError)
+        why = "the image lacks this program, or its interpreter" if is_missing else error.strerror
+        text = NO_SHELL if is_missing and words[0] == SHELL else f"cannot run {words[0]}: {why}"
+        sys.stderr.write(f"{text}\n")
+        sys.exit(NOT_FOUND if is_missing else NOT_EXECUTABLE)

@@ -1,0 +1,27 @@
+"""Tells the executor how a task enters its image."""
+
+from holdfast.core.launch.paused import SLEEP
+from holdfast.mesos.messages import AgentFeatures
+from holdfast.service.model import PodSpec, TaskSpec
+from holdfast_executor.contract.entry import Entry
+
+
+def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -> Entry | None:
+    """Return None for a `cmd` that the image's shell runs as `scheduler.user`."""
+    if task.backup is not None:  # it stays root, but the image may have no shell
+        return Entry(config={}) if any(each.runs_image for each in pod.tasks) else None
+    if not (task.runs_image or task.user):
+        return None
+    signal = str(task.kill_signal or "")
+    entry = Entry(task.entrypoint, task.args, task.user, signal, paused=task.cmd == SLEEP)
+    if pod.pin is None or (known := pod.pin.config) is None:
+        return entry._replace(store=agent.image_store, archives=agent.registry) if agent else entry
+    config = {
+        "Entrypoint": known.entrypoint,
+        "Cmd": known.cmd,
+        "User": known.user,
+        "WorkingDir": known.workdir,
+        "StopSignal": known.stop_signal,
+        "Env": [f"LD_PRELOAD={known.preload}"],
+    }
+    return entry._replace(config=config)
