@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import definition, output, setting_options, uninstall_watch, watched
+from holdfast_cli import definition, output, preview, setting_options, uninstall_watch, watched
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.earlier_releases.names import service_update
 from holdfast_cli.earlier_releases.schedulers import require_later_release
@@ -95,6 +95,7 @@ def add(
         raise Refused(f"{name} already exists. To change it, type `holdfast update start`.")
     if output.is_for_people():
         definition.show_problems(svc_yml, given.problems)
+    preview.check_images(api, given)  # the request below reports the errors
     asked = {"from": source, "time": moment}
     query = {key: value for key, value in asked.items() if value is not None}
     return api.post(

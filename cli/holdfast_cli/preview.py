@@ -134,6 +134,8 @@ def look_ahead(
     answer = api.post("configurations", "check", query=query, body=given.body).data
     problems = [_problem(given.found, each, svc_yml, "error") for each in answer["problems"]]
     on_data = [_problem(given.found, each, svc_yml, "warning") for each in answer["on_data"]]
+    others = (each for each in answer.get("warnings", ()) if each not in answer["on_data"])
+    problems += [_problem(given.found, each, svc_yml, "warning") for each in others]
     if resets := answer.get("resets"):
         text = (
             f"this update does not set {', '.join(resets)}, so the default applies again. To keep"
@@ -148,6 +150,16 @@ def look_ahead(
         unused=given.unused,
         images=answer.get("images", ()),
     )
+
+
+def check_images(api: Connection, given: definition.Given) -> list[str]:
+    """Print the scheduler's warnings about the images of a new service, and return its errors."""
+    if given.found is None or not any(pod.image for pod in given.found.spec.pods):
+        return []
+    answer = api.post("configurations", "check", body=given.without_merge).data
+    for each in answer.get("warnings", ()):
+        click.echo(f"Warning: {each['message']}.", err=True)
+    return [": ".join(filter(None, (e["path"], e["message"]))) for e in answer["problems"]]
 
 
 def _problem(found: "Definition", body: Mapping[str, Any], svc_yml: Path, kind: str) -> "Problem":

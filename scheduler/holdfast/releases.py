@@ -235,6 +235,7 @@ DECLARED: Mapping[str, Feature] = {
             "ImageConfig.preload",
             "PodSpec.mounts",
             "PodSpec.remount",
+            "PodSpec.scratch",
             "MountSpec.source",
             "MountSpec.target",
             "MountSpec.mode",

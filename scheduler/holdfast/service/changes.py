@@ -202,6 +202,7 @@ def running_part(pod: PodSpec) -> PodSpec:
         min_serving_copies=None,
         lost_majority="",
         remount=(),
+        scratch=(),
         min_ready_secs=0,
         shutdown_delay=0,
         read_by=None,

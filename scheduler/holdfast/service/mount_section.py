@@ -54,6 +54,15 @@ def _listed(pod: Section) -> Iterator[tuple[int, str, MountSpec]]:
         yield entry.line, entry.path, MountSpec(normpath(source), entry.name, mode or AccessMode.RW)
 
 
+def read_scratch(pod: Section) -> Iterator[str]:
+    """Yield the paths of the image whose files may be lost."""
+    for line, key, path in pod.texts("scratch"):
+        if not (pod.has("image") and isabs(path)):
+            why = f"expected an absolute path in the pod's `image`, found {path!r}"
+            pod.report.error(line, key, why)
+        yield clean(path)
+
+
 def _why_not(pod: Section, target: str) -> str:
     if not pod.has("image"):
         return f"{target!r} needs a pod with an `image`; without one, use a path inside the sandbox"

@@ -33,7 +33,7 @@ from holdfast.service.model import (
     VolumeSpec,
     implicit_set_id,
 )
-from holdfast.service.mount_section import check_targets, read_mounts
+from holdfast.service.mount_section import check_targets, read_mounts, read_scratch
 from holdfast.service.placement_rule import read_placement
 from holdfast.service.replicated_section import (
     check_replicated,
@@ -149,6 +149,7 @@ def read_pod(
         replicated_volumes=of_the_pod(replicated),
         failover=read_failover(section, bool(replicated)),
         mounts=read_mounts(section, (section, *(owners[id_][1] for id_ in used if id_ in owners))),
+        scratch=tuple(read_scratch(section)),
         remount=tuple(posixpath.normpath(text) for _, _, text in section.texts("remount")),
     )
     _check_together(section, pod, owners)

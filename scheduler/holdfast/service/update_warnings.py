@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from holdfast.inputs.problems import Kind, Problem
+from holdfast.service.image_volumes import moved_volumes
 from holdfast.service.model import DownloadSpec, ServiceSpec
 from holdfast.service.one_off import runs_on_data
 from holdfast.service.sandbox_files import fetched_name
@@ -27,6 +28,7 @@ def update_warnings(old: ServiceSpec, new: ServiceSpec, deployed: bool) -> tuple
     return (
         *runs_on_data(old, new, deployed),
         *ended,
+        *moved_volumes(old, new),
         *_checksums(old, new),
         *_encryption(old, new),
     )

@@ -13,6 +13,8 @@ from holdfast.backup.watch import RepositoryWatch
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.volumes import DESTROY_SECONDS
+from holdfast.service.image_pins import with_pins
+from holdfast.service.model import ImageConfig, ImagePin
 from holdfast_executor.contract import volume_use
 from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
@@ -323,6 +325,14 @@ def the_storage_refuses_a_restore(stage):
     stage.world.backups.operator.restore(0)
     faults[Fault.REFUSES] = FOR_EVER
     return faults.clear
+
+
+@STATES.row(Code.DATA_OUTSIDE_VOLUME)
+def the_image_keeps_its_data_beside_the_volume(stage):
+    pin = ImagePin(f"sha256:{'4f' * 32}", config=ImageConfig(volumes=("/var/lib/db",)))
+    pod = {**ONE, "image": "db:1"}
+    stage.begin(with_pins(definition(pod=pod), {"db": pin}), 2)
+    return partial(stage.update, pod={**pod, "scratch": ["/var/lib/db"]})
 
 
 @STATES.row(Code.RESERVATIONS_EXPOSED)

@@ -119,6 +119,7 @@ NOT_RESTARTING = [
     with_pod(min_serving_copies=2),
     with_pod(min_ready_secs=60),
     with_pod(shutdown_delay=5),
+    with_pod(scratch=("/cache",)),
     with_pod(lost_majority="restore a backup"),
     with_pod(resource_sets=(ResourceSetSpec("used by none", cpus=1),)),
     with_pod(count=5),

@@ -29,6 +29,7 @@ from holdfast.core.updates.leader_preview import with_leaders_last
 from holdfast.core.updates.update import as_ordered, order_refused
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
+from holdfast.service.image_volumes import volume_warnings
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
 from holdfast.service.redact import shown_pairs
@@ -61,7 +62,8 @@ class CheckBody(TypedDict):
     `on_data` has tasks that would run on existing data, and backups that would end. `former` is the
     id of the configuration to replace, empty for a new service. `at` is the path of the service's
     API, relative to this one. `resets` is there if settings would return to their defaults
-    because the update leaves them out, and `images` if any are pinned.
+    because the update leaves them out, and `images` if any are pinned. `warnings` names the
+    paths at which an image keeps data without a volume.
     """
 
     accepted: Annotated[bool, Example(True)]
@@ -72,6 +74,7 @@ class CheckBody(TypedDict):
     at: Annotated[str, Example("")]
     resets: NotRequired[Annotated[list[str], Example(["NODE_COUNT"])]]
     images: NotRequired[list[ImageBody]]
+    warnings: NotRequired[Annotated[list[ProblemBody], Example([])]]
 
 
 Former = Annotated[
@@ -108,7 +111,9 @@ async def check_definition(context: Current, request: Request, pull: Pull = Fals
     )
     if cannot is not None:
         return as_json(_check_body([cannot]))
-    images = {"images": pinned} if (pinned := list(image_bodies(spec))) else {}
+    warnings = [_problem(each) for each in volume_warnings(spec)]
+    found = {"images": list(image_bodies(spec)), "warnings": warnings}
+    images = {key: value for key, value in found.items() if value}
     if view is None:
         body = _check_body((), pods=with_runs(preview_update({}, spec), None, spec))
         return as_json({**body, **images})

@@ -355,6 +355,12 @@ class Code(StrEnum):
         "cannot keep a copy of its keys",
         "If ZooKeeper is lost, so is all data on the volumes whose keys have no copy.",
     )
+    DATA_OUTSIDE_VOLUME = (
+        "data-outside-volume",
+        WARNING,
+        "keeps data outside its volumes",
+        "The files at that path are LOST at the next restart, and no backup has them.",
+    )
     ENCRYPTION_PENDING = (
         "encryption-pending",
         WARNING,

@@ -18,6 +18,7 @@ from holdfast.core.conditions.encryption import of_encryption
 from holdfast.core.conditions.endpoints import of_endpoints
 from holdfast.core.conditions.guard import applied
 from holdfast.core.conditions.guardrails import of_guardrails
+from holdfast.core.conditions.images import of_image_volumes
 from holdfast.core.conditions.instances import of_instances, too_many_down
 from holdfast.core.conditions.labels import of_labels
 from holdfast.core.conditions.moves import of_moves
@@ -93,7 +94,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
         found += _applied(rules, view)
     found += _applied(of_encryption, view) + _applied(of_drills, view) + _applied(of_labels, view)
     found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
-    found += _applied(of_guardrails, view)
+    found += _applied(of_guardrails, view) + _applied(of_image_volumes, view)
     return found
 
 

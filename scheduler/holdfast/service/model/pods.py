@@ -233,7 +233,7 @@ class PodSpec:
     `runtimes` are the archives of programs that its tasks get, as NAME-VERSION. With
     `lost_majority` a new instance joins only through a majority; it says what to do without one.
     `mounts` include those that volumes ask for. An update may take the data away from the paths in
-    `remount`.
+    `remount`. `scratch` has the `VOLUME`s of the image whose files may be lost.
     """
 
     type: str
@@ -272,6 +272,7 @@ class PodSpec:
     lost_majority: str = ""
     mounts: tuple[MountSpec, ...] = ()
     remount: tuple[str, ...] = ()
+    scratch: tuple[str, ...] = ()
 
     @property
     def image_reference(self) -> str | None:

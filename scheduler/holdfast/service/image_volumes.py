@@ -1,0 +1,93 @@
+"""Finds the `VOLUME`s of an image whose data no volume keeps.
+
+Docker makes a volume for each of them. Mesos does not, so their files go with the container.
+"""
+
+from collections.abc import Iterator
+
+from holdfast.inputs.problems import Kind, Problem
+from holdfast.printable import printable
+from holdfast.service.model import AccessMode, PodSpec, ServiceSpec
+from holdfast_executor.contract.mounts import clean, is_within
+
+_MOST_NAMED = 10
+_REMEDY = "Give a volume that `path`. If the files may be lost, list the path in `scratch`"
+
+
+def uncovered(pod: PodSpec) -> list[str]:
+    """Return the `VOLUME`s that lose their files, and are not declared as scratch.
+
+    The innermost mount at or above the path decides. A read-only one has no files to lose.
+    """
+    keeps = {mount.target: mount.mode is AccessMode.RO for mount in pod.mounts}
+    others = [each.container_path for each in pod.host_volumes]
+    others += [each.container_path for each in pod.external_volumes]
+    keeps |= {clean(path): True for path in (*others, *pod.data_mounts) if path.startswith("/")}
+
+    def is_kept(path: str) -> bool:
+        above = [target for target in keeps if is_within(path, target)]
+        return bool(above) and keeps[max(above, key=len)]
+
+    return sorted(path for path in _declared(pod) if not is_kept(path))
+
+
+def why_lost(pod: PodSpec) -> str:
+    """Return a sentence that names the uncovered `VOLUME`s; "" if there are none."""
+    if not (paths := uncovered(pod)):
+        return ""
+    text = f"{pod.image} keeps data in {_named(paths)} (VOLUME), but no volume is mounted there"
+    below = [target for target in pod.data_mounts if any(is_within(target, p) for p in paths)]
+    return f"{text}; {_named(below)} is only a part of it" if below else text
+
+
+def volume_warnings(service: ServiceSpec) -> Iterator[Problem]:
+    """Warn of uncovered `VOLUME`s, and of images whose `VOLUME`s are not known."""
+    for pod in service.pods:
+        if uncovered(pod):
+            yield _loss(pod)
+        elif _relies_on_image(pod) and not (pod.pin and pod.pin.config):
+            yield _warning(
+                pod,
+                f"the scheduler has not read {pod.image} from a registry, so it does not know where"
+                " the image keeps its data. Check that a volume is mounted at each VOLUME",
+            )
+
+
+def moved_volumes(old: ServiceSpec, new: ServiceSpec) -> Iterator[Problem]:
+    """Warn of an update after which a server may lose its data, or look for it in another place."""
+    before = {pod.type: pod for pod in old.pods}
+    for pod in filter(_relies_on_image, new.pods):
+        was = before.get(pod.type, pod)
+        gone = _declared(was) - _declared(pod) - {*uncovered(was), *pod.scratch}
+        added = _declared(pod) - _declared(was) - set(was.scratch)
+        if set(uncovered(pod)) - set(uncovered(was)):
+            yield _loss(pod)
+        elif gone and added:
+            yield _warning(
+                pod,
+                f"{pod.image} keeps data in {_named(sorted(added))} (VOLUME), no longer in"
+                f" {_named(sorted(gone))}. The files are kept, but the server may start EMPTY. See"
+                " the image's notes on upgrades",
+            )
+
+
+def _declared(pod: PodSpec) -> set[str]:
+    paths = pod.pin.config.volumes if pod.pin and pod.pin.config else ()
+    return set(map(clean, paths)) - set(pod.scratch)
+
+
+def _relies_on_image(pod: PodSpec) -> bool:
+    """Return False if only commands of svc.yml say where the data goes."""
+    return bool(pod.mounts) or any(task.runs_image for task in pod.tasks)
+
+
+def _named(paths: list[str]) -> str:
+    return printable(", ".join(paths[:_MOST_NAMED])) + " and more" * (len(paths) > _MOST_NAMED)
+
+
+def _loss(pod: PodSpec) -> Problem:
+    return _warning(pod, f"{why_lost(pod)}. That data is LOST at each restart. {_REMEDY}")
+
+
+def _warning(pod: PodSpec, text: str) -> Problem:
+    return Problem(0, f"pods.{pod.type}.image", text, kind=Kind.WARNING)
