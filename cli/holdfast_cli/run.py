@@ -1,11 +1,14 @@
-"""`holdfast run`: starts a ready-made service, and a playground for it if there is no scheduler."""
+"""`holdfast run`: starts a ready-made service or an image, and a playground if it needs one."""
 
 import os
 import secrets
+import shlex
 from importlib import import_module
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from types import ModuleType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 import click
 from click.core import ParameterSource
@@ -13,10 +16,11 @@ from click.core import ParameterSource
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
 from holdfast.ready_made import SUMMARIES, SvcYml
-from holdfast_cli import definition, output, setting_options, watched
+from holdfast_cli import definition, output, preview, setting_options, watched
 from holdfast_cli.connection import Connection, access_for
 from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused, Unreachable
+from holdfast_cli.run_image import ImageOptions, WithImage, svc_yml_of
 from holdfast_cli.storage import CONF_ENDPOINT
 
 if TYPE_CHECKING:
@@ -32,7 +36,7 @@ DRILLS = "DRILLS"
 """The setting that enables failure drills."""
 
 
-@click.command()
+@click.command(cls=WithImage)
 @click.argument("svc_yml", metavar="[NAME]", type=SvcYml(only_names=True), required=False)
 @setting_options.option
 @click.option(
@@ -45,16 +49,29 @@ DRILLS = "DRILLS"
 )
 @click.pass_context
 def run(
-    context: click.Context, svc_yml: Path | None, options: dict[str, str], timeout: float
+    context: click.Context,
+    svc_yml: Path | None,
+    options: dict[str, str],
+    timeout: float,
+    **of_image: Any,
 ) -> None:
-    """Start the ready-made service NAME, wait for it, and show how to connect.
+    """Start the ready-made service NAME or a Docker image, and show how to connect.
 
-    Without NAME, list the services.
+    Without NAME and --image, list the services. With --image, the words after -- replace the
+    image's CMD, and the svc.yml is saved for later updates.
 
     The service is added to the scheduler at --url, which must have been started with --multi.
     Without a URL, that is the one at the default address; if there is none, a playground is started
     on this machine, with its own scheduler.
     """
+    has_url = context.find_root().get_parameter_source("url") is not ParameterSource.DEFAULT
+    if of_image["image"] is not None:
+        if svc_yml is not None:
+            raise click.UsageError("give NAME or --image, not both; --name names the service")
+        _run_image(context.obj, has_url, ImageOptions(**of_image), options, timeout)
+        return
+    if used := next((name for name, value in of_image.items() if value), None):
+        raise click.UsageError(f"--{used.replace('_', '-')} needs --image")
     if svc_yml is None:
         if options:
             raise click.UsageError(
@@ -63,7 +80,6 @@ def run(
         _list_services()
         return
     _check(svc_yml, options)
-    has_url = context.find_root().get_parameter_source("url") is not ParameterSource.DEFAULT
     api, folder = _framework(context.obj, has_url)
     settings = options if folder is None else _with_drills(svc_yml, options)
     given = definition.given(api, svc_yml, None, settings, as_variables=True)
@@ -91,6 +107,66 @@ def run(
     if folder is not None:
         _show_secrets(folder / key)
     _show_next_steps(api, key, in_playground=folder is not None)
+
+
+def _run_image(
+    api: Connection, has_url: bool, image: ImageOptions, options: dict[str, str], timeout: float
+) -> None:
+    text, settings = svc_yml_of(image)
+    settings |= options
+    with TemporaryDirectory() as temporary:
+        draft = Path(temporary, "svc.yml")
+        draft.write_text(text, encoding="utf-8")
+        problems = [*setting_options.problems(draft, options), *definition.read(draft, settings)[1]]
+        _refuse([f"{p.path or '--option'}: {p.message}" for p in problems if p.kind == "error"])
+        if image.dry_run:
+            click.echo(text, nl=False)
+            return
+        api, folder = _framework(api, has_url)
+        given = definition.given(api, draft, None, settings)
+    key = definition.in_path(given.name)
+    if key in [definition.in_path(each["service"]) for each in api.get("multi").data]:
+        raise Refused(
+            f"{given.name} already exists. To change it, give its svc.yml to `holdfast update"
+            " start`; --dry-run prints one. For another service, add --name."
+        )
+    if folder is not None and given.found and given.found.spec.pods[0].networks:
+        _refuse(["The playground cannot map a port to another number. Give only the image's port."])
+    _refuse(preview.check_images(api, given))
+    file = image.write or _saved_definitions(api) / f"{key}.yml"
+    _save(file, text, overwrite=image.write is None)
+    click.echo(f"Installing {given.name} on the scheduler at {api.url}. Its svc.yml is {file}.")
+    output.show_message(api.post("multi", key, body=given.without_merge))
+    watched.follow(watched.plan(api, "deploy", "service", key), timeout, False, ordered=True)
+    _show_connection(api, key)
+    update = f"holdfast update start {shlex.quote(str(file))} -o SETTING=VALUE"
+    click.echo(f"\nTo change it, type `{update}`. `holdfast settings` lists the settings.")
+    _show_next_steps(api, key, in_playground=folder is not None)
+
+
+def _refuse(errors: list[str]) -> None:
+    if errors:
+        raise Invalid("\n".join([*errors, "Nothing was installed."]))
+
+
+def _saved_definitions(api: Connection) -> Path:
+    """Return the folder for the svc.yml of services that were started without --write."""
+    state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
+    url = urlsplit(api.url)
+    return Path(state, "holdfast", "services", url.netloc.rpartition("@")[2], url.path.strip("/"))
+
+
+def _save(file: Path, text: str, overwrite: bool) -> None:
+    """Write a file that only this user can read: an argument may be a password."""
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch(0o600, exist_ok=overwrite)
+        file.write_text(text, encoding="utf-8")
+    except OSError as error:
+        raise Failure(
+            f"Cannot write {file}: {error.strerror}. Nothing was installed. Name a new file with"
+            " --write."
+        ) from error
 
 
 def _list_services() -> None:
