@@ -216,7 +216,9 @@ def running_part(pod: PodSpec) -> PodSpec:
         replicated_volumes=tuple(
             ReplicatedVolumeSpec(each.path, 0, "") for each in pod.replicated_volumes
         ),
-        external_volumes=tuple(replace(each, fenced=False) for each in pod.external_volumes),
+        external_volumes=tuple(
+            replace(each, fenced=False, shared=False) for each in pod.external_volumes
+        ),
         tasks=tuple(map(_without_work, pod.tasks)),
         resource_sets=tuple(each for each in pod.resource_sets if each.id in used),
     )
@@ -224,7 +226,8 @@ def running_part(pod: PodSpec) -> PodSpec:
 
 def _without_work(task: TaskSpec) -> TaskSpec:
     if task.reruns:
-        return replace(task, cmd="", entrypoint=None, args=None, env={}, configs=(), secrets=())
+        task = replace(task, cmd="", entrypoint=None, args=None)
+        return replace(task, env={}, derived_env={}, configs=(), secrets=())
     return replace(task, cmd="", kill_grace_period=0, backup=None) if task.backup else task
 
 

@@ -51,7 +51,13 @@ def read_external_volumes(section: Section, count: int) -> tuple[ExternalVolumeS
             container_path=inside,
             mode=volume.member("volume-mode", AccessMode),
             fenced=volume.boolean("fenced", False),
+            exact=volume.has("exact-name"),
+            shared=volume.boolean("shared", False),
         )
+        for key in filter(volume.has, ("volume-name", "volume-id") if common.exact else ()):
+            volume.error(key, "cannot be used together with `exact-name`; remove one")
+        if volume.has("shared") and not common.exact:
+            volume.error("shared", "is only for a volume with an `exact-name`; remove it")
         is_csi = kind == CSI or (not kind and volume.has("plugin"))
         volumes.append(_of_plugin(volume, common, count) if is_csi else _of_driver(volume, common))
     return tuple(volumes)
@@ -72,6 +78,8 @@ def _of_driver(volume: Section, common: ExternalVolumeSpec) -> ExternalVolumeSpe
         why = f"expected a name such as rexray or rexray/ebs:latest, found {driver!r}"
         volume.error_if_new("driver-name", why)
     name = _volume_name(volume, "volume-name") if volume.has("volume-name") else None
+    if common.exact:
+        name = _full_name(volume, "exact-name")
     return replace(common, driver_name=driver, volume_name=name, driver_options=options)
 
 
@@ -81,6 +89,13 @@ def _volume_name(volume: Section, key: str) -> str:
     if name.strip() and (name != name.strip() or not name.isprintable()):
         why = f"must have no invisible character, and no space at either end; found {name!r}"
         volume.error_if_new(key, why)
+    return name
+
+
+def _full_name(volume: Section, key: str) -> str:
+    name = _volume_name(volume, key)
+    if unknown := [each for each in _PLACEHOLDER.findall(name) if each != INDEX]:
+        volume.error(key, f"{unknown[0]} is not filled in; only {INDEX} is")
     return name
 
 
@@ -121,15 +136,14 @@ def _of_plugin(volume: Section, common: ExternalVolumeSpec, count: int) -> Exter
 
 
 def _volume_id(volume: Section, access: CsiAccess, count: int) -> str:
-    id_ = _volume_name(volume, "volume-id")
+    key = "exact-name" if volume.has("exact-name") else "volume-id"
+    id_ = _full_name(volume, key)
     longest = len(id_.replace(INDEX, str(max(count - 1, 0))).encode(errors="surrogatepass"))
-    if unknown := [each for each in _PLACEHOLDER.findall(id_) if each != INDEX]:
-        volume.error("volume-id", f"{unknown[0]} is not filled in; only {INDEX} is")
-    elif longest > LONGEST_ID:
-        volume.error("volume-id", f"has {longest} bytes; CSI allows at most {LONGEST_ID}")
-    elif id_.strip() and INDEX not in id_ and count > 1 and access.startswith("SINGLE_NODE"):
+    if longest > LONGEST_ID:
+        volume.error(key, f"has {longest} bytes; CSI allows at most {LONGEST_ID}")
+    elif id_.strip() and not _PLACEHOLDER.search(id_) and count > 1 and "SINGLE_NODE" in access:
         volume.error(
-            "volume-id",
+            key,
             f"all {count} instances would mount this one volume, which can destroy its data. Put"
             f" {INDEX} into it; or, for a file system such as NFS, set `access-mode:"
             f" MULTI_NODE_{'MULTI_WRITER' if access.endswith('WRITER') else 'READER_ONLY'}`",

@@ -1,5 +1,6 @@
 """Names the external volumes of pod instances, and finds those that several of them write to."""
 
+import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
@@ -9,7 +10,9 @@ from holdfast_executor.contract.replicated import DRIVER
 PORTWORX = "pxd"
 """The driver whose volumes are named with dashes, and asked for on the node itself."""
 INDEX = "{index}"
-"""Stands for the instance's index in the id and the context of a CSI volume."""
+"""Stands for the instance's index in an exact name, and in the id and context of a CSI volume."""
+_INLINE_NAME = re.compile(r"name=([0-9A-Za-z_-]+)")
+"""How Portworx finds the name in `size=5,name=db` (openstorage, spec_handler.go)."""
 
 
 def external_volume_name(
@@ -20,7 +23,7 @@ def external_volume_name(
 
     As dcos-commons forms it, so that a service that moves here finds its volumes.
     """
-    if volume.csi is not None:
+    if volume.is_named_in_full:
         return (volume.volume_name or "").replace(INDEX, str(index))
     dash = volume.driver_name == PORTWORX
     separator = "-" if dash else "_"
@@ -31,10 +34,18 @@ def external_volume_name(
     return f"{name}{separator}{index}"
 
 
+def volume_key(service: str, pod_type: str, index: int, volume: ExternalVolumeSpec) -> str:
+    """Return `DRIVER/NAME`, without the options that an exact name of Portworx can contain."""
+    name = external_volume_name(service, pod_type, index, volume)
+    is_portworx = volume.exact and volume.driver_name.partition(":")[0] == PORTWORX
+    inline = _INLINE_NAME.search(name) if is_portworx else None
+    return f"{volume.driver_name}/{inline[1] if inline else name}"
+
+
 def writable_volumes(service: str, pod: PodSpec, index: int) -> dict[str, ExternalVolumeSpec]:
     """Return the external volumes that an instance can write to, by `DRIVER/NAME`."""
     return {
-        f"{volume.driver_name}/{external_volume_name(service, pod.type, index, volume)}": volume
+        volume_key(service, pod.type, index, volume): volume
         for volume in pod.external_volumes
         if volume.mode is not AccessMode.RO
     }
@@ -73,19 +84,31 @@ def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[
 
 
 def shared_single_node(service: ServiceSpec) -> Iterator[tuple[tuple[str, ...], str]]:
-    """Yield the entries of svc.yml by which instances share a CSI volume for one host, and why."""
+    """Yield the entries of svc.yml by which instances share a volume for one host, and why."""
     found: dict[tuple[str, ...], str] = {}
     for name, users in shared_volumes((service,)):
         modes = (user.volume.csi.access for user in users if user.volume.csi is not None)
-        if CsiAccess.SINGLE_NODE_WRITER in modes:
+        is_exclusive = _is_exclusive(users)
+        if is_exclusive or CsiAccess.SINGLE_NODE_WRITER in modes:
             first, second = users[:2]
             found.setdefault(
                 ("pods", second.pod_type, "external-volumes", second.volume.name),
                 f"{first.instance} and {second.instance} would both write to {name}, which can"
-                " destroy its data. Give each its own `volume-id`; or, for a file system such as"
-                " NFS, set `access-mode: MULTI_NODE_MULTI_WRITER` for all",
+                f" destroy its data. {_OWN_NAME if is_exclusive else _OWN_ID}",
             )
     yield from found.items()
+
+
+def taken_by_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> Iterator[str]:
+    """Describe each volume for one writer that this service and another one both name."""
+    for name, users in shared_volumes((service, *others)):
+        first, last = users[0], users[-1]
+        if first.service == service.name != last.service and _is_exclusive(users):
+            yield f"{last.instance} of {last.service} has the external volume {name}. {_OWN_NAME}"
+
+
+def _is_exclusive(users: Iterable[VolumeUser]) -> bool:
+    return any(user.volume.exact and not user.volume.shared for user in users)
 
 
 def shared_with_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> str | None:
@@ -100,6 +123,11 @@ def shared_with_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> s
     return None
 
 
+_FOR_NFS = "or, for a file system such as NFS, set"
+_OWN_ID = (
+    f"Give each its own `volume-id`; {_FOR_NFS} `access-mode: MULTI_NODE_MULTI_WRITER` for all"
+)
+_OWN_NAME = f"Give each its own `exact-name`, which may contain {INDEX}; {_FOR_NFS} `shared: true`"
 SHARING_RISK = (
     "That destroys its data unless it is a file system for several hosts, such as NFS; otherwise"
     " give each its own `volume-name` or `volume-id`"

@@ -34,6 +34,7 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.name_limits import too_long, unresolvable, without_srv_record
 from holdfast.service.patterns import OverBudget, budget
 from holdfast.service.places import Locate, places_in
+from holdfast.service.port_faults import port_faults
 from holdfast.service.problems import ServiceError
 from holdfast.service.sandbox_files import BOOTSTRAP_URI, SDK_BOOTSTRAP
 from holdfast.service.service_section import DEFAULT_USER, read_service
@@ -257,7 +258,8 @@ def _definition(
     if not report.errors:
         if large := too_large(spec):
             report.stop(*locate(large[0]), large[1])
-        for place, text in chain(too_long(spec), shared_single_node(spec), trigger_faults(spec)):
+        finders = (too_long, shared_single_node, trigger_faults, port_faults)
+        for place, text in chain.from_iterable(find(spec) for find in finders):
             report.error(*locate(place), text)
         for place, text in unresolvable(spec):
             report.warn(*locate(place), text)

@@ -117,7 +117,11 @@ def _ports(section: Section) -> tuple[PortSpec, ...]:
             )
             ranges = ()
         advertise = port.boolean("advertise", False)
-        ports.append(PortSpec(entry.name, number, key, advertise, _vip(port, entry, names), ranges))
+        vip = _vip(port, entry, names)
+        inside = port.whole("container-port", 0, least=1, most=HIGHEST_PORT)
+        protocol = port.choice("protocol", ("tcp", "udp", "tcp,udp", "udp,tcp"), "tcp")
+        protocols = tuple(sorted(protocol.split(",")))
+        ports.append(PortSpec(entry.name, number, key, advertise, vip, ranges, inside, protocols))
     return tuple(ports)
 
 

@@ -12,16 +12,15 @@ from holdfast.inputs.section import Entry, Section, open_section
 from holdfast.inputs.units import MEGABYTES, SECONDS
 from holdfast.service import vocabulary
 from holdfast.service.command_section import with_command
+from holdfast.service.check_section import read_health_check, read_readiness_check
 from holdfast.service.container_section import read_secrets
 from holdfast.service.model import (
     ConfigSpec,
     DiscoverySpec,
     EncryptionType,
     Goal,
-    HealthCheckSpec,
     IpcMode,
     KillSignal,
-    ReadinessCheckSpec,
     ResourceSetSpec,
     TaskSpec,
     TransportEncryptionSpec,
@@ -66,18 +65,22 @@ def read_task(section: Section, name: str, sources: TaskSources) -> TaskSpec:
         section.error(
             "shm-size", "has no effect with SHARE_PARENT, which uses the pod's /dev/shm; remove it"
         )
+    env, derived_env = _env(section, "env"), _env(section, "derived-env")
+    for twice in sorted(env.keys() & derived_env.keys()):
+        section.error("derived-env", f"{twice} is also set in `env`; remove one")
     task = TaskSpec(
         name=name,
         goal=_goal(section),
         cmd=section.words("cmd", "" if sources.has_image else None),
         cpus=own.cpus,
         memory_mb=own.memory_mb,
-        env={**_env(section), **sources.routed_env},
+        env={**env, **sources.routed_env},
+        derived_env=derived_env,
         ports=own.ports,
         volumes=own.volumes,
         configs=_configs(section, sources),
-        health_check=_health_check(section),
-        readiness_check=_readiness_check(section),
+        health_check=read_health_check(section),
+        readiness_check=read_readiness_check(section),
         kill_grace_period=section.whole(
             "kill-grace-period", 0, least=0, most=MAX_KILL_GRACE_S, unit=SECONDS
         ),
@@ -145,15 +148,15 @@ def _goal(section: Section) -> Goal:
     return Goal.RUNNING
 
 
-def _env(section: Section) -> dict[str, str]:
+def _env(section: Section, key: str) -> dict[str, str]:
     env = {}
-    for entry, text in _texts_by_name(section, "env", "variable"):
+    for entry, text in _texts_by_name(section, key, "variable"):
         env[entry.name] = text
         if not entry.name or "=" in entry.name or "\0" in entry.name:
             name, equals, _ = entry.name.partition("=")  # the rest may be a password
             remedy = "; write `NAME: value`" if equals else ""
             why = f"is not a valid name of an environment variable{remedy}"
-            section.report.error(entry.line, f"{section.at('env')}.{name}{equals}", why)
+            section.report.error(entry.line, f"{section.at(key)}.{name}{equals}", why)
     return env
 
 
@@ -264,32 +267,6 @@ def _saved_on_windows(name: str, content: str) -> str:
             " others take for part of a value or path; save it with LF, as `dos2unix` does"
         )
     return ""
-
-
-def _health_check(section: Section) -> HealthCheckSpec | None:
-    check = section.child("health-check", vocabulary.HEALTH_CHECK)
-    if check is None:
-        return None
-    return HealthCheckSpec(
-        cmd=check.words("cmd"),
-        interval=check.number("interval", unit=SECONDS),
-        grace_period=check.number("grace-period", unit=SECONDS),
-        max_consecutive_failures=check.whole("max-consecutive-failures", least=1),
-        delay=check.number("delay", unit=SECONDS),
-        timeout=check.number("timeout", unit=SECONDS),
-    )
-
-
-def _readiness_check(section: Section) -> ReadinessCheckSpec | None:
-    check = section.child("readiness-check", vocabulary.READINESS_CHECK)
-    if check is None:
-        return None
-    return ReadinessCheckSpec(
-        cmd=check.words("cmd"),
-        interval=check.number("interval", unit=SECONDS),
-        delay=check.number("delay", 0.0, unit=SECONDS),
-        timeout=check.number("timeout", unit=SECONDS),
-    )
 
 
 def _discovery(section: Section) -> DiscoverySpec | None:

@@ -116,7 +116,16 @@ MOUNT = Keys(("from", "mode"), synonyms={"source": "from"})
 OF_DOCKER = ("driver-name", "volume-name", "driver-options")
 OF_CSI = ("plugin", "volume-id", "context", "access-mode", "fs-type", "mount-flags")
 EXTERNAL_VOLUME = Keys(
-    ("type", "container-path", "volume-mode", "fenced", *OF_DOCKER, *OF_CSI),
+    (
+        "type",
+        "container-path",
+        "volume-mode",
+        "fenced",
+        "exact-name",
+        "shared",
+        *OF_DOCKER,
+        *OF_CSI,
+    ),
     synonyms={"volumehandle": "volume-id", "volumeattributes": "context"},
 )
 
@@ -127,7 +136,7 @@ TASK = Keys(
         *("goal", "cmd", "env", "essential", "resource-set", *_RESOURCES),
         *("configs", "health-check", "readiness-check", "kill-grace-period", "kill-signal"),
         *("labels", "discovery", "transport-encryption", "ipc-mode", "shm-size", "secrets"),
-        *("args", "entrypoint", "user"),
+        *("args", "entrypoint", "user", "derived-env"),
     ),
     synonyms={
         "command": "cmd",
@@ -138,12 +147,12 @@ TASK = Keys(
         "readinessprobe": "readiness-check",
     },
 )
-PORT = Keys(("port", "env-key", "advertise", "vip", "ranges"))
+PORT = Keys(("port", "env-key", "advertise", "vip", "ranges", "container-port", "protocol"))
 VIP = Keys(
     ("port", "prefix"),
     ignored={
         "advertise": "is ignored: it belongs to the port; move it there to get an endpoint",
-        "protocol": "is ignored: virtual addresses always use TCP; remove this key",
+        "protocol": "is ignored: it belongs to the port; move it there, or remove it for TCP",
     },
 )
 RANGE = Keys(("begin", "end"))
@@ -158,10 +167,12 @@ CLONE = Keys(("service", "snapshot"))
 GROW = Keys(("above", "by", "up-to", "wait", "approve"))
 LIMITS = Keys(("cpus", "memory"))
 CONFIG = Keys(("template", "dest", "render"))
+CHECK_KINDS = ("cmd", "http", "tcp")
+HTTP_CHECK = Keys(("port", "path", "scheme", "status"))
 HEALTH_CHECK = Keys(
-    ("cmd", "interval", "grace-period", "max-consecutive-failures", "delay", "timeout")
+    (*CHECK_KINDS, "interval", "grace-period", "max-consecutive-failures", "delay", "timeout")
 )
-READINESS_CHECK = Keys(("cmd", "interval", "delay", "timeout"))
+READINESS_CHECK = Keys((*CHECK_KINDS, "interval", "delay", "timeout"))
 DISCOVERY = Keys(("prefix", "visibility"))
 TRANSPORT_ENCRYPTION = Keys(("name", "type"))
 

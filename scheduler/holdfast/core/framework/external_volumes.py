@@ -1,7 +1,8 @@
 """Keeps a service from taking an external volume that another service has not left yet.
 
 Each core waits only for the writers in its own records, so the definition is refused instead. Two
-definitions that both name a volume share it on purpose, which gets a warning.
+definitions that both name a volume share it on purpose, which gets a warning. A volume with an
+exact name must say that it is `shared`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -16,7 +17,7 @@ from holdfast.core.records.writers import (
 )
 from holdfast.core.uninstall import after_unmount, forget_command, left_mounted
 from holdfast.mesos.messages import TaskState
-from holdfast.service.external_volumes import shared_with_others, writable_volumes
+from holdfast.service.external_volumes import shared_with_others, taken_by_others, writable_volumes
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import Goal, ServiceSpec
 
@@ -35,19 +36,24 @@ def sharing_warning(spec: ServiceSpec, services: Mapping[str, StoredService]) ->
     """Return a warning if the definition of another service names a volume of this one."""
     if not any(pod.external_volumes for pod in spec.pods):
         return None
+    return shared_with_others(spec, _others(spec, services))
+
+
+def _others(spec: ServiceSpec, services: Mapping[str, StoredService]) -> Iterator[ServiceSpec]:
     staying = (its.service for its in services.values() if its.uninstalling is None)
-    return shared_with_others(spec, (other for other in staying if other.name != spec.name))
+    return (other for other in staying if other.name != spec.name)
 
 
 def still_written(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
     """Return why the definition must wait for tasks of other services; None if it need not.
 
-    Volumes that the service has already do not block its updates.
+    Volumes that the service has already do not block its updates, unless they are for one writer.
     """
     wanted = _named(spec)
+    found = list(taken_by_others(spec, _others(spec, services))) if wanted else []
     if spec.name in services:
         wanted -= _named(services[spec.name].service)
-    found = [
+    found += [
         text
         for name, its in services.items()
         if wanted and name != spec.name and has_external_volumes(its)

@@ -162,7 +162,7 @@ def _of_plugin(volume: ExternalVolumeSpec, csi: CsiSpec, id_: str, index: int) -
 
 def _of_driver(volume: ExternalVolumeSpec, name: str) -> Json:
     options = dict(volume.driver_options)
-    if volume.driver_name == PORTWORX:
+    if volume.driver_name == PORTWORX and not volume.exact:
         options["nodes"] = "LocalNode"
     docker: Json = {"driver": volume.driver_name, "name": name}
     if options:

@@ -68,9 +68,9 @@ def has_external_volumes(records: Records) -> bool:
     return any(pod.external_volumes for each in records.configs.values() for pod in each.pods)
 
 
-def _types_with_csi(records: Records) -> set[str]:
+def _has_full_names(records: Records) -> bool:
     pods = (pod for each in records.configs.values() for pod in each.pods)
-    return {pod.type for pod in pods if any(volume.csi for volume in pod.external_volumes)}
+    return any(volume.is_named_in_full for pod in pods for volume in pod.external_volumes)
 
 
 def possible_writers(
@@ -89,19 +89,21 @@ def possible_writers(
     definitions = [records.configs[config_id] if config_id else records.service]
     if config_id is None and own is not None and own.tasks:
         definitions.append(records.configs[own.launched_with])
-    # Of Docker volumes, only those that are declared as shared have one name at several indexes.
+    # Of the names that Holdfast forms, only those of shared volumes are equal at several indexes.
     types = sorted({pod.type for each in records.configs.values() for pod in each.pods})
     holders: list[tuple[Pod, Retired | None]] = [
         (pod, None) for type_ in types if (pod := records.pods.get(f"{type_}-{index}")) is not None
     ]
     holders += [(old.former, old) for old in records.retired.values() if old.former.index == index]
-    if of_plugins := _types_with_csi(records):  # an update can give an id to any other instance
+    if _has_full_names(records):  # an update can give a name to any instance
         everyone = [(pod, None) for pod in records.pods.values()]
         former = [(old.former, old) for old in records.retired.values()]
+        specs = (spec for each in records.configs.values() for spec in each.pods)
+        users = {spec.type for spec in specs if spec.external_volumes}
         holders += [
             (pod, old)
             for pod, old in (*everyone, *former)
-            if pod.index != index and pod.type in of_plugins
+            if pod.index != index and pod.type in users
         ]
     launches = [task for pod, _ in holders if pod.name == name for task in pod.tasks]
     found = []
@@ -161,11 +163,11 @@ def unfenced_volumes(records: Records, pod: Pod, task: Task) -> set[str]:
     launched = _volumes(records.configs[task.config_id], pod.type, pod.index)
     if not launched:
         return set()
-    of_plugin = any(volume.csi and volume.fenced for volume in launched.values())
+    in_full = any(each.fenced for each in launched.values()) and _has_full_names(records)
     denied = {
         name
         for spec in records.service.pods
-        for index in {pod.index, *range(spec.count if of_plugin else 0)}
+        for index in {pod.index, *range(spec.count if in_full else 0)}
         for name, volume in writable_volumes(records.service.name, spec, index).items()
         if not volume.fenced
     }
@@ -237,7 +239,7 @@ def waiting_instances(records: Records) -> Iterator[tuple[str, list[Writer]]]:
         return
     holders = (*records.pods.values(), *(left.former for left in records.retired.values()))
     indexes = {pod.index for pod in holders if any(t.uncertain or t.mount for t in pod.tasks)}
-    if indexes and _types_with_csi(records):
+    if indexes and _has_full_names(records):
         indexes = set(range(max(spec.count for spec in records.service.pods)))
     for spec in records.service.pods:
         for name in (f"{spec.type}-{index}" for index in sorted(indexes) if index < spec.count):

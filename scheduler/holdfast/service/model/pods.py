@@ -163,6 +163,7 @@ class ExternalVolumeSpec:
 
     `fenced` if the driver cuts off the former host before it mounts the volume on another one.
     With `csi` the driver is the plugin, `volume_name` its id, and `driver_options` its context.
+    Nothing is added to an `exact` name, and such a volume has one writer unless it is `shared`.
     """
 
     name: str
@@ -173,6 +174,13 @@ class ExternalVolumeSpec:
     driver_options: Mapping[str, str] = field(default_factory=dict)
     fenced: bool = False
     csi: CsiSpec | None = None
+    exact: bool = False
+    shared: bool = False
+
+    @property
+    def is_named_in_full(self) -> bool:
+        """Return True if no index is appended, so that any instance can be given this volume."""
+        return self.exact or self.csi is not None
 
 
 @dataclass(frozen=True, slots=True)

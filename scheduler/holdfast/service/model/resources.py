@@ -26,7 +26,8 @@ class PortRange:
 class PortSpec:
     """A port of a task; 0 means any free port of the agent, within `ranges` if there are any.
 
-    `env_key` is the variable that has the port's number; None for no variable.
+    `env_key` is the variable that has the port's number; None for no variable. In a bridge network
+    the agent's port is forwarded to `container_port`; 0 means to the same number.
     """
 
     name: str
@@ -35,6 +36,8 @@ class PortSpec:
     advertise: bool = False
     vip: VipSpec | None = None
     ranges: tuple[PortRange, ...] = ()
+    container_port: int = 0
+    protocols: tuple[str, ...] = ("tcp",)
 
 
 class VolumeKind(StrEnum):

@@ -28,8 +28,22 @@ class Goal(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
+class PortCheckSpec:
+    """A connection or a GET request that the executor makes in place of a check's command.
+
+    `scheme` is tcp, http or https. `port` is a number, or the name of a port of the task.
+    `statuses` are the ranges of status codes that pass; empty for the rule of Mesos.
+    """
+
+    scheme: str
+    port: int | str
+    path: str = ""
+    statuses: tuple[tuple[int, int], ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class HealthCheckSpec:
-    """A command that must keep succeeding, or the task is killed (a Mesos health check)."""
+    """A check that must keep succeeding, or the task is killed (a Mesos health check)."""
 
     cmd: str
     interval: float
@@ -37,16 +51,18 @@ class HealthCheckSpec:
     max_consecutive_failures: int
     delay: float
     timeout: float
+    port_check: PortCheckSpec | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class ReadinessCheckSpec:
-    """A command that must succeed once before a plan continues (a Mesos check)."""
+    """A check that must succeed once before a plan continues (a Mesos check)."""
 
     cmd: str
     interval: float
     delay: float
     timeout: float
+    port_check: PortCheckSpec | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,6 +188,7 @@ class TaskSpec:
     entrypoint: tuple[str, ...] | None = None
     args: tuple[str, ...] | None = None
     user: str = ""
+    derived_env: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def command_line(self) -> str:
@@ -190,6 +207,12 @@ class TaskSpec:
             volumes=self.volumes,
             limits=self.limits,
         )
+
+    @property
+    def port_checks(self) -> dict[str, PortCheckSpec]:
+        """Return the checks that have no command, by kind."""
+        checks = {"health": self.health_check, "readiness": self.readiness_check}
+        return {kind: its.port_check for kind, its in checks.items() if its and its.port_check}
 
     @property
     def has_own_ipc(self) -> bool:
