@@ -49,6 +49,11 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("configs.*", "svc-yml/tasks.md", words.CONFIG),
     ("health-check", "svc-yml/tasks.md", words.HEALTH_CHECK),
     ("readiness-check", "svc-yml/tasks.md", words.READINESS_CHECK),
+    (
+        "health-check.http, readiness-check.http",
+        "svc-yml/tasks.md#http-and-tcp-checks",
+        words.HTTP_CHECK,
+    ),
     ("discovery", "svc-yml/tasks.md", words.DISCOVERY),
     ("transport-encryption[]", "svc-yml/tasks.md#transport-encryption", words.TRANSPORT_ENCRYPTION),
     ("plans.*", "svc-yml/plans.md", words.PLAN),

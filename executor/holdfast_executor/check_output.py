@@ -39,7 +39,7 @@ class CheckOutput:
         """Return the result of a check that has ended with this exit code."""
         self._note(b"\n".join(self._unfinished.values()))
         self._unfinished = {}
-        warnings = [_shown(line) for line in self._warnings]
+        warnings = [shown_line(line) for line in self._warnings]
         if self._left_out:
             warnings.append(f"({self._left_out} more not shown)")
         explanation = telling_line(_WARNING.sub(b"", self._tail)) or telling_line(self._tail)
@@ -56,8 +56,8 @@ class CheckOutput:
                 self._left_out += 1
 
 
-def _shown(line: bytes) -> str:
-    """Return a warning without secrets and control characters, and not too long."""
+def shown_line(line: bytes) -> str:
+    """Return a text as one line without secrets and control characters, and not too long."""
     text = _COLOURS.sub("", masking.known.output(line.decode("utf-8", "replace")))
     text = "".join(each if each.isprintable() else " " * each.isspace() for each in text)
     text = masking.known.output(text).strip()  # a colour may have been inside a secret

@@ -91,8 +91,8 @@ class CheckRunner:
         said = (result.explanation if result else "") or f"`{command}` wrote nothing"
         if self._timed_out:
             self._on_result(None, f"no result within {self._check.timeout:g} s: {said}")
-        elif result is not None and result.code is None:
-            self._on_result(None, result.explanation)
+        elif result is not None and (result.code is None or not command):
+            self._on_result(result.code, result.explanation)
         elif result is not None:
             self._on_warnings(result.warnings)
             if result.code and _REFUSED.search(said) and (where := port_users.listening()):

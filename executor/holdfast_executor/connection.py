@@ -32,7 +32,8 @@ class Connection:
     """A TCP connection to an IP address and port; `tls` None means no encryption.
 
     `on_data` gets received bytes. `on_end` gets the reason if the connection is lost or the other
-    side closes it. `on_sent` is called each time all written data was sent.
+    side closes it. `on_sent` is called each time all written data was sent, and `on_open` when the
+    other side has accepted the connection.
     """
 
     def __init__(
@@ -44,6 +45,7 @@ class Connection:
         on_end: Callable[[str], None],
         on_sent: Callable[[], None] = lambda: None,
         name: str = "",
+        on_open: Callable[[], None] = lambda: None,
     ) -> None:
         """`name` is the host name that the certificate must have; default: the address."""
         self._reactor = reactor
@@ -54,6 +56,7 @@ class Connection:
         self._on_data = on_data
         self._on_end = on_end
         self._on_sent = on_sent
+        self._on_open = on_open
         self._out = bytearray()
         self._step = self._connected
         self._paused = False
@@ -120,6 +123,7 @@ class Connection:
         code = self._socket.getsockopt(_socket.SOL_SOCKET, _socket.SO_ERROR)
         if code:
             raise OSError(code, os.strerror(code))
+        self._on_open()
         if self._tls is None:
             self._step = self._transfer
         else:

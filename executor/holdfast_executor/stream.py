@@ -58,8 +58,9 @@ class ResponseParser:
     def feed(self, data: bytes) -> bytes:
         """Add `data` and return the new bytes of the body. Raises StreamError."""
         self._buffer += data
-        if self.status is None and not self._read_head():
-            return b""
+        while self.status is None:
+            if not self._read_head():
+                return b""
         body = bytearray()
         if self._chunked:
             while not self.ended and self._read_chunk(body):
@@ -86,6 +87,8 @@ class ResponseParser:
         code = rest[:3]
         if not version.startswith("HTTP/1.") or len(code) < 3 or not code.isdecimal():
             raise StreamError(f"not an HTTP response: {lines[0][:80]!r}")
+        if code in ("100", "102", "103"):  # an interim response: the final one follows
+            return True
         for line in lines[1:]:
             name, _, value = line.partition(":")
             self.headers[name.strip().lower()] = value.strip()

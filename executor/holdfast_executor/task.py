@@ -25,6 +25,7 @@ from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import (
     Attached,
     CannotAttach,
+    CheckRun,
     Exit,
     Operator,
     OperatorCommand,
@@ -297,10 +298,18 @@ class Task:
                 self._log(f"task {self.plan.task_id}: {kind} check: {why or 'it runs again'}")
             self._owner.verdict_changed()
 
-        run = self._runner.check_run(check)
+        run = self._check_run(kind, check)
         self._checks[kind] = CheckRunner(
             self._reactor, check, run, on_result, on_warnings, pause, on_refusal
         )
+
+    def _check_run(self, kind: str, check: checks.CommandCheck) -> CheckRun:
+        for each in self.plan.launch.port_checks:
+            if each.kind == kind:
+                from holdfast_executor.port_check import PortCheckRun
+
+                return PortCheckRun(self._reactor, each, self.plan.address)
+        return self._runner.check_run(check)
 
     def _note(self, kind: str, passed: bool, explanation: str) -> bool:
         """Note a result that counts. Return whether the check begins or ceases to be failing."""

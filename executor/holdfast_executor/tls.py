@@ -55,6 +55,15 @@ class Tls:
         tls._context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         return tls
 
+    @staticmethod
+    def unverified() -> Tls:
+        """Accept any certificate. This is for checks, which ask the executor's own tasks."""
+        tls = Tls.__new__(Tls)
+        tls._context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls._context.check_hostname = False
+        tls._context.verify_mode = ssl.CERT_NONE
+        return tls
+
     def wrap(self, connected: _socket.socket, host: str) -> ssl.SSLSocket:
         """Return the wrapped socket before its handshake."""
         assert isinstance(connected, socket)

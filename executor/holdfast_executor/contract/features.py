@@ -40,6 +40,9 @@ ENCRYPTION = "encryption"
 DRILLS = "drills"
 """It causes and ends the faults of drills, and runs probes. No launch requires it."""
 
+PORT_CHECKS = "port-checks"
+"""It makes TCP and HTTP checks itself."""
+
 VOLUME_SETTINGS: Mapping[str, type] = {}
 """The settings of a volume that a step of this executor acts on, with their types in JSON. The
 names are those of the fields of the scheduler's VolumeSpec."""
@@ -49,7 +52,7 @@ VOLUME_SETTING = "volume."
 
 FEATURES = (
     OF_0_2_0
-    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS}
+    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, PORT_CHECKS}
     | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 )
 """What this executor has. Add new features here."""

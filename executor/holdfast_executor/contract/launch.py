@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from holdfast_executor.contract import confidential, features
 from holdfast_executor.contract.encryption import VolumeKey
 from holdfast_executor.contract.entry import Entry
+from holdfast_executor.contract.port_check import PortCheck
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1
@@ -87,6 +88,7 @@ class TaskLaunch(NamedTuple):
     `volumes`: only those with settings are sent; the executor finds all in its ExecutorInfo.
     `transfer`: the task is an end of that, and the executor runs it in the place of `command`.
     `encryption`: the keys of all encrypted volumes of the executor, in each of its launches.
+    `port_checks`: what the checks of the TaskInfo do whose commands are empty.
 
     A new field is written only if it is used, and `requires` names its feature.
     """
@@ -109,6 +111,7 @@ class TaskLaunch(NamedTuple):
     volumes: tuple[Volume, ...] = ()
     transfer: Transfer | None = None
     encryption: tuple[VolumeKey, ...] = ()
+    port_checks: tuple[PortCheck, ...] = ()
 
     @property
     def requires(self) -> frozenset[str]:
@@ -116,6 +119,7 @@ class TaskLaunch(NamedTuple):
         used = {
             features.UNRENDERED: not all(template.render for template in self.templates),
             features.KILL_SIGNAL: self.kill_signal != "SIGTERM",
+            features.PORT_CHECKS: bool(self.port_checks),
             features.REPORTS: self.reports,
             features.BESIDE: self.beside,
             features.ENTRY: self.entry is not None,
@@ -151,6 +155,7 @@ class TaskLaunch(NamedTuple):
             document[features.REQUIRES] = sorted(requires)
         optional = {
             "repository": self.repository,
+            "port_checks": [check._asdict() for check in self.port_checks],
             "reports": self.reports,
             "beside": self.beside,
             "entry": self.entry and self.entry._asdict(),
@@ -175,6 +180,7 @@ _PARTS: Mapping[str, tuple[str, ...]] = {
     "templates": ConfigTemplate._fields,
     "hook": Hook._fields,
     "entry": Entry._fields,
+    "port_checks": PortCheck._fields,
     "rlimits": RLimit._fields,
     "volumes": Volume._fields,
     "transfer": Transfer._fields,
@@ -246,6 +252,7 @@ def _decode(data: str) -> TaskLaunch:
             for where, item in _objects(document, "rlimits")
         ),
         output=_plain_name(document, "output") if document.get("output") else "",
+        port_checks=tuple(_port_check(*each) for each in _objects(document, "port_checks")),
         secrets=secrets,
         certificates=certificates,
         container=_object(document.get("container"), "container") if contained else None,
@@ -259,6 +266,15 @@ def _decode(data: str) -> TaskLaunch:
         transfer=_transfer(document["transfer"]) if "transfer" in document else None,
         encryption=tuple(_key(item, where) for where, item in _objects(document, "encryption")),
     )
+
+
+def _port_check(where: str, item: Mapping[str, Any]) -> PortCheck:
+    kind, scheme, path = (_text(item, key, where) for key in ("kind", "scheme", "path"))
+    try:
+        statuses = tuple((int(first), int(last)) for first, last in item["statuses"])
+        return PortCheck(kind, scheme, int(item["port"]), path, statuses)
+    except (KeyError, TypeError, ValueError):
+        raise ContractError(f"{where}: expected a port, and pairs of status codes") from None
 
 
 def _key(item: Mapping[str, Any], where: str) -> VolumeKey:

@@ -139,10 +139,10 @@ def _plain_secrets(pod: PodSpec) -> Results:
 def _secret_places(pod: PodSpec) -> Iterator[tuple[Path, str]]:
     """Yield what looks like a secret. No text has its value."""
     for task in pod.tasks:
-        for name, value in task.env.items():
+        for name, value in {**task.derived_env, **task.env}.items():
             if any(masking.secret_values({name: value})) or any(credentials.spans(value)):
                 text = f"the variable {name} of task {task.name} looks like a secret"
-                yield ("tasks", task.name, "env", name), text
+                yield ("tasks", task.name, "env" if name in task.env else "derived-env", name), text
     mirrors = {each.uri: each.mirrors for each in pod.downloads}
     for number, uri in enumerate(pod.uris):
         if any(any(credentials.spans(each)) for each in (uri, *mirrors.get(uri, ()))):

@@ -61,6 +61,8 @@ def names_of(views: Iterable[View], leaders: Leaders) -> Names:
             names.addresses[host] = [each.ip for each in found if each.ip is not None]
             if host.lower() not in shared:
                 names.ports[service] = [Port(e.port, e.host) for e in found if e.port is not None]
+                if any(each.spec and "udp" in each.spec.protocols for each in found):
+                    names.ports[f"_{label}._udp.{domain}"] = names.ports[service]
             if endpoint_spec(view, endpoint) is None:
                 for name, ip in _virtual(found, vips):
                     names.addresses.setdefault(name, []).append(ip)

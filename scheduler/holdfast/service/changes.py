@@ -9,6 +9,7 @@ from typing import Any
 
 from holdfast.inputs.problems import Problem
 from holdfast.service.admission.rules import forbidden_changes
+from holdfast.service.external_volumes import other_exact_volumes
 from holdfast.service.model import (
     BY_MOVE,
     FREE,
@@ -51,6 +52,7 @@ def refusals(
     old = replace(old, pods=tuple(_as_it_was(pod, new, formers) for pod in old.pods))
     by_pod = (chain(_pod(pod, new), _renamed(pod, new)) for pod in old.pods)
     for_good = list(chain(_identity(old, new), _another(old, new), *by_pod, by_rules))
+    for_good += other_exact_volumes(old, new, formers)
     known = {path for path, _ in for_good}
     for_now = [(path, why) for path, why in _resource_sets(old, new) if path not in known]
     return tuple(Problem(0, path, f"{why}; {KEEP}") for path, why in (*for_good, *for_now))

@@ -1,7 +1,7 @@
 """Names the external volumes of pod instances, and finds those that several of them write to."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from holdfast.service.model import AccessMode, CsiAccess, ExternalVolumeSpec, PodSpec, ServiceSpec
@@ -51,6 +51,33 @@ def writable_volumes(service: str, pod: PodSpec, index: int) -> dict[str, Extern
     }
 
 
+def other_exact_volumes(
+    old: ServiceSpec, new: ServiceSpec, formers: Collection[ServiceSpec]
+) -> Iterator[tuple[str, str]]:
+    """Yield the entries of svc.yml that an update gives another volume by `exact-name`, and why it
+    must not: a driver creates the volume of a misspelt name. Going back to `formers` is allowed.
+    """
+    before = _entries(old)
+    for path, (now, is_exact) in _entries(new).items():
+        was, was_exact = before.get(path, (now, False))
+        is_other = now != was and (is_exact or was_exact)
+        if is_other and all(_entries(each).get(path) != (now, is_exact) for each in formers):
+            why = f"cannot change from {was} to {now}: the instance would start without its data"
+            yield path, f"{why}. To use another volume, also give this entry another name"
+
+
+def _entries(service: ServiceSpec) -> dict[str, tuple[str, bool]]:
+    """Return the first instance's volume and whether its name is exact, by the path in svc.yml."""
+    return {
+        f"pods.{p.type}.external-volumes.{v.name}": (
+            volume_key(service.name, p.type, 0, v),
+            v.exact,
+        )
+        for p in service.pods
+        for v in p.external_volumes
+    }
+
+
 def forbidden_mount(pod: PodSpec) -> str | None:
     """Return why the pod must not start. Mesos cuts the name of a driver off at U+0000."""
     found = any(each.driver_name.startswith(f"{DRIVER}\0") for each in pod.external_volumes)
@@ -79,7 +106,7 @@ def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[
             for index in range(pod.count if pod.external_volumes else 0):
                 for name, volume in writable_volumes(service.name, pod, index).items():
                     user = VolumeUser(service.name, pod.type, index, volume)
-                    users.setdefault(name, []).append(user)
+                    users.setdefault(name.replace(":latest/", "/", 1), []).append(user)
     return ((name, found) for name, found in users.items() if len(found) > 1)
 
 
@@ -123,11 +150,9 @@ def shared_with_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> s
     return None
 
 
-_FOR_NFS = "or, for a file system such as NFS, set"
-_OWN_ID = (
-    f"Give each its own `volume-id`; {_FOR_NFS} `access-mode: MULTI_NODE_MULTI_WRITER` for all"
-)
-_OWN_NAME = f"Give each its own `exact-name`, which may contain {INDEX}; {_FOR_NFS} `shared: true`"
+_OR_SET = "or, for a file system such as NFS, set"
+_OWN_ID = f"Give each its own `volume-id`; {_OR_SET} `access-mode: MULTI_NODE_MULTI_WRITER` for all"
+_OWN_NAME = f"Give each its own `exact-name`, which may contain {INDEX}; {_OR_SET} `shared: true`"
 SHARING_RISK = (
     "That destroys its data unless it is a file system for several hosts, such as NFS; otherwise"
     " give each its own `volume-name` or `volume-id`"

@@ -21,6 +21,7 @@ from holdfast.service import vocabulary
 from holdfast.service.admission.admit import Source, admit
 from holdfast.service.broken_lines import warn_of_broken_lines
 from holdfast.service.dcos_names import dcos_names
+from holdfast.service.derived_env import derived_env_faults
 from holdfast.service.external_volumes import shared_single_node
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
 from holdfast.service.filled_variables import (
@@ -258,6 +259,8 @@ def _definition(
     if not report.errors:
         if large := too_large(spec):
             report.stop(*locate(large[0]), large[1])
+        if faulty := next(derived_env_faults(spec), None):  # later checks fill these in
+            report.stop(*locate(faulty[0]), faulty[1])
         finders = (too_long, shared_single_node, trigger_faults, port_faults)
         for place, text in chain.from_iterable(find(spec) for find in finders):
             report.error(*locate(place), text)

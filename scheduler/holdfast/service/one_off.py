@@ -40,6 +40,7 @@ def work_changes(old: PodSpec, new: PodSpec, name: str) -> tuple[str, ...]:
         "entrypoint": (was.entrypoint, now.entrypoint),
         "args": (was.args, now.args),
         "env": (was.env, now.env),
+        "derived-env": (was.derived_env, now.derived_env),
         "configs": (was.configs, now.configs),
         "uris": (old.uris, new.uris),
         "runtimes": (old.runtimes, new.runtimes),

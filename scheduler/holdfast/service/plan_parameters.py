@@ -60,6 +60,6 @@ def tasks_in(phase: PhaseSpec, pod: PodSpec) -> Iterator[tuple[PodSpec, TaskSpec
 
 def _texts(task: TaskSpec) -> Iterator[str]:
     yield task.command_line
-    yield from task.env
+    yield from (*task.env, *task.derived_env)
     yield from task.env.values()
     yield from (config.content for config in task.configs if config.render)

@@ -8,7 +8,7 @@ from holdfast.service.places import Path
 
 def port_faults(service: ServiceSpec) -> Iterator[tuple[Path, str]]:
     """Yield the place of each fault, and how to fix it."""
-    for pod, task in ((pod, task) for pod in service.pods for task in pod.tasks):
+    for pod, task in ((p, t) for p in service.pods for t in p.tasks):
         at = ("pods", pod.type, "tasks", task.name)
         owner = ("pods", pod.type, "resource-sets", task.resource_set) if task.resource_set else at
         ports = pod.resources(task).ports

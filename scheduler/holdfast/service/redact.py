@@ -17,7 +17,7 @@ _KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
 """The characters that HTTP clients do not encode in a URL."""
 _PAIRS = frozenset(
     (
-        *("env", "environment", "labels", "task-labels"),
+        *("env", "derived_env", "environment", "labels", "task-labels"),
         *("driver_options", "driver-options", "volume_context"),
     )
 )

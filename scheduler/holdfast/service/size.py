@@ -47,7 +47,7 @@ def _texts(spec: ServiceSpec) -> Iterator[tuple[Path, Sequence[str]]]:
     for pod in spec.pods:
         for task in pod.tasks:
             at = ("pods", pod.type, "tasks", task.name)
-            yield (*at, "env"), tuple(task.env.values())
+            yield (*at, "env"), (*task.env.values(), *task.derived_env.values())
             for config in task.configs:
                 yield (*at, "configs", config.name, "template"), (config.content,)
     for endpoint in spec.endpoints:

@@ -1,8 +1,10 @@
 """Builds the environment of tasks, with the names of dcos-commons and two variables of our own."""
 
 import re
+from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
+from string import Template
 
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast_executor import contract
@@ -99,6 +101,7 @@ def task_environment(
     other_peers: Mapping[str, str] | None = None,
     parameters: Mapping[str, str] | None = None,
     domains: Domains | None = None,
+    hostname: str | None = None,
 ) -> dict[str, str]:
     """All variables of one task. `ports` are the numbers assigned to the task's ports by name.
 
@@ -139,6 +142,8 @@ def task_environment(
         "PLACEMENT_REFERENCED_REGION": str("@region" in fields).lower(),
         "PLACEMENT_REFERENCED_ZONE": str("@zone" in fields).lower(),
     }
+    if hostname is not None:
+        env.setdefault("POD_HOSTNAME", hostname)
     if region is not None:
         env["REGION"] = region
     if zone is not None:
@@ -154,7 +159,8 @@ def task_environment(
             env[port.env_key] = str(ports[port.name])
         else:  # the name in early dcos-commons
             env.setdefault(f"PORT_{env_name(port.name)}", str(ports[port.name]))
-    return env
+    known = defaultdict(str, env)  # an agent may have no region or zone
+    return {key: Template(text).substitute(known) for key, text in task.derived_env.items()} | env
 
 
 def service_domain(service: ServiceSpec, domains: Domains) -> str:

@@ -11,8 +11,8 @@ from holdfast.inputs.problems import InputError
 from holdfast.inputs.section import Entry, Section, open_section
 from holdfast.inputs.units import MEGABYTES, SECONDS
 from holdfast.service import vocabulary
-from holdfast.service.command_section import with_command
 from holdfast.service.check_section import read_health_check, read_readiness_check
+from holdfast.service.command_section import with_command
 from holdfast.service.container_section import read_secrets
 from holdfast.service.model import (
     ConfigSpec,

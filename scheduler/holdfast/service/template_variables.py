@@ -136,17 +136,22 @@ def known_variables(spec: ServiceSpec, pod: PodSpec, task: TaskSpec) -> Mapping[
     """Return the variables of the task in the first instance, with sample values for those that
     agents set.
     """
-    environment = task_environment(
+    secrets = [each.env_key for each in pod.secrets_of(task) if each.env_key]
+    return dict.fromkeys((*OF_THE_AGENT, *secrets), "value") | sample_environment(spec, pod, task)
+
+
+def sample_environment(spec: ServiceSpec, pod: PodSpec, task: TaskSpec) -> dict[str, str]:
+    """Return only those of them that the scheduler sets."""
+    return task_environment(
         *(spec, pod, 0, task),
         ports={port.name: port.port or 1025 for port in pod.resources(task).ports},
+        hostname="value",
         region="region",
         zone="zone",
         scheduler_host="scheduler",
         scheduler_port=8080,
         peers="",
     )
-    secrets = [each.env_key for each in pod.secrets_of(task) if each.env_key]
-    return {**dict.fromkeys((*OF_THE_AGENT, *secrets), "value"), **environment}
 
 
 def _is_instance(name: str, tasks: Collection[Names]) -> bool:

@@ -263,6 +263,7 @@ def _external(volume):
     common = {
         "volume-mode": str(volume.mode or ""),
         "fenced": volume.fenced,
+        "shared": volume.shared or None,
         "container-path": volume.container_path,
     }
     if volume.csi is None:
@@ -270,12 +271,12 @@ def _external(volume):
             "type": "DOCKER",
             "driver-name": volume.driver_name,
             "driver-options": _pairs(volume.driver_options, "=", ";"),
-            "volume-name": volume.volume_name,
+            "exact-name" if volume.exact else "volume-name": volume.volume_name,
         }
     return common | {
         "type": "CSI",
         "plugin": volume.driver_name,
-        "volume-id": volume.volume_name,
+        "exact-name" if volume.exact else "volume-id": volume.volume_name,
         "context": dict(volume.driver_options),
         "access-mode": str(volume.csi.access),
         "fs-type": volume.csi.fs_type or None,
@@ -305,6 +306,7 @@ def _task(pod: PodSpec, task: TaskSpec) -> Yaml:
         "goal": str(task.goal),
         "cmd": task.cmd or None,
         "env": dict(task.env),
+        "derived-env": dict(task.derived_env),
         "essential": task.essential,
         "labels": dict(task.labels),
         "configs": {
@@ -313,7 +315,7 @@ def _task(pod: PodSpec, task: TaskSpec) -> Yaml:
         },
         "health-check": health
         and {
-            "cmd": health.cmd,
+            **_check(health),
             "interval": health.interval,
             "grace-period": health.grace_period,
             "max-consecutive-failures": health.max_consecutive_failures,
@@ -322,7 +324,7 @@ def _task(pod: PodSpec, task: TaskSpec) -> Yaml:
         },
         "readiness-check": ready
         and {
-            "cmd": ready.cmd,
+            **_check(ready),
             "interval": ready.interval,
             "delay": ready.delay,
             "timeout": ready.timeout,
@@ -357,10 +359,22 @@ def _resources(resources: ResourceSetSpec) -> Yaml:
     }
 
 
+def _check(check):
+    own = check.port_check
+    if own is None:
+        return {"cmd": check.cmd}
+    if own.scheme == "tcp":
+        return {"tcp": own.port}
+    status = [f"{first}-{last}" for first, last in own.statuses]
+    return {"http": {"port": own.port, "path": own.path, "scheme": own.scheme, "status": status}}
+
+
 def _port(port: PortSpec) -> Yaml:
     return {
         "port": port.port,
         "env-key": port.env_key,
+        "container-port": port.container_port or None,
+        "protocol": ",".join(port.protocols),
         "advertise": port.advertise,
         "vip": port.vip and {"prefix": port.vip.prefix, "port": port.vip.port},
         "ranges": [{"begin": each.begin, "end": each.end} for each in port.ranges],

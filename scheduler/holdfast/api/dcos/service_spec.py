@@ -178,7 +178,11 @@ def _port(pod: PodSpec, port: PortSpec, owner: Json) -> Json:
         "visibility": "EXTERNAL" if port.advertise else "CLUSTER",
         "network-names": [network.name for network in pod.networks],
         "ranges": [{"begin": each.begin, "end": each.end} for each in port.ranges],
-        **({"protocol": "tcp", "vip-name": vip.prefix, "vip-port": vip.port} if vip else {}),
+        **(
+            {"protocol": port.protocols[0], "vip-name": vip.prefix, "vip-port": vip.port}
+            if vip
+            else {}
+        ),
     }
 
 

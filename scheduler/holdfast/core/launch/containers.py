@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from holdfast.core.instances.limits import raised_limits
+from holdfast.core.launch.ports import port_mappings
 from holdfast.core.records.pods import Port
 from holdfast.mesos.operations import as_labels
 from holdfast.service.external_volumes import INDEX, PORTWORX, external_volume_name
@@ -38,7 +39,7 @@ def executor_container(
     so it has them also under an image.
     """
     info: Json = {
-        "network_infos": [_network(network, ports) for network in pod.networks],
+        "network_infos": [_network(pod, network, ports) for network in pod.networks],
         # What is under an image is the tasks' to see: their paths need not exist on the agent.
         "volumes": [*([] if pod.image else foreign_volumes(service, pod, index)), *replicated],
         "linux_info": _linux_info(*pod.ipc, SeccompSpec() if pod.image else pod.seccomp),
@@ -110,17 +111,12 @@ def _rlimit(limit: RLimitSpec) -> Json:
     return info
 
 
-def _network(network: NetworkSpec, ports: Sequence[Port]) -> Json:
+def _network(pod: PodSpec, network: NetworkSpec, ports: Sequence[Port]) -> Json:
     info: Json = {"name": network.name}
     if network.labels:
         info["labels"] = as_labels(network.labels)
     if network.maps_ports:
-        inside = {port.number: port.number for port in ports if port.on_host}
-        inside |= zip(network.host_ports, network.container_ports, strict=True)
-        info["port_mappings"] = [
-            {"host_port": host, "container_port": port, "protocol": "tcp"}
-            for host, port in sorted(inside.items())
-        ]
+        info["port_mappings"] = port_mappings(pod, network, ports)
     return info
 
 

@@ -106,7 +106,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         reports=backs_up,
         beside=backs_up and spec.image is not None,
         volumes=launch_volumes(spec),
-    ).requires
+    ).requires.union([features.PORT_CHECKS] if task.port_checks else [])
 
 
 def lacks_for(pod: Pod, former: PodSpec | None, spec: PodSpec, task: str) -> list[str]:

@@ -20,6 +20,7 @@ from holdfast.core.launch.executor_release import (
 )
 from holdfast.core.launch.fetching import agent_uris, download_labels
 from holdfast.core.launch.paused import SLEEP, as_paused
+from holdfast.core.launch.ports import port_checks
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
@@ -329,7 +330,6 @@ def _data(
         command=spec.cmd,
         entry=entry_of(launch.spec, spec, launch.agent),
         environment={
-            "POD_HOSTNAME": launch.reservation.hostname,
             **environment,
             **_replaced(launch.pod),
             **_moved(launch.pod),
@@ -339,6 +339,7 @@ def _data(
         },
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         hook=_hook(launch) if spec.name not in launch.paused else None,
+        port_checks=tuple(port_checks(launch.spec, spec, ports)),
         rlimits=tuple(RLimit(r.name, r.soft, r.hard) for r in rlimits),
         # A pod of one task writes where operators look first: the sandbox's stdout and stderr.
         output="" if spec.backup is None and alone else spec.name,
@@ -404,6 +405,7 @@ def _environment(
         launch.pod.index,
         spec,
         ports=ports,
+        hostname=launch.reservation.hostname,
         region=launch.reservation.region,
         zone=launch.reservation.zone,
         scheduler_host=settings.api_host,
@@ -488,7 +490,11 @@ def discovery(
     """DiscoveryInfo of a task; `ports` are the numbers of its ports by name."""
     name = discovered_name(pod, index, task)
     visibility = task.discovery.visibility.value if task.discovery else "CLUSTER"
-    listed = [_port(pod, port, ports[port.name], task_id) for port in pod.resources(task).ports]
+    listed = [
+        {**_port(pod, port, ports[port.name], task_id), "protocol": protocol}
+        for port in pod.resources(task).ports
+        for protocol in port.protocols
+    ]
     return {"visibility": visibility, "name": name, "ports": {"ports": listed}}
 
 
@@ -496,7 +502,6 @@ def _port(pod: PodSpec, port: PortSpec, number: int, task_id: str) -> Json:
     result: Json = {
         "number": number,
         "name": port.name,
-        "protocol": "tcp",
         "visibility": "EXTERNAL" if port.advertise else "CLUSTER",
     }
     if port.vip:

@@ -116,7 +116,7 @@ def cause(
     elif status.source == "SOURCE_EXECUTOR":  # one of an earlier release masks nothing
         mask = Mask()
         for task in spec.tasks:
-            mask.add_variables(task.env)
+            mask.add_variables({**task.derived_env, **task.env})
         text = mask.message(text)
     return with_remedy(without_logins(text)[:LONGEST], host, image=spec.image is not None)
 
