@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """A CNI plugin: a pair of virtual interfaces into the container's network namespace.
 
-Agents of the playground listen on loopback addresses, which a container's own loopback hides. So
-a relay listens on those in the file `relay` inside the namespace, and connects to them outside of
-it. All files are in the folder `state` of the network's configuration. The relay ends when the
-container's file there is deleted.
+Agents of the playground listen on loopback addresses. So only 127.0.0.1 is the container's own, and
+the others are routed to this machine. A relay forwards the mapped TCP ports of the agent's address.
+It ends with the agent, or when the container's file in the network's folder `state` is deleted.
 """
 
 import ctypes
 import json
 import os
+import select
+import shlex
 import signal
 import socket
 import subprocess
@@ -20,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 CLONE_NEWNET = 0x40000000
+PREFIX = "10.213.7"
 
 
 def run(*command: str) -> None:
@@ -34,35 +36,39 @@ def enter(namespace: str) -> None:
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def add(conf: dict[str, Any], name: str, namespace: str, interface: str) -> dict[str, Any]:
-    number = claim(Path(conf["state"]), name)
-    outside, inside = (f"{conf['prefix']}.{4 * number + i}" for i in (1, 2))
-    run("ip", "link", "add", name, "type", "veth", "peer", "name", f"{name}c")
-    run("ip", "address", "add", f"{outside}/30", "dev", name)
-    run("ip", "link", "set", name, "up")
+def add(name: str, namespace: str, interface: str) -> dict[str, Any]:
+    """Connect the namespace. The kernel deletes both interfaces with it."""
+    number = claim(name)
+    outside, inside = (f"{PREFIX}.{4 * number + i}" for i in (1, 2))
+    bring_up(f"hfcni{number}", outside)
     host = os.open("/proc/self/ns/net", os.O_RDONLY)
-    give(f"{name}c", namespace)
+    give(name, namespace)
     enter(namespace)
-    run("ip", "link", "set", f"{name}c", "name", interface)
-    run("ip", "address", "add", f"{inside}/30", "dev", interface)
-    run("ip", "link", "set", interface, "up")
+    run("ip", "link", "set", name, "name", interface)
+    bring_up(interface, inside)
     run("ip", "link", "set", "lo", "up")
+    run("ip", "address", "add", "127.0.0.1/32", "dev", "lo")
+    run("ip", "address", "delete", "127.0.0.1/8", "dev", "lo")
     run("ip", "route", "add", "default", "via", outside)
-    if os.fork() == 0:
-        relay(host, Path(conf["state"]) / name)
+    enter(f"/proc/self/fd/{host}")
     return {"cniVersion": "0.2.0", "ip4": {"ip": f"{inside}/30", "gateway": outside}}
 
 
-def claim(state: Path, name: str) -> int:
-    """A number that no other container has, and the file that says so."""
+def claim(peer: str) -> int:
+    """Make a pair of interfaces; return its number, which no other one on this machine has."""
     for number in range(1, 60):
         try:
-            (state / f"number-{number}").symlink_to(name)
-        except FileExistsError:
+            run("ip", "link", "add", f"hfcni{number}", "type", "veth", "peer", "name", peer)
+        except subprocess.CalledProcessError:
             continue
-        (state / name).write_text(str(number))
         return number
     raise SystemExit("no address is left")
+
+
+def bring_up(interface: str, address: str) -> None:
+    Path(f"/proc/sys/net/ipv4/conf/{interface}/route_localnet").write_text("1")
+    run("ip", "address", "add", f"{address}/30", "dev", interface)
+    run("ip", "link", "set", interface, "up")
 
 
 def give(interface: str, namespace: str) -> None:
@@ -81,59 +87,74 @@ def give(interface: str, namespace: str) -> None:
         os.waitpid(pid, 0)
 
 
-def relay(host: int, alive: Path) -> None:
-    addresses = json.loads((alive.parent / "relay").read_text())
-    os.setsid()
+def relay(mappings: list[dict[str, Any]], inside: str, alive: Path) -> None:
+    """Forward the ports in a new process."""
+    agent = os.pidfd_open(os.getppid())
+    variables = Path(f"/proc/{os.getppid()}/environ").read_text().split("\0")
+    ip = dict(each.split("=", 1) for each in variables if each)["LIBPROCESS_IP"]
+    servers = {
+        socket.create_server((ip, each["host_port"]), reuse_port=True): each["container_port"]
+        for each in mappings
+        if each.get("protocol", "tcp") == "tcp"
+    }
+    if not servers or os.fork():
+        return
     for descriptor in (0, 1, 2):
         os.dup2(os.open(os.devnull, os.O_RDWR), descriptor)
-    listening = []
-    for address in addresses:
-        ip, _, port = address.partition(":")
-        listening.append((socket.create_server((ip, int(port))), (ip, int(port))))
-    enter(f"/proc/self/fd/{host}")
-    for server, target in listening:
-        threading.Thread(target=accept, args=(server, target), daemon=True).start()
-    while alive.exists():
-        time.sleep(0.1)
+    while alive.exists() and agent not in (
+        ready := select.select([agent, *servers], [], [], 0.1)[0]
+    ):
+        for server in ready:
+            near, _ = server.accept()
+            threading.Thread(target=forward, args=(near, (inside, servers[server]))).start()
     os._exit(0)
 
 
-def accept(server: socket.socket, target: tuple[str, int]) -> None:
-    while True:
-        near, _ = server.accept()
-        far = socket.create_connection(target)
-        for ends in ((near, far), (far, near)):
-            threading.Thread(target=copy, args=ends, daemon=True).start()
+def forward(near: socket.socket, target: tuple[str, int]) -> None:
+    with near, socket.create_connection(target) as far:
+        answers = threading.Thread(target=copy, args=(far, near))
+        answers.start()
+        copy(near, far)
+        answers.join()
 
 
 def copy(source: socket.socket, sink: socket.socket) -> None:
     try:
         while data := source.recv(65536):
             sink.sendall(data)
+    finally:
         sink.shutdown(socket.SHUT_WR)
-    except OSError:
-        for end in (source, sink):
-            end.close()
-
-
-def delete(conf: dict[str, Any], name: str) -> None:
-    state = Path(conf["state"])
-    if (state / name).exists():
-        number = (state / name).read_text()
-        (state / name).unlink()
-        (state / f"number-{number}").unlink()
-        subprocess.run(["/sbin/ip", "link", "delete", name], check=False, stderr=subprocess.DEVNULL)
 
 
 def main() -> None:
     conf = json.load(sys.stdin)
     name = f"hf{os.environ['CNI_CONTAINERID'][:8]}"
+    asked = Path(conf["state"], f"asked-{name}")
     if os.environ["CNI_COMMAND"] == "ADD":
-        result = add(conf, name, os.environ["CNI_NETNS"], os.environ["CNI_IFNAME"])
-        Path(conf["state"], f"asked-{name}").write_text(json.dumps(conf["args"]))
+        result = add(name, os.environ["CNI_NETNS"], os.environ["CNI_IFNAME"])
+        asked.write_text(json.dumps(conf["args"]))
+        mappings = conf["args"]["org.apache.mesos"]["network_info"].get("port_mappings", [])
+        relay(mappings, result["ip4"]["ip"].partition("/")[0], asked)
         print(json.dumps(result))
     else:
-        delete(conf, name)
+        asked.unlink(missing_ok=True)
+
+
+def cni_network(folder: Path, name: str) -> dict[str, str]:
+    """Define a network with this plugin in the folder; return the settings for its agents."""
+    for each in ("plugins", "networks", "state"):
+        (folder / each).mkdir(parents=True)
+    start = shlex.join([sys.executable, "-I", "-S", __file__])
+    (folder / "plugins/pair").write_text(f"#!/bin/sh\nexec {start}\n")
+    (folder / "plugins/pair").chmod(0o755)
+    network = {"name": name, "type": "pair", "state": str(folder / "state")}
+    (folder / f"networks/{name}.conf").write_text(json.dumps(network))
+    return {
+        "MESOS_NETWORK_CNI_CONFIG_DIR": str(folder / "networks"),
+        "MESOS_NETWORK_CNI_PLUGINS_DIR": str(folder / "plugins"),
+        # By default all agents of this machine would keep their namespaces in one folder.
+        "MESOS_NETWORK_CNI_ROOT_DIR_PERSIST": "true",
+    }
 
 
 if __name__ == "__main__":

@@ -2,9 +2,6 @@
 
 import json
 import os
-import shlex
-import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -18,6 +15,7 @@ from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
 from holdfast_playground.mesos_command import PATH
 from tests import collecting
+from tests.cluster.cni_plugin import PREFIX, cni_network
 from tests.cluster.running_service import Scheduler, wait_until
 
 OBSTACLE = obstacle_to_linux()
@@ -28,9 +26,7 @@ pytestmark = [
     ),
 ]
 
-PLUGIN = Path(__file__).with_name("cni_plugin.py")
 ISOLATORS = "namespaces/ipc,linux/seccomp,docker/volume"
-NETWORK = "10.213.7"
 SERVICE = """\
 name: isolated
 scheduler:
@@ -129,7 +125,7 @@ class Machines:
 
     @property
     def state(self) -> Path:
-        return self.folder / "network"
+        return self.folder / "network/state"
 
     def sandboxes(self, pod: str) -> list[Path]:
         """Those an instance has had, the oldest first."""
@@ -141,38 +137,21 @@ class Machines:
 @pytest.fixture(scope="module")
 def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
     tmp_path = tmp_path_factory.mktemp("isolated")
-    folders = {name: tmp_path / name for name in ("host", "bin", "volumes", "plugins", "network")}
-    for folder in (*folders.values(), tmp_path / "networks"):
+    folders = {name: tmp_path / name for name in ("host", "bin", "volumes")}
+    for folder in folders.values():
         folder.mkdir()
     (folders["host"] / "in").write_text("from the host\n")
     _program(folders["bin"] / "dvdcli", DVDCLI % folders["volumes"])
-    start = shlex.join([sys.executable, str(PLUGIN)])
-    _program(folders["plugins"] / "pair", f"#!/bin/sh\nexec {start}\n")
-    network = {
-        "name": "playground",
-        "type": "pair",
-        "prefix": NETWORK,
-        "state": str(folders["network"]),
-    }
-    (tmp_path / "networks" / "playground.conf").write_text(json.dumps(network))
     able = {
         "MESOS_DOCKER_VOLUME_CHECKPOINT_DIR": str(tmp_path / "checkpoints"),
         "MESOS_ISOLATION": f"{LINUX_ISOLATION},{ISOLATORS}",
-        "MESOS_NETWORK_CNI_CONFIG_DIR": str(tmp_path / "networks"),
-        "MESOS_NETWORK_CNI_PLUGINS_DIR": str(folders["plugins"]),
+        **cni_network(tmp_path / "network", "playground"),
         "MESOS_SECCOMP_CONFIG_DIR": str(tmp_path),
         "PATH": f"{folders['bin']}:{PATH}",
     }
     spec = ClusterSpec(agents=3, launcher="linux", agent_settings=({}, able, able))
-    try:
-        with running(tmp_path / "cluster", spec, keep_logs=True) as cluster:
-            relay = [f"{agent.ip}:{agent.port}" for agent in cluster.agents]
-            (folders["network"] / "relay").write_text(json.dumps(relay))
-            yield Machines(cluster, tmp_path)
-    finally:
-        for path in folders["network"].glob("hf*"):
-            path.unlink()  # its relay ends
-            subprocess.run(["ip", "link", "delete", path.name], check=False, capture_output=True)
+    with running(tmp_path / "cluster", spec, keep_logs=True) as cluster:
+        yield Machines(cluster, tmp_path)
 
 
 def _program(path: Path, text: str) -> None:
@@ -268,7 +247,7 @@ def test_overlay(machines: Machines, scheduler: Scheduler) -> None:
     assert len(endpoint["address"]) == 2
     for address in endpoint["address"]:
         host, _, port = address.partition(":")
-        assert host.startswith(NETWORK)
+        assert host.startswith(PREFIX)
         assert port == "1025", "the first of the ports a pod has on a network of its own"
         page = wait_until("the server answers", partial(_page, f"http://{address}/"))
         assert "namespaces" in page
