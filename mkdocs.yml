@@ -31,6 +31,7 @@ nav:
   - Holdfast: index.md
   - Start:
       - Quick start: start/quickstart.md
+      - Run a Docker image: start/docker-image.md
       - Write your own service: start/tutorial.md
   - Understand:
       - understand/concepts.md

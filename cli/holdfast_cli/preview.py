@@ -158,7 +158,7 @@ def check_images(api: Connection, given: definition.Given) -> list[str]:
         return []
     answer = api.post("configurations", "check", body=given.without_merge).data
     for each in answer.get("warnings", ()):
-        click.echo(f"Warning: {each['message']}.", err=True)
+        output.warn(each["message"])
     return [": ".join(filter(None, (e["path"], e["message"]))) for e in answer["problems"]]
 
 
