@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pkgutil
+import re
 import signal
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -101,6 +102,16 @@ def signal_number(text: str) -> int:
         real_time = f"RTMIN{number - signal.SIGRTMIN:+}", f"RTMAX{number - signal.SIGRTMAX:+}"
         names.update(dict.fromkeys((str(number), *real_time), number))
     return names.get(text.upper().replace("SIG", "", 1), signal.SIGTERM)
+
+
+def with_remedy(line: str) -> str:
+    """Explain the last line of an image that may have expected root, or its own user."""
+    if os.geteuid() == 0 or not re.search("(?i)permission denied|not permitted", line):
+        return line
+    return (
+        f"{line}. The image runs as `scheduler.user`, not as its own user. Use an image that works"
+        " as any user, or a service with `scheduler.user: root` if your operator allows that"
+    )
 
 
 def given_paths(plan: TaskPlan) -> list[str]:

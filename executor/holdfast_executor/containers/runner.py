@@ -18,7 +18,7 @@ from holdfast_executor import proctree, safe_files
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.containers.attached import AttachedContainer
 from holdfast_executor.containers.check import ContainerCheck, command_info
-from holdfast_executor.containers.entry import ImageEntry
+from holdfast_executor.containers.entry import ImageEntry, with_remedy
 from holdfast_executor.containers.lent_python import FOLDER
 from holdfast_executor.containers.nested import NestedContainer
 from holdfast_executor.containers.starter import NO_SHELL
@@ -253,6 +253,8 @@ class ContainerRunner:
 
     def last_lines(self) -> list[str]:
         lines = [pump.telling_line() for pump in reversed(self._pumps)]
+        if self._entry is not None:
+            lines = [with_remedy(line) for line in lines]
         return lines if any(lines) else [self._complaint]
 
     def close(self) -> None:

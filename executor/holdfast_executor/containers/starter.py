@@ -18,7 +18,6 @@ LARGEST_ID = 2**31 - 1
 LONGEST_TABLE = 4 * 1024 * 1024
 PR_SET_NO_NEW_PRIVS = 38
 NOT_FOUND, NOT_EXECUTABLE = 127, 126
-SHELL = "/bin/sh"
 NO_SHELL = (
     "the image has no /bin/sh, which each `cmd` needs. Use `args` for a task, `http` or `tcp` for a"
     " check, and a ONCE task in place of a hook. With `holdfast exec`, name a program of the image"
@@ -145,7 +144,8 @@ def run(words: list[str], variables: dict[bytes, bytes]) -> None:
         os.execvpe(words[0], words, variables)
     except OSError as error:
         is_missing = isinstance(error, FileNotFoundError)
+        is_shell = words[0] in ("sh", "/bin/sh")
         why = "the image lacks this program, or its interpreter" if is_missing else error.strerror
-        text = NO_SHELL if is_missing and words[0] == SHELL else f"cannot run {words[0]}: {why}"
+        text = NO_SHELL if is_missing and is_shell else f"cannot run {words[0]}: {why}"
         sys.stderr.write(f"{text}\n")
         sys.exit(NOT_FOUND if is_missing else NOT_EXECUTABLE)

@@ -117,11 +117,14 @@ def redacted(document: Any) -> Any:
     }
 
 
+def precedes_secret(argument: str) -> bool:
+    """Return True for an option such as `--password`, whose value is the next argument."""
+    return credentials.hidden(f"{argument} value").endswith(NOT_SHOWN)
+
+
 def _shown_arguments(words: list[str]) -> Iterator[str]:
-    """An argument is also secret if it follows an option such as `--password`."""
     for before, word in pairwise(["", *words]):
-        is_secret = credentials.hidden(f"{before} value").endswith(NOT_SHOWN)
-        yield NOT_SHOWN if is_secret else without_logins(word, anywhere=True)
+        yield NOT_SHOWN if precedes_secret(before) else without_logins(word, anywhere=True)
 
 
 def _is_pairs(value: object) -> TypeGuard[dict[str, str]]:

@@ -2,11 +2,18 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import pairwise
 
 import yaml
 
 from holdfast.service.load import filled_in
-from holdfast.service.redact import NOT_SHOWN, looks_secret, shown_pairs, without_logins
+from holdfast.service.redact import (
+    NOT_SHOWN,
+    looks_secret,
+    precedes_secret,
+    shown_pairs,
+    without_logins,
+)
 from holdfast.service.secret_places import in_secret_places
 from holdfast.service.settings.section import declared_in
 from holdfast_executor.contract import mustache
@@ -93,6 +100,8 @@ def _secret_values(text: str, settings: Collection[str] = ()) -> Iterator[yaml.S
         elif isinstance(node, yaml.SequenceNode):
             seen.add(id(node))
             todo += [(name, item) for item in node.value]
+            words = (item for item in node.value if isinstance(item, yaml.ScalarNode))
+            todo += [("secret", b) for a, b in pairwise(words) if precedes_secret(a.value)]
         elif isinstance(node, yaml.ScalarNode) and _is_secret(name, node.value):
             seen.add(id(node))
             yield node
