@@ -1,4 +1,4 @@
-"""`holdfast import`: makes a service definition of a package that was written for dcos-commons."""
+"""`holdfast import`: makes a service definition of a Marathon app or a dcos-commons package."""
 
 import re
 import shutil
@@ -22,8 +22,15 @@ _TAG = re.compile(r"\{\{.*?\}\}")
 _existing_file = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 
+def _url_or_path(context: click.Context, parameter: click.Parameter, text: str) -> Path | str:
+    if "://" in text:
+        return text
+    click.Path(exists=True).convert(text, parameter, context)
+    return Path(text)
+
+
 @click.command("import")
-@click.argument("package", type=click.Path(exists=True, file_okay=False, path_type=Path))
+@click.argument("source", type=click.Path(), callback=_url_or_path)
 @click.argument("folder", type=click.Path(path_type=Path))
 @click.option(
     "--options",
@@ -34,22 +41,53 @@ _existing_file = click.Path(exists=True, dir_okay=False, path_type=Path)
 @click.option(
     "--svc-yml",
     type=_existing_file,
-    help="The package's svc.yml, with its templates beside it, if PACKAGE does not have them.",
+    help="The package's svc.yml, with its templates beside it, if SOURCE does not have them.",
+)
+@click.option(
+    "--marathon-user",
+    envvar="MARATHON_USER",
+    show_envvar=True,
+    metavar="NAME:PASSWORD",
+    help="The login for Marathon's URL. On DC/OS, set DCOS_URL and DCOS_ACS_TOKEN instead.",
+)
+@click.option(
+    "--marathon-ca",
+    envvar="DCOS_TLS_CA_PATH",
+    type=click.Path(exists=True),
+    help="PEM file of the authority that signed Marathon's certificate.",
 )
 @click.pass_context
 def import_(
     context: click.Context,
-    package: Path,
+    source: Path | str,
     folder: Path,
     options_file: Path | None,
     svc_yml: Path | None,
+    marathon_user: str | None,
+    marathon_ca: str | None,
 ) -> None:
-    """Make a service definition of PACKAGE, a package of dcos-commons, in the new FOLDER.
+    """Make a service definition of a Marathon app or a dcos-commons package, in the new FOLDER.
 
-    Copies svc.yml and its templates unchanged, writes their variables to service.env, and lists
-    what cannot be taken over. Needs no running scheduler. Exits with 9 if the service cannot start
-    with these files yet.
+    SOURCE is the JSON file of an app, group or pod, its URL in Marathon, or a package's folder.
+    A package's svc.yml and templates are copied unchanged, with their variables in service.env.
+    Lists what cannot be taken over, and needs no running scheduler. Exits with 9 if the result is
+    invalid, or if an app's data would not be on a volume.
     """
+    if folder.exists():
+        raise Refused(f"{folder} already exists. Choose another folder, or move it away.")
+    if isinstance(source, Path) and source.is_dir():
+        context.exit(_import_package(source, folder, options_file, svc_yml))
+    if options_file or svc_yml:
+        raise click.UsageError("--options and --svc-yml are only for the folder of a package")
+    from holdfast_cli.marathon.command import import_marathon
+
+    import_marathon(source, folder, marathon_user, marathon_ca)
+
+
+def _import_package(
+    package: Path, folder: Path, options_file: Path | None, svc_yml: Path | None
+) -> int:
+    """Return the exit code."""
     from holdfast.inputs.env_file import env_line
     from holdfast.inputs.problems import InputError
     from holdfast.service.load import open_file
@@ -58,8 +96,6 @@ def import_(
     from holdfast_cli.dcos_settings import take
     from holdfast_executor.contract.mustache import TemplateError
 
-    if folder.exists():
-        raise Refused(f"{folder} already exists. Choose another folder, or move it away.")
     try:
         found = read_package(package)
         svc_yml = svc_yml or _definition_of(found)
@@ -84,7 +120,7 @@ def import_(
         f"Its settings are in {settings}. To check them again after a change, type:"
         f" holdfast validate {folder} --env-file {settings}"
     )
-    context.exit(0 if definition.is_valid(problems) else EXIT_INVALID)
+    return 0 if definition.is_valid(problems) else EXIT_INVALID
 
 
 def _definition_of(package: "Package") -> Path:
@@ -102,7 +138,7 @@ def _definition_of(package: "Package") -> Path:
     if scheduler is None:
         raise Invalid(
             f"{package.source} has no svc.yml, and starts no scheduler of dcos-commons. If it is an"
-            " app of Marathon, docs/install/migrating.md tells how to write a svc.yml for it."
+            " app of Marathon, import the file that `dcos marathon app show` prints."
         )
     folder = scheduler.rpartition("/")[2].removesuffix(".zip")
     raise Invalid(

@@ -4,6 +4,8 @@ once.
 The format is that of dcos-commons.
 """
 
+import json
+import shlex
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -327,12 +329,28 @@ def _with_settings(text: str, report: Report, given: Mapping[str, str]) -> dict[
     return values.in_environment(given)
 
 
+def _is_of_marathon(text: str) -> bool:
+    """Return whether the text is the JSON of an app, a group or a pod, or of a list of them."""
+    try:
+        value = json.loads(text)
+    except (ValueError, RecursionError):
+        return False
+    top = value[0] if isinstance(value, list) and value else value
+    keys = top.keys() if isinstance(top, dict) else set()
+    return bool(keys & {"id", "app", "apps", "groups"}) and not keys >= {"name", "pods"}
+
+
 def _rendered(
     text: str, report: Report, given: Mapping[str, str], escapes: bool
 ) -> tuple[Rendered, dict[str, str]]:
     """Return the text with its variables filled in, and those with the defaults. Raises Stopped."""
     if len(text) > DEFINITION.characters:
         report.stop(0, "", too_many_characters(report.source, DEFINITION).problem.message)
+    if _is_of_marathon(text):
+        command = f"holdfast import {shlex.quote(report.source)} FOLDER"
+        report.stop(
+            0, "", f"is a definition for Marathon; to make a svc.yml of it, type: {command}"
+        )
     try:
         environment = _with_settings(text, report, given)
         rendered = filled_in(text, given, escapes)

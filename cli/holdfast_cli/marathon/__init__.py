@@ -1,0 +1,1 @@
+"""Translates apps, groups and pods of Marathon into a svc.yml, for `holdfast import`."""

@@ -1,0 +1,61 @@
+"""Translates the volumes of Docker drivers and CSI plugins, which keep their exact names."""
+
+from typing import Any
+
+from holdfast.service.external_volumes import INDEX
+from holdfast_cli.marathon.draft import Pod
+from holdfast_cli.marathon.fields import Fields
+
+
+def read_external(pod: Pod, external: Fields, path: str, writes: bool) -> None:
+    options = external.child("options")
+    if external.choice("provider", "dvdi", "csi") == "csi":
+        keys = _of_plugin(options)
+    else:
+        keys = of_driver(options.required("dvdi/driver"))
+        names = (key for key in options.values if key.startswith("dvdi/") and key != "dvdi/driver")
+        given = {key.removeprefix("dvdi/"): options.text(key).strip() for key in names}
+        given |= {"size": str(external.whole("size"))} if external.has("size") else {}
+        keys["driver-options"] = ";".join(map("=".join, given.items())) or None
+        keys["shared"] = external.flag("shared") or given.get("shared") == "true" or None
+    add_external(pod, external, external.required("name"), path, writes, keys)
+
+
+def of_driver(driver: str) -> dict[str, Any]:
+    return {"type": "DOCKER", "driver-name": driver}
+
+
+def _of_plugin(options: Fields) -> dict[str, Any]:
+    capability = options.child("capability")
+    if capability.choice("accessType", "mount", "block") == "block":
+        capability.error("accessType", "block devices are not supported; use `mount`")
+    return {
+        "type": "CSI",
+        "plugin": options.required("pluginName"),
+        "access-mode": capability.text("accessMode") or None,
+        "fs-type": capability.text("fsType") or None,
+        "mount-flags": capability.texts("mountFlags"),
+        "context": options.pairs("volumeContext"),
+        "shared": capability.text("accessMode") == "MULTI_NODE_MULTI_WRITER" or None,
+    }
+
+
+def add_external(
+    pod: Pod, at: Fields, name: str, path: str, writes: bool, keys: dict[str, Any]
+) -> None:
+    if not name or keys.get("driver-name") == "local":
+        at.error(
+            "",
+            f"data in {path} would not be on a volume: only Docker can mount its local and unnamed"
+            " volumes. Replace this with a persistent volume, and a `hostPath` that names it",
+        )
+    elif INDEX in name:
+        at.error("", f"Holdfast would replace {INDEX} in the name; rename the volume")
+    elif writes:
+        at.note(
+            "", "the service mounts this very volume. Stop the app in Marathon before it starts"
+        )
+    if {"shared=true", "sharedv4=true"} & set(name.split(",")):  # Portworx' options in a name
+        keys["shared"] = True
+    keys |= {"exact-name": name, "container-path": path, "volume-mode": None if writes else "RO"}
+    pod.add("external-volumes", path, keys)
