@@ -14,6 +14,7 @@ from holdfast_executor import port_users
 from holdfast_executor.check_output import shown_line
 from holdfast_executor.connection import Connection
 from holdfast_executor.contract.port_check import PortCheck
+from holdfast_executor.output import TAIL_SIZE
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.runner import CheckResult
 from holdfast_executor.stream import ResponseParser, StreamError
@@ -106,7 +107,7 @@ class PortCheckRun:
         elif any(first <= status <= last for first, last in self._check.statuses or ((200, 399),)):
             self._end(True, f"status {status}")
         else:
-            body = self._body.decode(errors="replace")
+            body = self._body[:TAIL_SIZE].decode(errors="replace")
             self._end(False, f"status {status}: {body}" if body else f"status {status}")
 
     def _redirect(self) -> PortCheck | None:

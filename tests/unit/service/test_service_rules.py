@@ -95,12 +95,7 @@ from tests.unit.service.definitions import TASK, definition, only, problems, rea
             "health-check.max-consecutive-failures",
             "at least 1, found '0'",
         ),
-        (
-            "health-check: {cmd: check, interval: 1, delay: 1, timeout: 1,"
-            " max-consecutive-failures: 1}",
-            "health-check.grace-period",
-            "is required",
-        ),
+        ("health-check: {interval: 1}", "health-check.cmd", "is required"),
         ("health_check: {}", "health_check", "did you mean 'health-check'?"),
         ("zzz: 1", "zzz", "unknown key; allowed here: goal, cmd, env,"),
     ],

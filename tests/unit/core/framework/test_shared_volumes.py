@@ -173,3 +173,14 @@ def test_only_an_operator_makes_a_removal_forget_a_writer(fenced):
         assert define(world, "new") == 409
         assert type_what_it_says(world) == 200
         assert writer in world.answer
+
+
+def test_an_exact_name_belongs_to_one_service_unless_it_is_shared():
+    exact = {"volume": None, "exact-name": "v_0"}
+    world = running(**exact)
+    for how in (exact, {"volume": "v"}, exact | {"shared": True}):
+        assert define(world, "new", **how) == 409
+        assert "node-0 of old has the external volume d/v_0" in world.answer
+    assert define(world, "old", **exact, shared=True) == 200
+    assert define(world, "new", **exact, shared=True) == 200
+    assert define(world, "old", **exact) == 409
