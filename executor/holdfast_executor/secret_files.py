@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import stat
 from collections.abc import Callable, Iterable, Mapping
 
 from holdfast_executor import safe_files
@@ -106,6 +107,11 @@ def _write(folder: int, name: str, content: bytes) -> None:
     opened = os.open(partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, MODE, dir_fd=folder)
     with open(opened, "wb") as stream:
         stream.write(content)
+        with contextlib.suppress(FileNotFoundError):
+            former = os.lstat(name, dir_fd=folder)
+            if os.geteuid() == 0 and former.st_uid != 0 and stat.S_ISREG(former.st_mode):
+                os.fchown(opened, former.st_uid, former.st_gid)  # a running task reads it
+                os.fchmod(opened, MODE | former.st_mode & stat.S_IRGRP)
     os.replace(partial, name, src_dir_fd=folder, dst_dir_fd=folder)
 
 

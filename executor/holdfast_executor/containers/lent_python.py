@@ -50,5 +50,5 @@ def _libraries() -> Iterator[str]:
     address = ctypes.CDLL(None)._handle
     while address:
         library = _LinkMap.from_address(address)
-        yield os.fsdecode(library.name or b"")
+        yield os.path.normpath(os.fsdecode(library.name or b""))
         address = library.next

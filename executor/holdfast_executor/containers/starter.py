@@ -132,11 +132,21 @@ def id_of(name: str, rows: list[list[str]], path: str) -> int:
 
 
 def give(path: str, uid: int, gid: int) -> None:
-    """Make the user the owner of a file or folder of root, unless a link leads there."""
-    if os.path.lexists(path):
-        opened = f"/proc/self/fd/{os.open(path, os.O_PATH | os.O_NOFOLLOW)}"
-        if os.readlink(opened) == os.path.normpath(path) and os.stat(opened).st_uid == 0:
-            os.chown(opened, uid, gid)
+    """Make the user the owner of a file or folder of root, unless a link leads there.
+
+    A private file that the user of another task has got becomes readable for both.
+    """
+    if not os.path.lexists(path):
+        return
+    opened = f"/proc/self/fd/{os.open(path, os.O_PATH | os.O_NOFOLLOW)}"
+    if os.readlink(opened) != os.path.normpath(path):
+        return
+    found = os.stat(opened)
+    if found.st_uid == 0:
+        os.chown(opened, uid, gid)
+    elif found.st_uid != uid and found.st_mode == stat.S_IFREG | 0o600:
+        os.chown(opened, -1, SANDBOX_GROUP)
+        os.chmod(opened, 0o640)
 
 
 def run(words: list[str], variables: dict[bytes, bytes]) -> None:

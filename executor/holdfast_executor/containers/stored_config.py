@@ -13,7 +13,7 @@ import tarfile
 from typing import IO, Any
 
 LONGEST = 16 * 1024 * 1024
-ERRORS = (OSError, ValueError, LookupError, tarfile.TarError)
+ERRORS = (OSError, ValueError, LookupError, TypeError, RecursionError, tarfile.TarError)
 
 
 def read_config(image: str, store: str, archives: str) -> dict[str, Any]:

@@ -1,0 +1,116 @@
+"""Docker's rules for commands, users and signals, and the starter that applies them."""
+
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from holdfast_executor import secret_files
+from holdfast_executor.containers import starter, stored_config
+from holdfast_executor.containers.entry import STARTER, command_of, signal_number
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.entry import Entry
+from holdfast_executor.volumes.paths import Volumes
+
+USERS = [["root", "x", "0", "0", "", "/root"], ["db", "x", "999", "998", "", "/var/db"]]
+GROUPS = [["db", "x", "998", ""], ["ssl", "x", "101", "web,db"]]
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root changes owners")
+
+
+@pytest.mark.parametrize(
+    ("entry", "of_image", "words"),
+    [
+        (Entry(), ["e"], ["e", "c"]),
+        (Entry(args=["a"]), ["e"], ["e", "a"]),
+        (Entry(args=["a"]), None, ["a"]),
+        (Entry(args=[]), ["e"], ["e"]),
+        (Entry(entrypoint=["x"]), ["e"], ["x"]),
+        (Entry(entrypoint=[], args=["a"]), ["e"], ["a"]),
+    ],
+)
+def test_the_command(entry, of_image, words):
+    assert command_of(entry, {"Entrypoint": of_image, "Cmd": ["c"]}) == words
+
+
+def test_the_spellings_of_signals():
+    found = map(signal_number, ("SIGINT", "int", "2", "SIGRTMIN+3", "", "0"))
+    assert list(found) == [2, 2, 2, signal.SIGRTMIN + 3, 15, 15]
+
+
+@pytest.mark.parametrize(
+    ("text", "found"),
+    [
+        ("", (0, [0], "/root")),
+        ("db", (999, [998, 101], "/var/db")),
+        ("999", (999, [998, 101], "/var/db")),
+        ("db:ssl", (999, [101], "/var/db")),
+        ("1001", (1001, [0], "/")),
+        ("7:8", (7, [8], "/")),
+    ],
+)
+def test_users(text, found):
+    assert starter.resolve(text, USERS, GROUPS) == found
+
+
+@pytest.mark.parametrize("text", ["web", "db:web", "-1", str(2**32)])
+def test_an_unknown_user_never_becomes_root(text):
+    with pytest.raises(SystemExit, match="Set the task's `user`"):
+        starter.resolve(text, USERS, GROUPS)
+
+
+def test_the_command_inherits_nothing_of_python_and_dumps_no_core():
+    program = f"{STARTER}\nmain('', '/', '', True)"
+    look = "ulimit -c; env; kill -PIPE $$"
+    allow = "sh", "-c", 'ulimit -c "$(ulimit -Hc)"; exec "$@"', "sh"
+    words = [*allow, sys.executable, "-ISc", program, "sh", "-c", look]
+    done = subprocess.run(words, env={"LD_PRELOAD": ""}, capture_output=True, text=True)
+    names = {line.partition("=")[0] for line in done.stdout.splitlines()} - {"_", "SHLVL"}
+    assert (done.returncode, names) == (-signal.SIGPIPE, {"0", "HOME", "HOSTNAME", "PWD"})
+
+
+@as_root
+def test_a_secret_stays_readable_when_other_tasks_start(tmp_path):
+    def start_task(uid):
+        secrets = [Secret("key", file="key", content=b"x")]
+        secret_files.write(str(tmp_path), secrets, Volumes(str(tmp_path), ()))
+        if uid:
+            starter.give(str(tmp_path / "key"), uid, uid)
+        found = (tmp_path / "key").stat()
+        return found.st_uid, found.st_gid, found.st_mode & 0o777
+
+    assert [start_task(999), start_task(0), start_task(999)] == [(999, 999, 0o600)] * 3
+    assert [start_task(7), start_task(0)] == [(999, starter.SANDBOX_GROUP, 0o640)] * 2
+
+
+@as_root
+def test_nothing_behind_a_link_is_given_away(tmp_path):
+    (tmp_path / "file").touch()
+    (tmp_path / "link").symlink_to("file")
+    (tmp_path / "folder").symlink_to(".")
+    for path in ("link", "folder/file", "missing"):
+        starter.give(str(tmp_path / path), 999, 999)
+    assert (tmp_path / "file").stat().st_uid == 0
+
+
+def test_a_store_is_read_and_a_damaged_one_is_refused(tmp_path):
+    def field(number, value):
+        return bytes((number << 3 | 2, len(value))) + value
+
+    name = field(1, b"host:1") + field(2, b"a/db") + field(3, b"18")
+    listed = bytes(4) + field(1, field(1, name) + field(2, b"layer") + field(3, b"sha256:c"))
+    (tmp_path / "layers").mkdir()
+    config = tmp_path / "layers/sha256:c"
+
+    def read(images, text):
+        (tmp_path / "storedImages").write_bytes(images)
+        config.write_text(text)
+        return stored_config.read_config("host:1/a/db:18", str(tmp_path), "")
+
+    good = '{"config": {"User": "db"}}'
+    assert read(listed, good) == {"User": "db"}
+    cut = [(listed[:end], good) for end in range(len(listed))]
+    for images, text in (*cut, (listed, "[]"), (listed, "[" * 10**5), (listed, '{"config": 1}')):
+        with pytest.raises(stored_config.ERRORS):
+            read(images, text)
