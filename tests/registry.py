@@ -32,7 +32,8 @@ def _program():
 class Registry:
     """`settings` are added to its configuration. With `login` it asks for USER and PASSWORD."""
 
-    def __init__(self, folder: Path, *, login=False, settings=None, tls=None):
+    def __init__(self, folder: Path, *, login=False, settings=None, tls=None, address="127.0.0.1"):
+        self._address = address
         self.folder, self.port, self._process = folder, 0, None
         self._settings, self._tls = dict(settings or {}), tls
         self.session = requests.Session()
@@ -45,7 +46,7 @@ class Registry:
 
     @property
     def host(self):
-        return f"127.0.0.1:{self.port}"
+        return f"{self._address}:{self.port}"
 
     @property
     def url(self):
@@ -65,7 +66,7 @@ class Registry:
             command = [_program(), "serve", self.folder / "config.yml"]
             self._process = subprocess.Popen(command, stdout=log, stderr=log, env={})
         deadline = time.monotonic() + 60
-        while not (found := re.search(r"listening on 127.0.0.1:(\d+)", self.log)):
+        while not (found := re.search(r"listening on [\d.]+:(\d+)", self.log)):
             assert self._process.poll() is None, self.log
             assert time.monotonic() < deadline, self.log
             time.sleep(0.02)

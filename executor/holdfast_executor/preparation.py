@@ -33,6 +33,7 @@ class TaskPlan(NamedTuple):
     replicated: tuple[str, ...] = ()
     downloads: str = ""
     in_subfolders: tuple[str, ...] = ()
+    image_login: str = ""
 
 
 class StartingTask(Protocol):

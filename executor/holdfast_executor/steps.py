@@ -28,6 +28,7 @@ def preparation_steps(
     environment: Mapping[str, str],
     encryption: Encryption,
     scratch: Scratch,
+    pull: Step,
     stderr: Sink,
     log: Callable[[str], None],
 ) -> list[Step]:
@@ -41,6 +42,7 @@ def preparation_steps(
         Vanished(),
         HalfCopied(),
         HalfRestored(log),
+        pull,
         FetchedFiles(reactor, environment, stderr.write, log),
         TaskFiles(log),
         HookGate(),

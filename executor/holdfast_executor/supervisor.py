@@ -26,6 +26,7 @@ from holdfast_executor.contract import (
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.drill import decode_order
 from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
+from holdfast_executor.contract.pull import ENV_LOGIN
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import CheckState
 from holdfast_executor.operator_api import OperatorApi
@@ -34,6 +35,7 @@ from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import dump_no_cores
 from holdfast_executor.process_runner import ProcessRunner
 from holdfast_executor.progress import ProgressReporter
+from holdfast_executor.pull.step import ImagePull
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter
 from holdfast_executor.runner import (
@@ -116,11 +118,18 @@ class Supervisor:
         self._keyring = Keyring(reactor, self._groups, log)
         self._snapshots: SnapshotKeys | None = None
         encryption = Encryption(self._keyring, self._offer_key, self._on_encrypted)
+        self._api = OperatorApi(reactor, settings, tls)
+        pull = ImagePull(reactor, self._api, lambda: self._container_id, self._groups)
         self._steps = preparation_steps(
-            reactor, own_environment, encryption, scratch.Scratch(self._keyring, log), stderr, log
+            reactor,
+            own_environment,
+            encryption,
+            scratch.Scratch(self._keyring, log),
+            pull,
+            stderr,
+            log,
         )
         self._reporter = Reporter(reactor, self._groups, self._checks, self._link.send_message)
-        self._api = OperatorApi(reactor, settings, tls)
         self._progress = ProgressReporter(reactor, settings.sandbox, self._link.send_message, log)
         self._sessions = Sessions(reactor, settings.sandbox, own_environment, self._attach, log)
         self._drills: Drills | None = None
@@ -359,6 +368,7 @@ class Supervisor:
             variables["PATH"] = f"{inherited[ENV_RUNTIME_PATH]}:{variables['PATH']}"
         persistent = {**self._persistent, **{volume.path: volume for volume in launch.volumes}}
         mark = os.urandom(8).hex()
+        image_login = variables.pop(ENV_LOGIN, inherited.pop(ENV_LOGIN, ""))
         return TaskPlan(
             task_id=task_id,
             mark=mark,
@@ -374,6 +384,7 @@ class Supervisor:
             replicated=self._replicated,
             downloads=self._labels.get(DOWNLOADS_LABEL, ""),
             in_subfolders=self._in_subfolders,
+            image_login=image_login,
         )
 
     def _runner(self, plan: TaskPlan, info: Message) -> Runner:

@@ -18,6 +18,7 @@ from holdfast_executor.contract import confidential, features
 from holdfast_executor.contract.encryption import VolumeKey
 from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.port_check import PortCheck
+from holdfast_executor.contract.pull import Translation
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1
@@ -110,6 +111,7 @@ class TaskLaunch(NamedTuple):
     for_0_2_0: bool = False
     volumes: tuple[Volume, ...] = ()
     transfer: Transfer | None = None
+    translation: Translation | None = None
     encryption: tuple[VolumeKey, ...] = ()
     port_checks: tuple[PortCheck, ...] = ()
 
@@ -123,6 +125,7 @@ class TaskLaunch(NamedTuple):
             features.REPORTS: self.reports,
             features.BESIDE: self.beside,
             features.ENTRY: self.entry is not None,
+            features.TRANSLATION: self.translation is not None,
             features.TRANSFER: self.transfer is not None,
             features.ENCRYPTION: bool(self.encryption),
         }
@@ -160,6 +163,7 @@ class TaskLaunch(NamedTuple):
             "beside": self.beside,
             "entry": self.entry and self.entry._asdict(),
             "volumes": [volume._asdict() for volume in self.volumes if volume.settings],
+            "translation": self.translation and self.translation._asdict(),
             "transfer": self.transfer and self.transfer._asdict(),
             "encryption": [key.to_json() for key in self.encryption],
         }
@@ -183,6 +187,7 @@ _PARTS: Mapping[str, tuple[str, ...]] = {
     "port_checks": PortCheck._fields,
     "rlimits": RLimit._fields,
     "volumes": Volume._fields,
+    "translation": Translation._fields,
     "transfer": Transfer._fields,
     "encryption": VolumeKey._fields,
     "secrets": confidential.Secret._fields,
@@ -263,6 +268,7 @@ def _decode(data: str) -> TaskLaunch:
         entry=Entry(**_object(document["entry"], "entry")) if "entry" in document else None,
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
         volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
+        translation=_translation(document["translation"]) if "translation" in document else None,
         transfer=_transfer(document["transfer"]) if "transfer" in document else None,
         encryption=tuple(_key(item, where) for where, item in _objects(document, "encryption")),
     )
@@ -300,6 +306,14 @@ def _transfer(value: object) -> Transfer:
         fresh=item.get("fresh") is True,
         memory_mb=_limit(item, "memory_mb", "transfer") or 0,
     )
+
+
+def _translation(value: object) -> Translation:
+    item = _object(value, "translation")
+    blobs, source = item.get("blobs"), _text(item, "source", "translation")
+    if not isinstance(blobs, list) or not blobs:
+        raise ContractError(f"translation.blobs: expected digests, found {_kind(blobs)}")
+    return Translation(source, tuple(map(str, blobs)), item.get("own_network") is True)
 
 
 def _signal_name(value: object) -> str:

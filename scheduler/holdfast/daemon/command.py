@@ -39,6 +39,7 @@ from holdfast.engine.exit import (
     Ending,
     Fatal,
 )
+from holdfast.images.agents import ask_agents
 from holdfast.images.checker import ImageChecker
 from holdfast.inputs.arguments import Amount, given_twice
 from holdfast.inputs.env_file import read_env_file
@@ -58,6 +59,7 @@ from holdfast.notify.targets import open_routes
 from holdfast.ready_made import SvcYml
 from holdfast.runtimes.folder import RuntimeFolder, read_runtimes
 from holdfast.secrets.settings import SecretSettings, SettingsError
+from holdfast.secrets.store import SecretStore
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import NO_POLICY, SitePolicy
@@ -350,6 +352,7 @@ def _run(options: Options) -> None:
     monitor = Monitor(
         store, sender, credentials=credentials, account=account, standbys=options.standbys
     )
+    secrets = SecretStore(options.secrets.secrets_dir, os.environ, many=service is None)
     prepared = Prepared(
         framework,
         service is None,
@@ -363,7 +366,11 @@ def _run(options: Options) -> None:
         repositories,
         own.variables if own else {},
         storage.check,
-        ImageChecker(ending.stop),
+        ImageChecker(
+            ending.stop,
+            partial(ask_agents, detector, access, agent_access),
+            None if options.secrets.secret_references else secrets,
+        ),
         runtimes,
         options.mesos.ignore_framework,
     )

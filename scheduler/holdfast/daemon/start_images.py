@@ -22,7 +22,7 @@ def for_update(
 
     No other start asks a registry. A refused image refuses the update, not the start.
     """
-    if not any(policy.images.covers(pod.image) for pod in start.definition.pods):
+    if all(pod.image is None for pod in start.definition.pods):
         return start
     stored = stored_service(peek, start.definition.name, start.scheduler)
     if stored is None:
@@ -30,18 +30,29 @@ def for_update(
     service, last = stored
     if meaning(replace(start, since=math.inf), last, service) is not StartMeaning.UPDATE:
         return start
-    return replace(start, images=checker.check(start.definition, [service], policy))
+    images = checker.check(start.definition, [service], policy)
+    for text in images.unchecked.values():
+        log.warning(text)
+    return replace(start, images=images)
 
 
 def for_installation(
     start: SchedulerStart, checker: ImageChecker, policy: SitePolicy
 ) -> SchedulerStart:
-    """Return the first start of a service with its images checked. Raises Fatal."""
+    """Return the first start of a service with its images checked.
+
+    Raises Fatal if the policy requires a check that fails. Otherwise the agents may try the image,
+    because nothing runs that it could stop.
+    """
     images = checker.check(start.definition, (), policy)
-    if images.refused:
+    if images.refused and policy.images.pin:
         listed = "".join(f"\n  {problem}" for problem in images.problems())
         text = f"{start.definition.name} is not installed; nothing was started:{listed}"
         raise Fatal(text, EXIT_BAD_INPUT)
+    for text in images.refused.values():
+        log.warning(f"{text}. The agents will try to pull it by its name")
+    for text in images.unchecked.values():
+        log.warning(text)
     for type_, pin in images.pins.items():
         log.info(f"the image of {type_} is pinned", digest=pin.digest)
-    return replace(start, images=images)
+    return replace(start, images=replace(images, refused={}))

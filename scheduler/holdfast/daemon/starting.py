@@ -16,6 +16,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.load import LEADERS_PATH, leaders
 from holdfast.core.records.ledger import TARGET_PATH, config_path
 from holdfast.core.records.load import is_being_uninstalled
+from holdfast.core.records.pin_label import LATER_KEYS
 from holdfast.core.records.starts import (
     SchedulerStart,
     StartMeaning,
@@ -36,7 +37,7 @@ from holdfast.state.store import Record, StoreError
 log = structlog.get_logger("holdfast")
 
 _SETTINGS = Codec(PresentSettings)
-_IMAGES = Codec(CheckedImages)
+_IMAGES = Codec(CheckedImages, optional=(*LATER_KEYS, "unchecked"))
 
 
 def announced(start: SchedulerStart) -> Record:

@@ -9,5 +9,13 @@ class Unreachable(ImageRefused):
     """The registry gave no answer about the image."""
 
 
+class Denied(Unreachable):
+    """The registry asks for a login. Some also do so for a repository that does not exist."""
+
+
+class Unpinnable(ImageRefused):
+    """Agents may be able to pull the image by its name, but not by a digest."""
+
+
 class StillScanning(Exception):
     """The scanner has not ended yet. It goes on, and a later request gets its result."""

@@ -8,35 +8,31 @@ from holdfast.inputs.json_document import parse_json
 from holdfast.inputs.limits import SETTINGS
 from holdfast.inputs.problems import InputError
 from holdfast.inputs.text import read_text
+from holdfast_executor.contract.pull import registry_host
 
-_DOCKER_HUB = ("docker.io", "index.docker.io", "registry-1.docker.io")
 
+def login_for(host: str, file: str, secret: str = "") -> str:
+    """Return the header `Authorization` for the host, or "". A `secret`'s text replaces the file.
 
-def login_for(host: str, file: str) -> str:
-    """Return the header `Authorization` for the host; "" if there is no file, or it has no login.
-
-    Raises ImageRefused, which repeats nothing of the file.
+    Raises ImageRefused, which repeats nothing of either.
     """
-    if not file:
+    if not (file or secret):
         return ""
+    key, file = ("image-pull-secret", "the secret") if secret else ("images.docker-config", file)
     try:
-        document = parse_json(read_text(Path(file), SETTINGS, regular=True), file, SETTINGS)
+        text = secret or read_text(Path(file), SETTINGS, regular=True)
+        document = parse_json(text, file, SETTINGS)
         auths = document.value
         auths = auths.get("auths", auths) if isinstance(auths, dict) else None
         if not isinstance(auths, dict):
             raise InputError(file, 1, 'expected {"auths": {"HOST": {"auth": "BASE64"}}}')
         for name, entry in auths.items():
-            if _host_of(name) == _host_of(host):
+            if registry_host(name) == registry_host(host):
                 line = document.lines.get(("auths", name)) or document.lines.get((name,), 0)
                 return _header(entry, file, line)
     except InputError as error:
-        raise ImageRefused(f"`images.docker-config` cannot be used: {error}") from None
+        raise ImageRefused(f"`{key}` cannot be used: {error}") from None
     return ""
-
-
-def _host_of(name: str) -> str:
-    host = name.rpartition("://")[2].partition("/")[0].lower().removesuffix(":443")
-    return _DOCKER_HUB[0] if host in _DOCKER_HUB else host
 
 
 def _header(entry: object, file: str, line: int) -> str:

@@ -5,17 +5,22 @@ from dataclasses import dataclass
 
 from holdfast.images.errors import ImageRefused
 from holdfast.service.image_name import NOT_AN_IMAGE, parse_image
+from holdfast_executor.contract.pull import DOCKER_HUB
 
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 
 
 @dataclass(frozen=True, slots=True)
 class ImageName:
-    """`registry` is a URL without path. `version` is the digest, or else the tag."""
+    """`registry` is a URL without path. `version` is the digest, or else the tag.
+
+    With `is_alias` the name has the host docker.io, where Mesos would find no registry.
+    """
 
     registry: str
     repository: str
     version: str
+    is_alias: bool = False
 
     @property
     def host(self) -> str:
@@ -46,10 +51,12 @@ def parse_name(image: str, default_registry: str) -> ImageName:
             " before it, or set `images.default-registry` in the policy. If agents take it from a"
             " folder, list it under `images.exempt`"
         )
+    is_alias = host == "docker.io"
+    host = DOCKER_HUB if is_alias else host
     registry = f"{_scheme(host)}://{host}" if host else default_registry
     if "docker.io" in registry and "/" not in repository:
         repository = f"library/{repository}"
-    return ImageName(registry, repository, found.digest or found.tag or "latest")
+    return ImageName(registry, repository, found.digest or found.tag or "latest", is_alias)
 
 
 def _scheme(host: str) -> str:

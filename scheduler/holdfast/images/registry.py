@@ -17,7 +17,7 @@ import requests
 from requests.utils import parse_header_links
 
 from holdfast.http_session import Answer, ask, open_session, proxies_for, within
-from holdfast.images.errors import ImageRefused, Unreachable
+from holdfast.images.errors import Denied, ImageRefused, Unreachable
 from holdfast.images.logins import login_for
 from holdfast.images.names import DIGEST, ImageName
 from holdfast.printable import printable
@@ -76,9 +76,12 @@ def _origin(url: str) -> tuple[str, str | None, int]:
 class Repository:
     """All methods raise ImageRefused. None goes on after `deadline`, by the monotonic clock."""
 
-    def __init__(self, name: ImageName, rules: ImageRules, deadline: float) -> None:
+    def __init__(
+        self, name: ImageName, rules: ImageRules, deadline: float, secret: str = ""
+    ) -> None:
         self.name, self._rules, self._deadline = name, rules, deadline
-        self._authorization = ""
+        self.url = f"{name.registry}/v2/{name.repository}"
+        self._secret, self._authorization = secret, ""
 
     def manifest(self, version: str) -> Manifest | None:
         """Return the manifest with that tag or digest; None if the repository has none."""
@@ -96,6 +99,10 @@ class Repository:
             return None
         self._proven(answer, digest)
         return answer.body
+
+    def lacks(self, digest: str) -> bool:
+        """Return whether the registry says that it has no such blob. Call `manifest` first."""
+        return self._follow(self._url(f"blobs/{digest}"), self._authorization, "HEAD").status == 404
 
     def referrers(self, digest: str) -> Iterator[Mapping[str, Any]]:
         """Yield the descriptors of what is attached to a manifest, such as signatures.
@@ -132,7 +139,7 @@ class Repository:
         return ""
 
     def _url(self, path: str) -> str:
-        return f"{self.name.registry}/v2/{self.name.repository}/{path}"
+        return f"{self.url}/{path}"
 
     def _proven(self, answer: Answer, version: str) -> str:
         digest = f"sha256:{hashlib.sha256(answer.body).hexdigest()}"
@@ -154,10 +161,10 @@ class Repository:
 
     def _successful(self, answer: Answer) -> Answer:
         if answer.status in (401, 403):
-            raise Unreachable(
+            raise (Denied if answer.status == 401 else Unreachable)(
                 f"{self.name.host} denies access to {self.name.repository} (HTTP {answer.status})."
                 " Check the name, and the login for that host in the file of `images.docker-config`"
-                " in the policy"
+                " in the policy, or in the pod's `image-pull-secret`"
             )
         if answer.status != 200:
             raise self._unreachable(f"HTTP {answer.status}")
@@ -165,7 +172,7 @@ class Repository:
 
     def _log_in(self, challenge: str) -> str:
         """Return the header that answers the challenge: the login itself, or a token for it."""
-        login = login_for(self.name.host, self._rules.docker_config)
+        login = login_for(self.name.host, self._rules.docker_config, self._secret)
         scheme, _, rest = challenge.partition(" ")
         asked = {key.lower(): value for key, value in re.findall(r'(\w+)="([^"]*)"', rest)}
         if scheme.lower() != "bearer" or "realm" not in asked:
@@ -179,19 +186,20 @@ class Repository:
             raise self._unreachable("its login server sent no token")
         return f"Bearer {token}"
 
-    def _follow(self, url: str, authorization: str) -> Answer:
+    def _follow(self, url: str, authorization: str, method: str = "GET") -> Answer:
         """Blobs are often on another host, which must neither get the login nor ask for it."""
         try:
             first = _origin(url)
             for _ in range(MAX_REDIRECTS + 1):
-                answer = self._ask(url, authorization)
+                answer = self._ask(method, url, authorization)
                 if answer.status == 401 and _origin(url) != first:
                     raise Unreachable(
                         f"{self.name.host} redirects to {printable(_origin(url)[1] or '', 200)},"
                         " which asks for a login and gets none. Check the registry's storage, or"
                         " name the image by the host that has it"
                     )
-                if answer.status not in _REDIRECTS or "Location" not in answer.headers:
+                is_redirect = answer.status in _REDIRECTS and "Location" in answer.headers
+                if method == "HEAD" or not is_redirect:
                     return answer
                 url = urljoin(url, answer.headers["Location"])
                 if _origin(url) != first:
@@ -209,7 +217,7 @@ class Repository:
             raise self._unreachable(str(error)) from None
         raise self._unreachable("too many redirections")
 
-    def _ask(self, url: str, authorization: str) -> Answer:
+    def _ask(self, method: str, url: str, authorization: str) -> Answer:
         if self.name.registry.startswith("https:") and not url.startswith("https:"):
             raise self._unreachable("it refers to an address without TLS")
         seconds = min(REQUEST_SECONDS, self._deadline - time.monotonic())
@@ -217,7 +225,7 @@ class Repository:
             raise requests.Timeout
         headers = {"Accept": _ACCEPT, **({"Authorization": authorization} if authorization else {})}
         with open_session(self._rules.ca_file or True, proxies_for(url)) as session:
-            get = partial(ask, session, "GET", url, seconds, MAX_BYTES, headers=headers)
+            get = partial(ask, session, method, url, seconds, MAX_BYTES, headers=headers)
             return within(seconds, get)
 
     def _unreachable(self, cause: str) -> Unreachable:

@@ -1,13 +1,10 @@
-"""Finds the manifest that agents can pull for a name.
-
-Apache Mesos reads only Docker's manifests. By tag it leaves the choice from a list to the registry;
-the digest of a list fails. So the pin is that of the list's entry for the agents' platform.
-"""
+"""Finds the manifest for a name. From a list, that is the entry for the agents' platform."""
 
 from collections.abc import Mapping
 from typing import Any
 
-from holdfast.images.errors import ImageRefused
+from holdfast.images.contents import with_contents
+from holdfast.images.errors import ImageRefused, Unpinnable
 from holdfast.images.registry import (
     DOCKER_LIST,
     DOCKER_MANIFEST,
@@ -39,22 +36,14 @@ def resolve(repository: Repository, version: str, rules: ImageRules) -> ImagePin
             )
         index = manifest.digest
         manifest = _existing(repository, _entry_for(manifest, rules.platform))
-    is_oci = _is_oci(manifest)
-    if is_oci and "mediaType" not in manifest.content:
-        raise ImageRefused(
-            "its OCI manifest has no `mediaType`, without which neither Apache Mesos nor clusterd"
-            " pulls it. Convert it with `skopeo copy --format v2s2`, and sign the result"
-        )
     is_docker = manifest.media_type == manifest.content.get("mediaType") == DOCKER_MANIFEST
-    if not (is_docker or (is_oci and rules.oci)):
-        allow = ". If all agents run OCI images, set `images.oci: true` in the policy"
-        raise ImageRefused(
-            f"its manifest is {printable(manifest.media_type, 80) or 'of no type'}, but Apache"
-            " Mesos 1.11 pulls by digest only Docker's schema 2. Convert it with `skopeo copy"
-            " --format v2s2`, or build it with `oci-mediatypes=false`, and sign the result"
-            f"{allow if is_oci else ''}"
+    if not (is_docker or _is_oci(manifest)):
+        raise (Unpinnable if "fsLayers" in manifest.content else ImageRefused)(
+            f"its manifest is {printable(manifest.media_type, 80) or 'of no type'}, and not that of"
+            " an image in OCI's format or in Docker's schema 2. Check the name, or convert it with"
+            " `skopeo copy --format v2s2`"
         )
-    return ImagePin(manifest.digest, index)
+    return with_contents(ImagePin(manifest.digest, index), manifest, repository, rules)
 
 
 def _is_oci(manifest: Manifest) -> bool:

@@ -15,6 +15,7 @@ from holdfast.service.model import (
     SecretSpec,
 )
 from holdfast.service.resource_section import HIGHEST_PORT, empty_as_mapping, env_key
+from holdfast_executor.contract.pull import ENV_LOGIN
 
 _RLIMIT_UNITS = {"RLIMIT_CPU": SECONDS} | {
     f"RLIMIT_{name}": BYTES
@@ -95,6 +96,16 @@ def read_secrets(section: Section) -> tuple[SecretSpec, ...]:
                 )
         secrets.append(SecretSpec(entry.name, path, key, file))
     return tuple(secrets)
+
+
+def read_image_login(pod: Section) -> tuple[SecretSpec, ...]:
+    """Return `image-pull-secret` as a secret of the pod, so that all rules for secrets apply."""
+    key = "image-pull-secret"
+    if not pod.has(key):
+        return ()
+    if not pod.has("image"):
+        pod.error(key, "the pod has no `image`; add one, or remove this key")
+    return (SecretSpec(key, pod.words(key), ENV_LOGIN, None),)
 
 
 def read_host_volumes(section: Section) -> tuple[HostVolumeSpec, ...]:

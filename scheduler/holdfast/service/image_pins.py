@@ -12,10 +12,14 @@ Pins = Mapping[str, ImagePin | None]
 
 @dataclass(frozen=True, slots=True)
 class CheckedImages:
-    """What came of asking registries: by pod type the `pins`, or why the image is `refused`."""
+    """What came of asking registries: by pod type the `pins`, or why the image is `refused`.
+
+    `unchecked` has a warning for each image that is left to the agents, under its name.
+    """
 
     pins: Mapping[str, ImagePin] = field(default_factory=dict)
     refused: Mapping[str, str] = field(default_factory=dict)
+    unchecked: Mapping[str, str] = field(default_factory=dict)
 
     def problems(self, kept: Iterable[str] = ()) -> tuple[Problem, ...]:
         """Return the refusals, except those of the pod types whose image is `kept`."""

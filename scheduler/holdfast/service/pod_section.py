@@ -9,6 +9,7 @@ from holdfast.inputs.units import SECONDS
 from holdfast.service import vocabulary
 from holdfast.service.container_section import (
     read_host_volumes,
+    read_image_login,
     read_networks,
     read_rlimits,
     read_seccomp,
@@ -136,7 +137,7 @@ def read_pod(
         shared_volumes=read_volumes(section),
         resource_sets=tuple(spec for spec, _ in sets.values()),
         pre_reserved_role=_role(section),
-        secrets=read_secrets(section),
+        secrets=read_secrets(section) + read_image_login(section),
         host_volumes=read_host_volumes(section),
         external_volumes=read_external_volumes(section, count),
         share_pid_namespace=section.boolean("share-pid-namespace", False),

@@ -81,7 +81,7 @@ POD = Keys(
         *("secrets", "resource-sets", "pre-reserved-role", "share-pid-namespace"),
         *("seccomp-unconfined", "seccomp-profile-name", "ipc-mode", "shm-size"),
         *("tasks", "hooks", "after-replace", "replacement-failure-policy", "disruption-check"),
-        *("failover", "lost-majority", "mounts", "remount", "scratch"),
+        *("failover", "lost-majority", "mounts", "remount", "scratch", "image-pull-secret"),
     ),
     ignored={
         "user": "is ignored: all pods run as `scheduler.user`; set that and remove this key",

@@ -147,7 +147,8 @@ class Listed:
         ("linux/arm64/v8", ("linux/amd64", "linux/arm64")),
     ],
 )
-def test_the_basic_variant_of_a_platform_has_two_names(platform, listed):
+def test_the_basic_variant_of_a_platform_has_two_names(platform, listed, monkeypatch):
+    monkeypatch.setattr("holdfast.images.resolve.with_contents", lambda pin, *_: pin)
     assert resolve(Listed(*listed), "1", ImageRules(platform=platform)).digest.endswith("1")
 
 

@@ -1,31 +1,27 @@
 """Resolves and verifies images in Debian's registry, signed by the real cosign."""
 
-import base64
-import datetime
-import ipaddress
 import json
-import time
 from dataclasses import replace
+from functools import partial
 
-import jwt
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from holdfast.images.checker import ImageChecker
 from holdfast.images.registry import DOCKER_LIST, OCI_INDEX, OCI_MANIFEST
-from holdfast.service.model import ImagePin
+from holdfast.service.model import ImageConfig, ImagePin
 from holdfast.service.policy.images import image_faults
 from holdfast.service.policy.read import parse_policy
-from tests.registry import PASSWORD, USER, Cosign, Registry, kept_local
+from tests.registry import Cosign, Registry, kept_local
 from tests.services import makers
 from tests.unit.images.definitions import with_images
-from tests.web_server import answering
+from tests.unit.images.tokens import certificate, token_server
 
 pytestmark = pytest.mark.slow
 
 PEM = serialization.Encoding.PEM
+pin_of = partial(ImagePin, config=ImageConfig())
 OLD_FORMAT = "--new-bundle-format=false"
 
 
@@ -61,10 +57,10 @@ def signed(cosign, image, key="ours.pub"):
 
 def test_a_tag_is_resolved_once_until_it_is_pulled(registry, tmp_path):
     image, policy = f"{registry.host}/team/moving:1", policy_of(tmp_path, pin="required")
-    first = ImagePin(registry.push("team/moving:1", "one"))
+    first = pin_of(registry.push("team/moving:1", "one"))
     assert check(image, tmp_path) == first
     running = [with_images(image, pin=first)]
-    second = ImagePin(registry.push("team/moving:1", "two"))
+    second = pin_of(registry.push("team/moving:1", "two"))
     checker = ImageChecker()
     assert checker.check(with_images(image, image), running, policy).pins == {"p1": first}
     assert checker.check(with_images(image), running, policy, pull=True).pins == {"p0": second}
@@ -77,15 +73,19 @@ def test_of_a_list_the_manifest_of_the_platform_is_pinned(registry, tmp_path, ki
     each = {name: registry.push("many", name) for name in ("arm64", "amd64")}
     index = registry.push_list("many:1", each, kind)
     for version in (":1", f"@{index}"):
-        assert check(f"{registry.host}/many{version}", tmp_path) == ImagePin(each["amd64"], index)
+        assert check(f"{registry.host}/many{version}", tmp_path) == pin_of(each["amd64"], index)
     image = f"{registry.host}/many:1"
     assert check(image, tmp_path, platform="linux/arm64").digest == each["arm64"]
     assert "(found: linux/amd64, linux/arm64)" in check(image, tmp_path, platform="linux/s390x")
 
 
-def test_a_manifest_that_mesos_cannot_pull_is_refused(registry, tmp_path):
-    registry.push("oci:1", "one", OCI_MANIFEST)
-    assert "skopeo copy --format v2s2" in check(f"{registry.host}/oci:1", tmp_path)
+def test_the_signature_of_an_oci_index_is_that_of_its_own_digest(registry, cosign):
+    image, digest = f"{registry.host}/oci:1", registry.push("oci", "one", OCI_MANIFEST)
+    index = registry.push_list("oci:1", {"amd64": digest}, OCI_INDEX)
+    assert "has no signature" in signed(cosign, image)
+    cosign.sign("ours", f"{image}@{index}")
+    pin = signed(cosign, image)
+    assert (pin.digest, pin.index, pin.source) == (digest, index, f"{registry.url}/v2/oci")
 
 
 @pytest.mark.parametrize("options", [(), (OLD_FORMAT,)], ids=["bundle", "tag"])
@@ -141,7 +141,7 @@ def test_the_signature_of_a_list_covers_its_manifests(registry, cosign):
     index = registry.push_list("listed:1", {"amd64": digest})
     cosign.sign("ours", f"{registry.host}/listed@{index}")
     assert replace(signed(cosign, f"{registry.host}/listed:1"), signed_by="") == (
-        ImagePin(digest, index)
+        pin_of(digest, index)
     )
 
 
@@ -203,28 +203,12 @@ def test_a_private_registry_and_one_that_is_away(tmp_path):
         (tmp_path / "docker.json").write_text(private.docker_config("wrong"))
         assert "denies access" in check(image, tmp_path, **login)
         (tmp_path / "docker.json").write_text(private.docker_config())
-        assert check(image, tmp_path, **login) == ImagePin(digest)
+        assert check(image, tmp_path, **login) == pin_of(digest)
     assert "(no connection). Try again" in check(image, tmp_path)
     by_digest = with_images(f"{image}@{digest}")
     found = ImageChecker().check(by_digest, (), policy_of(tmp_path, pin="required"))
     assert (found.pins, found.refused) == ({}, {}), "svc.yml has pinned it"
     assert "no connection" in check(f"{image}@{digest}", tmp_path, scanner={"command": "true"})
-
-
-def certificate(folder):
-    """Write cert.pem and key.pem for loopback; return the key and the certificate."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    name, now = x509.Name.from_rfc4514_string("CN=test"), datetime.datetime.now(datetime.UTC)
-    day, address = datetime.timedelta(1), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
-    made = (
-        x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
-        .add_extension(x509.SubjectAlternativeName([address]), False)
-        .add_extension(x509.BasicConstraints(True, None), True)
-        .sign(key, hashes.SHA256())
-    )
-    (folder / "cert.pem").write_bytes(made.public_bytes(PEM))
-    (folder / "key.pem").write_bytes(private_pem(key))
-    return key, made
 
 
 def test_a_private_certificate_authority(tmp_path):
@@ -235,28 +219,19 @@ def test_a_private_certificate_authority(tmp_path):
         digest, where = secure.push("app:1", "one"), {"default-registry": secure.url}
         assert "`images.ca-file`" in check("app:1", tmp_path, **where)
         assert "missing.pem" in check("app:1", tmp_path, **where, **{"ca-file": "missing.pem"})
-        assert check("app:1", tmp_path, **where, **{"ca-file": "cert.pem"}) == ImagePin(digest)
+        assert check("app:1", tmp_path, **where, **{"ca-file": "cert.pem"}) == pin_of(digest)
 
 
 def test_a_registry_that_asks_for_a_token(tmp_path):
     """As Docker Hub, Harbor and GitLab do. The registry judges the token."""
-    key, made = certificate(tmp_path)
     with Registry(tmp_path / "registry") as unguarded:
         digest = unguarded.push("app:1", "one")
-    access = [{"type": "repository", "name": "app", "actions": ["pull"]}]
-    claims = {"iss": "test", "aud": "images", "exp": int(time.time()) + 3600, "access": access}
-    chain = [base64.b64encode(made.public_bytes(serialization.Encoding.DER)).decode()]
-    basic = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
-    with answering() as logins:
-        logins.body = json.dumps(
-            {"token": jwt.encode(claims, key, "ES256", {"x5c": chain})}
-        ).encode()
-        logins.judge = lambda asked: None if asked.headers.get("Authorization") == basic else 401
-        token = {"realm": f"{logins.url}/token", "service": "images", "issuer": "test"}
-        auth = {"auth": {"token": {**token, "rootcertbundle": f"{tmp_path}/cert.pem"}}}
-        with Registry(tmp_path / "registry", settings=auth) as guarded:
-            image = f"{guarded.host}/app:1"
-            assert "denies access" in check(image, tmp_path)
-            (tmp_path / "docker.json").write_text(guarded.docker_config())
-            assert check(image, tmp_path, **{"docker-config": "docker.json"}) == ImagePin(digest)
+    with (
+        token_server(tmp_path) as (logins, auth),
+        Registry(tmp_path / "registry", settings=auth) as guarded,
+    ):
+        image = f"{guarded.host}/app:1"
+        assert "denies access" in check(image, tmp_path)
+        (tmp_path / "docker.json").write_text(guarded.docker_config())
+        assert check(image, tmp_path, **{"docker-config": "docker.json"}) == pin_of(digest)
     assert logins.asked[-1].path == "/token?scope=repository%3Aapp%3Apull&service=images"

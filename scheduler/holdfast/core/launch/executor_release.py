@@ -15,6 +15,7 @@ from holdfast.service.changes import pod_changed
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast_executor.contract import features
 from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch, Volume
+from holdfast_executor.contract.pull import Translation
 
 VERSION_LABEL, FEATURES_LABEL = "holdfast_version", "holdfast_features"
 
@@ -92,6 +93,12 @@ def launch_volumes(spec: PodSpec) -> tuple[Volume, ...]:
     return tuple(Volume(volume.path, volume.settings) for volume in spec.volumes_with_settings)
 
 
+def translation_of(spec: PodSpec) -> Translation | None:
+    """Return what the executor serves for the pod's image; None if Mesos pulls it by itself."""
+    pin = spec.pin
+    return Translation(pin.source, pin.blobs, bool(spec.networks)) if pin and pin.source else None
+
+
 def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     """Return the features that a launch of the task can require."""
     backs_up = task.backup is not None
@@ -103,6 +110,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         environment={},
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         kill_signal=str(task.kill_signal or "SIGTERM"),
+        translation=translation_of(spec),
         reports=backs_up,
         beside=backs_up and spec.image is not None,
         volumes=launch_volumes(spec),

@@ -17,6 +17,7 @@ from holdfast.core.launch.executor_release import (
     launch_volumes,
     release_labels,
     release_of,
+    translation_of,
 )
 from holdfast.core.launch.fetching import agent_uris, download_labels
 from holdfast.core.launch.paused import SLEEP, as_paused
@@ -349,6 +350,7 @@ def _data(
         certificates=_certificates(launch, spec, task, settings.domains),
         container=container,
         kill_signal=str(spec.kill_signal or "SIGTERM"),
+        translation=translation_of(launch.spec),
         for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
         volumes=launch_volumes(launch.spec),
         encryption=volume_keys(launch.reservation, launch.spec)

@@ -3,9 +3,13 @@
 import json
 from dataclasses import asdict
 
+from holdfast.codec import Codec
 from holdfast.service.model import ImagePin, PodSpec
 
 PIN_LABEL = "holdfast_image_pin"
+LATER_KEYS = ("config", "source", "blobs")
+"""The keys of a pin that releases before 0.17.0 did not write."""
+_PIN = Codec(ImagePin, optional=LATER_KEYS)
 
 
 def pin_label(pod: PodSpec) -> str:
@@ -17,15 +21,7 @@ def pin_in(label: str, image: str | None) -> ImagePin | None:
     """Return the pin in a label; None if it has none, or that of another image."""
     try:
         told = json.loads(label)
+        is_of_image = isinstance(told, dict) and told.pop("image", "") == image
+        return _PIN.from_json(told) if is_of_image else None
     except ValueError:
         return None
-    match told:
-        case {
-            "image": str(name),
-            "digest": str(digest),
-            "index": str(index),
-            "signed_by": str(signed_by),
-            "scanned_by": str(scanned_by),
-        } if name == image:
-            return ImagePin(digest, index, signed_by, scanned_by)
-    return None

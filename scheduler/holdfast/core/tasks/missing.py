@@ -11,6 +11,8 @@ _OF_SHELLS = re.compile(
 """How bash, dash and env say that a program is not in PATH."""
 _OF_SERVICES = "this agent has no "
 """How the start command and the ready-made services say it. Their line has the remedy."""
+_NO_MANIFEST = re.compile(r"Unsupported manifest MIME type|when trying to get the manifest")
+"""How Mesos fails on an OCI image. Some registries tell it that there is no such image."""
 
 
 def not_started(host: str, output: str = "") -> str:
@@ -26,6 +28,12 @@ def with_remedy(text: str, host: str, *, image: bool = False) -> str:
     agent = _agent(host)
     if _OF_SERVICES in text:
         return text.replace(_OF_SERVICES, f"{agent} has no ")
+    if image and _NO_MANIFEST.search(text):
+        return (
+            f"{text}. Check the image's name and login. Mesos cannot pull an OCI image unless the"
+            " scheduler converts its manifest: `holdfast update start SVC_YML --pull` does that, or"
+            " says why it cannot"
+        )
     if found := _OF_SHELLS.search(text):
         program = found[1] or found[2]
         if image:

@@ -1,0 +1,71 @@
+"""The step that gets an image into the agent's store, and gives its name there to the task."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from holdfast_executor.contract.causes import NOT_STARTED, Causes
+from holdfast_executor.operator_api import Message, OperatorApi
+from holdfast_executor.preparation import Failure, StartingTask, Step
+from holdfast_executor.reactor import Reactor
+
+
+class ImagePull(Step):
+    """Pulls one image at a time. An image that a task here uses needs no other pull."""
+
+    waits_for = "its image"
+
+    def __init__(
+        self,
+        reactor: Reactor,
+        api: OperatorApi,
+        executor: Callable[[], Message | None],
+        groups: dict[int, str],
+    ) -> None:
+        super().__init__()
+        self._reactor, self._api, self._executor, self._groups = reactor, api, executor, groups
+        self._used: dict[StartingTask, tuple[str, str]] = {}
+        self._is_pulling = False
+
+    def prepare(self, task: StartingTask) -> None:
+        launch = task.plan.launch
+        if not (launch.container and (launch.translation or task.plan.image_login)):
+            task.proceed()
+        elif stored := dict(self._used.values()).get(_image(task)["name"]):
+            self._proceed(task, stored)
+        else:
+            self.waiting.append(task)
+            if not self._is_pulling:
+                self._pull(task)
+
+    def release(self, task: StartingTask, failure: Failure | None) -> None:
+        super().release(task, failure)
+        self._used.pop(task, None)
+
+    def _pull(self, first: StartingTask) -> None:
+        from holdfast_executor.pull.attempt import Attempt  # it would slow every start
+
+        def ended(problem: str) -> None:
+            self._is_pulling = False
+            for task in self.take_waiting():
+                if _image(task)["name"] != name:
+                    self.prepare(task)
+                elif problem:
+                    task.fail(f"its image could not be pulled: {problem}", Causes((NOT_STARTED,)))
+                else:
+                    self._proceed(task, attempt.name)
+
+        name, self._is_pulling = _image(first)["name"], True
+        first.report(f"pulling the image {name}")
+        attempt = Attempt(self._reactor, name, ended)
+        attempt.start(first.plan, self._api, self._executor(), self._groups)
+
+    def _proceed(self, task: StartingTask, stored: str) -> None:
+        self._used[task] = _image(task)["name"], stored
+        _image(task)["name"] = stored  # all containers of the task are made from this message
+        task.proceed()
+
+
+def _image(task: StartingTask) -> Message:
+    image: Message = (task.plan.launch.container or {})["mesos"]["image"]["docker"]
+    return image
