@@ -79,6 +79,7 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     """Return the text, and the values of its settings. Passwords are only among these values."""
     from holdfast.service.image_name import NOT_AN_IMAGE, parse_image
     from holdfast.service.redact import shown_pairs
+    from holdfast.service.settings.model import Setting
     from holdfast.service.usual_settings import text_setting, with_usual_settings
     from holdfast.service.writer import Raw, svc_yml_text
 
@@ -88,7 +89,7 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     env: dict[str, Any] = dict(map(_variable, given.env))
     passwords: dict[str, str] = {}
     for number, (key, shown) in enumerate(shown_pairs(env).items()):
-        if env[key].strip() and env[key] != shown:
+        if env[key] != shown and Setting(key).is_set_by(env[key]):
             setting = key if key.isascii() and key.isidentifier() else f"SECRET_{number}"
             passwords[setting], env[key] = env[key], text_setting(setting)
     volumes = {str(number): _volume(text) for number, text in enumerate(given.volume, 1)}

@@ -26,6 +26,7 @@ from tests.simulation.parts.backups import services
 from tests.simulation.parts.backups.job import Defect
 from tests.simulation.parts.backups.repository import Fault
 from tests.simulation.parts.backups.services import BACK_UP, REPOSITORY, VERIFY, Kind, Settings
+from tests.simulation.parts.guardrails.images import WITH_IMAGES
 
 STATES = Table()
 
@@ -332,6 +333,8 @@ def the_image_keeps_its_data_beside_the_volume(stage):
     pin = ImagePin(f"sha256:{'4f' * 32}", config=ImageConfig(volumes=("/var/lib/db",)))
     pod = {**ONE, "image": "db:1"}
     stage.begin(with_pins(definition(pod=pod), {"db": pin}), 2)
+    for agent in stage.world.agents:
+        agent.features = WITH_IMAGES
     return partial(stage.update, pod={**pod, "scratch": ["/var/lib/db"]})
 
 
