@@ -33,6 +33,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("pods.*.rlimits.*", "svc-yml/pods.md#pods", words.RLIMIT),
     ("pods.*.networks.*", "svc-yml/containers.md#networks", words.NETWORK),
     ("pods.*.secrets.*", "svc-yml/tasks.md#secrets", words.SECRET),
+    ("pods.*.mounts.*", "svc-yml/containers.md#mounts", words.MOUNT),
     ("pods.*.host-volumes.*", "svc-yml/pods.md#pods", words.HOST_VOLUME),
     ("pods.*.external-volumes.*", "svc-yml/resources.md#external-volumes", words.EXTERNAL_VOLUME),
     ("pods.*.resource-sets.*", "svc-yml/resources.md", words.RESOURCE_SET),

@@ -22,7 +22,7 @@ def in_use(api: Connection, name: str, path: str | None) -> list[Volume]:
         for each in api.get("volumes").data
         if each["state"] in ("in-use", "creating", "missing")
         if name in (each["id"], each["pod"], each["pod"].rpartition("-")[0])
-        if path in (None, each["path"])
+        if path is None or path.rstrip("/") in (each["path"], *each.get("mounts", ()))
     ]
 
 

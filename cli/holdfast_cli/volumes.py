@@ -74,7 +74,7 @@ def _replicated_table(found: list[dict[str, Any]]) -> None:
         if fault and (fault == "damaged" or health in ("healthy", "degraded", "unsafe")):
             health = fault
         return (
-            *(volume["id"], output.status(volume["state"]), volume["pod"], volume["path"]),
+            *(volume["id"], output.status(volume["state"]), volume["pod"], _path(volume)),
             *(storage["name"], output.megabytes(volume["size"]), _used(volume)),
             volume["replicated"]["holder"] or "-",
             replicated.copies(storage) if is_there else "-",
@@ -100,7 +100,7 @@ def _local_table(found: list[dict[str, Any]]) -> None:
                 output.status(volume["state"]),
                 volume["pod"] or "-",
                 volume["agent"],
-                volume["path"] or "-",
+                _path(volume),
                 output.megabytes(volume["size"]),
                 _used(volume),
                 _free(volume.get("disk")),
@@ -111,6 +111,10 @@ def _local_table(found: list[dict[str, Any]]) -> None:
             for volume in found
         ),
     )
+
+
+def _path(volume: dict[str, Any]) -> str:
+    return ", ".join(volume.get("mounts", ())) or volume["path"] or "-"
 
 
 def _reason(volume: dict[str, Any]) -> str:

@@ -29,6 +29,7 @@ def preparation_steps(
     encryption: Encryption,
     scratch: Scratch,
     pull: Step,
+    mounts: Step,
     stderr: Sink,
     log: Callable[[str], None],
 ) -> list[Step]:
@@ -45,6 +46,7 @@ def preparation_steps(
         pull,
         FetchedFiles(reactor, environment, stderr.write, log),
         TaskFiles(log),
+        mounts,
         HookGate(),
         TaskState(log),
     ]

@@ -29,6 +29,7 @@ from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
 from holdfast_executor.contract.pull import ENV_LOGIN
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import CheckState
+from holdfast_executor.mounts import Mounts
 from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.output import RotatingFile, Sink, sandbox_stream
 from holdfast_executor.preparation import TaskPlan
@@ -126,6 +127,7 @@ class Supervisor:
             encryption,
             scratch.Scratch(self._keyring, log),
             pull,
+            Mounts(reactor, self._api, lambda: self._container_id, self._groups),
             stderr,
             log,
         )

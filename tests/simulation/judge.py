@@ -13,6 +13,7 @@ from tests.simulation.disruption_judge import DisruptionJudge
 from tests.simulation.executor_judge import ExecutorJudge
 from tests.simulation.loss_judge import LossJudge
 from tests.simulation.machine import Executor, Task, Volume, is_transfer, label_of
+from tests.simulation.mount_judge import MountJudge
 from tests.simulation.one_off_judge import OneOffJudge
 from tests.simulation.placement_judge import PlacementJudge
 from tests.simulation.plan_judge import PlanJudge
@@ -59,6 +60,7 @@ class Judge:
         self._configs: dict[str, ServiceSpec] = {}
         self._target: ServiceSpec | None = None
         self._features = ExecutorJudge(self.violate)
+        self._mounts = MountJudge(self._configs, self.violate)
         self._executors: set[str] = set()
         self._launched: dict[str, float] = {}
         self._data: dict[str, Volume] = {}
@@ -152,6 +154,7 @@ class Judge:
         if self.only is not None:
             return
         self._features.launched(info)
+        self._mounts.launched(info)
         self.plans.launched(info)
         self.replacements.launched(info)
         self.restores.launched(info)

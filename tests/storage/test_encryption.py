@@ -293,10 +293,12 @@ def test_copies_encrypt_change_the_key_and_convert(site):
 
 
 @pytest.mark.skipif(not BUSYBOX.exists(), reason="needs busybox-static")
-def test_a_pod_with_an_image_has_its_encrypted_volume(site):
+@pytest.mark.parametrize("path", ["data", "/data"])
+def test_a_pod_with_an_image_has_its_encrypted_volume(site, path):
     write_image(site.cluster.layout.images / "busybox.tar")
     file = Path(site.svc_yml("boxed", REPLICATED, OWN))
-    file.write_text(file.read_text().replace("    tasks:", "    image: busybox\n    tasks:"))
+    text = file.read_text().replace(">>data", f">>{path}").replace("path: data", f"path: {path}")
+    file.write_text(text.replace("    tasks:", "    image: busybox\n    tasks:"))
     site.start()
     site.type("", "service", "add", str(file), *WATCH)
     assert not site.image_has_marker("boxed", site.has_started("boxed", 1))

@@ -119,6 +119,7 @@ def given_paths(plan: TaskPlan) -> list[str]:
     return [
         *(volume.path for volume in plan.persistent),
         *plan.replicated,
+        *(mount.source for mount in plan.launch.mounts or () if mount.writable),
         *(os.path.join(disk_path(path), SUBFOLDER) for path in plan.in_subfolders),
         *(secret.file for secret in plan.launch.secrets if secret.file),
         *(template.destination for template in plan.launch.templates),

@@ -64,7 +64,8 @@ class ContainerRunner:
         self._reactor = reactor
         self._api = api
         self._executor = executor
-        self._launch = {"container": with_sandbox(container), **own_cgroup(container, task)}
+        self._container = container  # the steps still change its image and its volumes
+        self._cgroup = own_cgroup(container, task)
         self._mount_points = volumes_in_sandbox(container)
         self._environment = {**plan.environment, ENV_LAUNCH: plan.mark}
         self._sandbox = plan.sandbox
@@ -82,7 +83,6 @@ class ContainerRunner:
         self._entry: ImageEntry | None = None
         if plan.launch.entry is not None:
             self._entry = ImageEntry(plan, plan.launch.entry, bool(self._no_cores))
-            self._launch["container"]["volumes"] += self._entry.volumes
             self._environment.update(self._entry.variables)
 
     def start(
@@ -106,7 +106,7 @@ class ContainerRunner:
             else:
                 self.start(command, on_started, on_exit, on_failure, wait_for)
 
-        image = self._launch["container"]["mesos"]["image"]["docker"]["name"]
+        image = self._container["mesos"]["image"]["docker"]["name"]
         if not (why := entry.learn(image, self._is_pulled)):
             self._runs_image = not command
             self._run(partial(entry.first, command, wait_for), on_started, on_exit, on_failure)
@@ -142,7 +142,13 @@ class ContainerRunner:
             on_failure(str(error))
             return
         script, arguments = (command, ()) if isinstance(command, str) else ("", command)
-        launch = {**self._launch, "command": command_info(script, self._environment, arguments)}
+        container = with_sandbox(self._container)
+        container["volumes"] += self._entry.volumes if self._entry else ()
+        launch = {
+            **self._cgroup,
+            "container": container,
+            "command": command_info(script, self._environment, arguments),
+        }
 
         def ended(exited: Exit) -> None:
             self._complaint = self._complaint_of(name)

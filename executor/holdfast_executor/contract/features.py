@@ -46,6 +46,9 @@ PORT_CHECKS = "port-checks"
 TRANSLATION = "translation"
 """It serves the agent a manifest for an image that Mesos cannot pull by itself."""
 
+MOUNTS = "mounts"
+"""It mounts volumes and files at absolute paths of an image."""
+
 VOLUME_SETTINGS: Mapping[str, type] = {}
 """The settings of a volume that a step of this executor acts on, with their types in JSON. The
 names are those of the fields of the scheduler's VolumeSpec."""
@@ -55,7 +58,7 @@ VOLUME_SETTING = "volume."
 
 FEATURES = (
     OF_0_2_0
-    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, PORT_CHECKS, TRANSLATION}
+    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, MOUNTS, PORT_CHECKS, TRANSLATION}
     | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 )
 """What this executor has. Add new features here."""

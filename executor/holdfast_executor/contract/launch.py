@@ -11,12 +11,13 @@ import binascii
 import json
 import math
 import signal
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from holdfast_executor.contract import confidential, features
 from holdfast_executor.contract.encryption import VolumeKey
 from holdfast_executor.contract.entry import Entry
+from holdfast_executor.contract.mounts import Mount, why_no_target
 from holdfast_executor.contract.port_check import PortCheck
 from holdfast_executor.contract.pull import Translation
 from holdfast_executor.contract.transfer import Transfer
@@ -90,6 +91,7 @@ class TaskLaunch(NamedTuple):
     `transfer`: the task is an end of that, and the executor runs it in the place of `command`.
     `encryption`: the keys of all encrypted volumes of the executor, in each of its launches.
     `port_checks`: what the checks of the TaskInfo do whose commands are empty.
+    `mounts`: what the container has at absolute paths. With None, Mesos gets it as it is.
 
     A new field is written only if it is used, and `requires` names its feature.
     """
@@ -114,6 +116,7 @@ class TaskLaunch(NamedTuple):
     translation: Translation | None = None
     encryption: tuple[VolumeKey, ...] = ()
     port_checks: tuple[PortCheck, ...] = ()
+    mounts: tuple[Mount, ...] | None = None
 
     @property
     def requires(self) -> frozenset[str]:
@@ -123,6 +126,7 @@ class TaskLaunch(NamedTuple):
             features.KILL_SIGNAL: self.kill_signal != "SIGTERM",
             features.PORT_CHECKS: bool(self.port_checks),
             features.REPORTS: self.reports,
+            features.MOUNTS: self.mounts is not None,
             features.BESIDE: self.beside,
             features.ENTRY: self.entry is not None,
             features.TRANSLATION: self.translation is not None,
@@ -170,6 +174,8 @@ class TaskLaunch(NamedTuple):
         document.update({key: value for key, value in optional.items() if value})
         if self.container is not None:
             document["container"] = self.container
+        if self.mounts is not None:
+            document["mounts"] = [mount._asdict() for mount in self.mounts]
         return document
 
     @staticmethod
@@ -182,6 +188,7 @@ class TaskLaunch(NamedTuple):
 
 _PARTS: Mapping[str, tuple[str, ...]] = {
     "templates": ConfigTemplate._fields,
+    "mounts": Mount._fields,
     "hook": Hook._fields,
     "entry": Entry._fields,
     "port_checks": PortCheck._fields,
@@ -269,6 +276,7 @@ def _decode(data: str) -> TaskLaunch:
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
         volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
         translation=_translation(document["translation"]) if "translation" in document else None,
+        mounts=tuple(_mounts(document)) if contained and "mounts" in document else None,
         transfer=_transfer(document["transfer"]) if "transfer" in document else None,
         encryption=tuple(_key(item, where) for where, item in _objects(document, "encryption")),
     )
@@ -281,6 +289,14 @@ def _port_check(where: str, item: Mapping[str, Any]) -> PortCheck:
         return PortCheck(kind, scheme, int(item["port"]), path, statuses)
     except (KeyError, TypeError, ValueError):
         raise ContractError(f"{where}: expected a port, and pairs of status codes") from None
+
+
+def _mounts(document: Mapping[str, Any]) -> Iterator[Mount]:
+    for where, item in _objects(document, "mounts"):
+        source, target = _text(item, "source", where), _text(item, "target", where)
+        if {"", ".", ".."} & set(source.split("/")) or why_no_target(target):
+            raise ContractError(f"{where}: {source!r} cannot be mounted at {target!r}")
+        yield Mount(source, target, item.get("writable") is True)
 
 
 def _key(item: Mapping[str, Any], where: str) -> VolumeKey:

@@ -8,17 +8,17 @@ from typing import NamedTuple
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 
 FILES = ".mounted"
-"""The private folder of the sandbox with the config files and secrets that have absolute paths."""
+"""The folder of the sandbox with the config files and secrets that have absolute paths."""
 
 ENV_MOUNTS = "HOLDFAST_MOUNTS"
-"""In the container of a backup: all its mounts at absolute paths in their order, as JSON."""
+"""In the container of a backup: the mounts that its commands get, as JSON."""
 
 LONGEST_TARGET = 240
 """Bytes. The name of a volume in the sandbox is made of its path, and must fit a file name."""
 
 
 class Mount(NamedTuple):
-    """`source` is a path in the sandbox, or "" for a volume that the agent finds elsewhere."""
+    """`source` is a path in the sandbox. For a backup it can also be one of its container."""
 
     source: str
     target: str

@@ -2,7 +2,7 @@
 are not.
 """
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import chain, product
 from typing import Any
@@ -25,6 +25,7 @@ from holdfast.service.model import (
 )
 from holdfast.service.patterns import OverBudget, budget
 from holdfast.service.volume_kinds import as_replicated, changes_kind
+from holdfast_executor.contract.mounts import is_within
 
 KEEP = "the service keeps running unchanged"
 
@@ -49,9 +50,10 @@ def refusals(
             by_rules = dict.fromkeys(forbidden_changes(old, new, formers)) if old.pods else ()
     except OverBudget as error:
         return (Problem(0, "validation", f"{error}; {KEEP}"),)
+    unmounted = [each for pod in old.pods for each in _unmounted(pod, new, formers)]
     old = replace(old, pods=tuple(_as_it_was(pod, new, formers) for pod in old.pods))
     by_pod = (chain(_pod(pod, new), _renamed(pod, new)) for pod in old.pods)
-    for_good = list(chain(_identity(old, new), _another(old, new), *by_pod, by_rules))
+    for_good = list(chain(_identity(old, new), _another(old, new), *by_pod, unmounted, by_rules))
     for_good += other_exact_volumes(old, new, formers)
     known = {path for path, _ in for_good}
     for_now = [(path, why) for path, why in _resource_sets(old, new) if path not in known]
@@ -100,6 +102,35 @@ def _renamed(old: PodSpec, service: ServiceSpec) -> Iterator[Refusal]:
             was = gone[task.command_line.strip()]
             why = f"the ONCE task {was} would run AGAIN on the existing data. Keep its name"
             yield f"pods.{new.type}.tasks.{task.name}", f"{why}, or to repeat it, keep both tasks"
+
+
+def _unmounted(
+    old: PodSpec, service: ServiceSpec, formers: Iterable[ServiceSpec]
+) -> Iterator[Refusal]:
+    """Refuse to take data away from a path of the image, or to hide it under another mount: the
+    server would start on an empty folder, and be healthy."""
+    new = next((pod for pod in service.pods if pod.type == old.type), None)
+    earlier = (pod for former in formers for pod in former.pods if pod.type == old.type)
+    if new is None or any(_mounted(pod) == _mounted(new) for pod in earlier):
+        return
+    for path in sorted({*old.data_mounts, *_mounted(new)} - set(new.remount)):
+        was, now = (_source_at(path, _mounted(pod)) for pod in (old, new))
+        if was and was != now and was == _source_at(path, old.data_mounts):
+            why = f"tasks would no longer find the data of {was} at {path}, and start without it"
+            remedy = f"If that is intended, add `remount: [{path}]` to the pod"
+            if was in old.volume_paths and was not in new.volume_paths:
+                remedy += f", and write the volume with `path: {was}` and its new `mount`"
+            yield f"pods.{new.type}.mounts", f"{why}. {remedy}"
+
+
+def _mounted(pod: PodSpec) -> dict[str, str]:
+    return {**{each.target: each.source for each in pod.mounts}, **pod.data_mounts}
+
+
+def _source_at(path: str, mounts: Mapping[str, str]) -> str:
+    """Return what the innermost of the mounts shows at a path; "" if it is in none."""
+    top = max((each for each in mounts if is_within(path, each)), key=len, default="")
+    return top and mounts[top] + path.removeprefix(top)
 
 
 def _as_it_was(pod: PodSpec, new: ServiceSpec, formers: Iterable[ServiceSpec]) -> PodSpec:

@@ -14,7 +14,7 @@ import time
 from contextlib import contextmanager, suppress
 from typing import Any, Callable, Iterator, Mapping, Sequence
 
-from holdfast.agent.backup import cover, ending, processes
+from holdfast.agent.backup import cover, ending, mounts, processes
 from holdfast.agent.backup.container import CONTAINER, LAUNCH_MARK, enter, libc
 from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.output import Output
@@ -99,6 +99,8 @@ def start(
             cover.lay(place)
         if preexec_fn is not None:
             preexec_fn()
+        if pid:
+            mounts.mount_all(environment)
 
     if pid:  # as long as the process lives, there is the container
         pass_fds = (*pass_fds, int(held))

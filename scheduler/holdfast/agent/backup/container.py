@@ -19,6 +19,7 @@ START_SECONDS = 60.0
 
 CLONE_NEWNS, CLONE_NEWUSER = 0x00020000, 0x10000000
 MS_BIND, MS_REC, MS_PRIVATE, MS_SLAVE = 4096, 16384, 1 << 18, 1 << 19
+MS_RDONLY, MS_REMOUNT, MS_RELATIME = 1, 32, 1 << 21
 
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -82,6 +83,15 @@ def mount(source: str, target: str, flags: int, kind: str = "", options: str = "
     """Call mount(2). Raises OSError."""
     words = (source.encode(), target.encode(), kind.encode() or None)
     done(libc.mount(*words, flags, options.encode() or None), f"mount on {target}")
+
+
+def show(source: str, target: str) -> None:
+    """Show a file or folder in another place, where it cannot be changed."""
+    mount(source, target, MS_BIND)
+    known = os.statvfs(target).f_flag  # these must stay as they are
+    flags = known & (os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC | os.ST_NOATIME | os.ST_NODIRATIME)
+    flags |= MS_RELATIME if known & os.ST_RELATIME else 0
+    mount("none", target, MS_REMOUNT | MS_BIND | MS_RDONLY | flags)
 
 
 def done(result: int, what: str) -> None:

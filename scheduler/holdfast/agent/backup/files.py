@@ -15,6 +15,7 @@ from typing import Iterable, Iterator, Sequence
 from holdfast.agent.backup import clone, half_restored
 from holdfast.agent.backup.container import SANDBOX
 from holdfast_executor.contract import restore_mark
+from holdfast_executor.contract.mounts import Mount, is_within
 
 NOT_COPIED = (restore_mark.ATTRIBUTE, half_restored.RESTORED, "security.selinux")
 _TAR = ["exec", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"]
@@ -81,10 +82,10 @@ def has_files(volumes: Sequence[str]) -> bool:
     return any(True for volume in volumes for _ in _entries(volume))
 
 
-def links_out(volumes: Sequence[str]) -> Iterator[str]:
+def links_out(volumes: Sequence[str], mounts: Sequence[Mount] = ()) -> Iterator[str]:
     """Yield `LINK -> TARGET` for the links whose targets are in none of the volumes, except those
     to devices."""
-    for link, target, _ in _leading_out(volumes, _links_in(volumes)):
+    for link, target, _ in _leading_out(volumes, _links_in(volumes), mounts):
         yield "".join(c if c.isprintable() else "?" for c in f"{link} -> {target}")
 
 
@@ -98,15 +99,18 @@ def _links_in(volumes: Sequence[str]) -> Iterator[str]:
     return (each.path for volume in volumes for each in _entries(volume) if each.is_symlink())
 
 
-def _leading_out(volumes: Sequence[str], links: Iterable[str]) -> Iterator[tuple[str, str, str]]:
+def _leading_out(
+    volumes: Sequence[str], links: Iterable[str], mounts: Sequence[Mount] = ()
+) -> Iterator[tuple[str, str, str]]:
     """Yield each such link with its target, as it is written and as a real path."""
     saved = tuple(os.path.join(os.path.realpath(volume), "") for volume in volumes)
+    inner_first = sorted([Mount(".", SANDBOX), *mounts], key=lambda each: -len(each.target))
     for link in links:
         with suppress(FileNotFoundError):
             target = os.readlink(link)
             if target.startswith(("/dev/", "/proc/")) and not target.startswith("/dev/shm/"):
                 continue
-            in_image = target.startswith(f"{SANDBOX}/")
-            real = os.path.realpath(os.path.relpath(target, SANDBOX) if in_image else link)
+            above = (each for each in inner_first if is_within(target, each.target))
+            real = os.path.realpath(next((m.source + target[len(m.target) :] for m in above), link))
             if not os.path.join(real, "").startswith(saved):
                 yield link, target, real

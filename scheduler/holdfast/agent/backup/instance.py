@@ -38,6 +38,7 @@ from holdfast.agent.backup.container import CONTAINER, SANDBOX
 from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.failed_lines import FailedLines
 from holdfast.agent.backup.isolation import isolated, stand_in
+from holdfast.agent.backup.mounts import ON_TRIAL, mounts_of
 from holdfast.agent.backup.output import Output
 from holdfast.agent.backup.pipes import read_block
 from holdfast.agent.backup.progress import ProgressFile
@@ -52,9 +53,6 @@ from holdfast.agent.backup.target import Volumes
 from holdfast_executor.contract.encryption import ENV_SCRATCH
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
 from holdfast_executor.contract.task_state import read_state
-
-ON_TRIAL = "RESTORE_TRIAL"
-"""The variable that tells `restore` and `verify` that nobody will use what they restore."""
 
 FILLED_AT_MOST = 0.8
 """The part of the free disk that a test restore may take."""
@@ -218,7 +216,8 @@ class OnAgent:
         return files.has_files(self._volumes)
 
     def links_out(self) -> Sequence[str]:
-        return [self._masked(each)[:LONGEST_LINK] for each in files.links_out(self._volumes)]
+        links = files.links_out(self._volumes, mounts_of(self._environment))
+        return [self._masked(each)[:LONGEST_LINK] for each in links]
 
     def failed_lines(self) -> Sequence[str]:
         return self._lines.found

@@ -13,14 +13,12 @@ import struct
 from typing import Callable, Sequence
 
 from holdfast.agent.backup.commands import die_with_parent
-from holdfast.agent.backup.container import MS_BIND, MS_PRIVATE, MS_REC, mount, unshare
+from holdfast.agent.backup.container import MS_BIND, MS_PRIVATE, MS_REC, mount, show, unshare
 from holdfast.agent.backup.download import FOLDER
 from holdfast_executor.contract.encryption import TEMPORARY, disk_path
 
 NAMESPACES = 0x00020000 | 0x08000000 | 0x20000000 | 0x40000000
 """CLONE_NEWNS, CLONE_NEWIPC, CLONE_NEWPID and CLONE_NEWNET."""
-
-MS_RDONLY, MS_REMOUNT, MS_RELATIME = 1, 32, 1 << 21
 
 PLACES_OF_SOCKETS = ("/run", "/tmp")
 """Folders with Unix sockets, by which programs of the same machine reach servers."""
@@ -118,17 +116,17 @@ def _isolate(place: str, volumes: Sequence[str], linked: Sequence[str]) -> bool:
     for path in linked:
         overlaps = os.path.commonpath((path, sandbox)) in (path, sandbox)  # the stand-in is there
         if os.path.exists(path) and not overlaps and path not in PLACES_OF_SOCKETS:
-            _show(path, path)
+            show(path, path)
     for entry in os.scandir(sandbox):
         copy = os.path.join(place, entry.name)
         if entry.name in _own(volumes) or entry.is_symlink() or _is_copied(entry):
             continue
         if entry.is_dir():
             os.makedirs(copy, exist_ok=True)
-            _show(entry.path, copy)
+            show(entry.path, copy)
         elif entry.is_file():
             open(copy, "w").close()
-            _show(entry.path, copy)
+            show(entry.path, copy)
     for volume in volumes:  # which may be a link to a folder elsewhere
         mount(os.path.join(place, volume), os.path.realpath(volume), MS_BIND | MS_REC)
     for socket_place in PLACES_OF_SOCKETS:
@@ -138,15 +136,6 @@ def _isolate(place: str, volumes: Sequence[str], linked: Sequence[str]) -> bool:
     os.chdir(sandbox)
     _bring_up_loopback()
     return is_root
-
-
-def _show(source: str, target: str) -> None:
-    """Show a file or folder in another place, where it cannot be changed."""
-    mount(source, target, MS_BIND)
-    known = os.statvfs(target).f_flag  # these must stay as they are
-    flags = known & (os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC | os.ST_NOATIME | os.ST_NODIRATIME)
-    flags |= MS_RELATIME if known & os.ST_RELATIME else 0
-    mount("none", target, MS_REMOUNT | MS_BIND | MS_RDONLY | flags)
 
 
 def _become_first() -> None:

@@ -71,7 +71,8 @@ class VolumeBody(TypedDict):
     that of its instance while it is in use, and else empty. Its `owner` is the id of a framework.
     `stays` are the volumes of its instance that a restore of this one does not return.
     `encryption` is absent for a plain volume. `last_copy` is a warning, which is present if no
-    instance uses the volume and it may be the last copy of any data.
+    instance uses the volume and it may be the last copy of any data. `mounts` are its paths in the
+    image of the pod, if it has any.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -88,6 +89,7 @@ class VolumeBody(TypedDict):
     since: Annotated[float | None, Example(1700000000.0)]
     age: Annotated[float | None, Example(3600.0)]
     owner: NotRequired[str]
+    mounts: NotRequired[list[str]]
     together: NotRequired[list[str]]
     stays: NotRequired[list[str]]
     half_restored: NotRequired[bool]

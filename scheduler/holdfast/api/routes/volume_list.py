@@ -31,7 +31,7 @@ from holdfast.core.replicated.returning import staying
 from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
 from holdfast.core.volumes.from_agent import gives_up
-from holdfast.service.instance_names import type_and_index
+from holdfast.service.instance_names import type_and_index, type_of
 from holdfast_executor.contract.volume_use import VANISHED
 
 OF_ANOTHER = "it is from another installation with this name"
@@ -120,6 +120,9 @@ def _body(
         "since": state.since,
         "age": None if state.since is None else max(0.0, now - state.since),
     }
+    pods = (pod for pod in view.service.pods if pod.type == type_of(name))
+    if targets := [m.target for pod in pods for m in pod.mounts if m.source == volume.path]:
+        body["mounts"] = targets
     if state.name is not VolumeState.MISSING:
         add_use(view, name, body)
     if (its := volume.encryption) is not None:

@@ -112,6 +112,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         kill_signal=str(task.kill_signal or "SIGTERM"),
         translation=translation_of(spec),
         reports=backs_up,
+        mounts=() if spec.mounts_into_image else None,
         beside=backs_up and spec.image is not None,
         volumes=launch_volumes(spec),
     ).requires.union([features.PORT_CHECKS] if task.port_checks else [])

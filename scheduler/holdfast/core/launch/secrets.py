@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from holdfast.core.launch.mounts import in_sandbox
 from holdfast.core.records.pods import Certified, Json, Reservation, Task
 from holdfast.core.shortage import PodSecrets, Signer
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
@@ -72,12 +73,14 @@ def with_references(executor: Json, spec: PodSpec, space: str) -> dict[str, Any]
     )
     for name, values in (
         (ENV_SECRET_VARIABLES, [secret.env_key for secret in spec.secrets if secret.env_key]),
-        (ENV_SECRET_FILES, [secret.file for secret in spec.secrets if secret.file]),
+        (ENV_SECRET_FILES, [in_sandbox(secret.file) for secret in spec.secrets if secret.file]),
     ):
         if values:
             variables.append({"name": name, "type": "VALUE", "value": ",".join(values)})
     info["command"] = {**command, "environment": {"variables": variables}}
     volumes = reference_volumes(spec)
+    for volume in volumes:  # absolute paths are those of the image, which only tasks have
+        volume["container_path"] = in_sandbox(volume["container_path"])
     if volumes:
         container = {"type": "MESOS", **info.get("container", {})}
         container["volumes"] = [*container.get("volumes", ()), *volumes]

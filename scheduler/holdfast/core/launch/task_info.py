@@ -20,6 +20,7 @@ from holdfast.core.launch.executor_release import (
     translation_of,
 )
 from holdfast.core.launch.fetching import agent_uris, download_labels
+from holdfast.core.launch.mounts import left_to_backup, with_mounts
 from holdfast.core.launch.paused import SLEEP, as_paused
 from holdfast.core.launch.ports import port_checks
 from holdfast.core.placement.difference import Json, ReservedResources
@@ -326,6 +327,8 @@ def _data(
     stops = launch.spec.stops_for(task.run.rpartition("/")[0])
     owners = launch.spec.tasks if restores or stops else (spec,)
     configs = [config for owner in owners for config in owner.configs]
+    if container and spec.backup is not None and not (restores or stops):
+        configs += (c for each in launch.spec.tasks for c in each.configs if c.dest.startswith("/"))
     alone = len([task for task in launch.spec.tasks if task.backup is None]) == 1
     made = TaskLaunch(
         command=spec.cmd,
@@ -356,6 +359,7 @@ def _data(
         encryption=volume_keys(launch.reservation, launch.spec)
         + mounted_keys(launch.replicas, launch.pod.executor or {}),
     )
+    made = with_mounts(made, launch.spec, spec.name)
     if spec.backup is None or spec.name in launch.paused:
         return made
     servers: dict[str, str] = {}
@@ -370,7 +374,7 @@ def _data(
     if launch.spares:
         spec = replace(spec, backup=replace(spec.backup, keep={}, prune=""))
     return as_backup(
-        made,
+        left_to_backup(made),
         spec,
         launch.service.name,
         launch.pod,

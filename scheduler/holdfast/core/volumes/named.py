@@ -7,7 +7,7 @@ from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import VolumeKind, VolumeSpec
+from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import as_local
 
 
@@ -36,6 +36,8 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> Named:
             f" are {', '.join(names)}",
         )
     asked = specs_of(ledger, target)
+    if spec := _pod_of(ledger, target):
+        path = spec.volume_named(path)
     path = _one_path(target, path, {*asked, *(v.path for _, v in found if v.grows_in_use)})
     held = {name: volume for name, volume in found if volume.path == path}
     restarts = not held or not all(volume.grows_in_use for volume in held.values())
@@ -64,9 +66,13 @@ def _one_path(owner: str, path: str, paths: set[str]) -> str:
 def specs_of(ledger: Ledger, owner: str) -> dict[str, VolumeSpec]:
     """Return by path the volumes that svc.yml has for a pod instance or type, as local ones: an
     instance that is not converted yet has those."""
-    types = {spec.type: spec for spec in ledger.service.pods}
-    spec = types.get(owner if owner in types else type_of(owner))
+    spec = _pod_of(ledger, owner)
     return {volume.path: volume for volume in as_local(spec, ()).volumes} if spec else {}
+
+
+def _pod_of(ledger: Ledger, owner: str) -> PodSpec | None:
+    types = {spec.type: spec for spec in ledger.service.pods}
+    return types.get(owner if owner in types else type_of(owner))
 
 
 def in_use(ledger: Ledger, target: str) -> Iterator[tuple[str, AnyVolume]]:

@@ -50,13 +50,15 @@ def value_at(document: Mapping[str, Any], path: str) -> Value:
     path, picks, pattern = path.partition(PICK)
     node: Any = document
     replicated: list[Any] = []  # of the pod, wherever they stand in svc.yml
+    sources: dict[str, str] = {}  # a volume can be named by its mount
     for key in path.removeprefix("scheduler.").split("."):
         if isinstance(node, dict) and "tasks" in node and "count" in node:
             replicated = node.get("replicated_volumes", [])
+            sources = {each["target"]: each["source"] for each in node.get("mounts", ())}
             if key == "runtimes":  # the version of the first one with each name
                 node = dict(each.split("-", 1) for each in reversed(node.get(key, ())))
                 continue
-        node = _child(node, key)
+        node = _child(node, sources.get(key, key))
         if key in ("volume", "volumes") and isinstance(node, list):
             node = [*node, *replicated]
         if isinstance(node, _Nowhere):

@@ -140,7 +140,8 @@ def _volume(section: Section, pod: PodSpec) -> str:
     sets = {None, *(each.id for each in pod.resource_sets)}
     if any(task.resource_set not in sets for task in pod.tasks):
         return ""  # which is an error of the pod, whose volumes are not known then
-    return _part(section, "volume", list(pod.volume_paths), f"{pod.type!r} has no volume")
+    paths = [*pod.volume_paths, *(m.target for m in pod.mounts if m.source in pod.volume_paths)]
+    return pod.volume_named(_part(section, "volume", paths, f"{pod.type!r} has no volume"))
 
 
 def _part(section: Section, key: str, options: list[str], without: str) -> str:

@@ -348,6 +348,10 @@ class PodSpec:
             if self.image and volume.container_path.startswith("/") and volume.mode != AccessMode.RO
         }
 
+    def volume_named(self, path: str) -> str:
+        """Return the path in the sandbox of a volume that a user may name by its mount."""
+        return self.data_mounts.get(path.rstrip("/"), path)
+
     @property
     def data_outlives_agent(self) -> bool:
         """Return True if it asks for volumes that any agent can attach."""

@@ -1,0 +1,50 @@
+"""Reads the files of an image before its task starts.
+
+The agent shows them as a volume of a container that does nothing else, and a child of the executor
+reads them there.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+
+from holdfast_executor import proctree
+from holdfast_executor.containers.check import command_info
+from holdfast_executor.containers.mount_paths import prepared_volumes
+from holdfast_executor.contract import ENV_LAUNCH
+from holdfast_executor.linux.processes import read_processes
+from holdfast_executor.operator_api import Message
+from holdfast_executor.preparation import TaskPlan
+
+START_SECONDS = 60.0
+_RESOURCES = [
+    {"name": name, "type": "SCALAR", "scalar": {"value": amount}}
+    for name, amount in (("cpus", 0.5), ("mem", 64))
+]
+
+
+def launch_of(container: Message, mark: str) -> Message:
+    """Return the launch of a container that shows the image of that ContainerInfo."""
+    image = {"container_path": "image", "mode": "RO", "image": container["mesos"]["image"]}
+    return {
+        "command": command_info("exec sleep 86400", {ENV_LAUNCH: mark}),
+        "container": {"type": "MESOS", "volumes": [image], "linux_info": {"share_cgroups": False}},
+        "resources": _RESOURCES,
+    }
+
+
+def volumes_or_problem(plan: TaskPlan, mark: str) -> list[Message] | str:
+    """Wait for that container, and return the task's volumes, or why it cannot have them."""
+    deadline = time.monotonic() + START_SECONDS
+    while not (found := proctree.marked(read_processes(), mark, proctree.read_mark)):
+        if time.monotonic() > deadline:
+            return "the container that shows its image has not started; see the agent's log"
+        time.sleep(0.05)
+    try:
+        image = f"/proc/{found[0].pid}/cwd/image"
+        volumes = prepared_volumes(plan, image)
+        os.stat(image)  # if that container has ended meanwhile, links were overlooked
+    except OSError as error:
+        return f"cannot mount its volumes and files: {error}"
+    return volumes

@@ -1,0 +1,132 @@
+"""Prepares the sources of a task's mounts, and finds their targets in its image.
+
+Mesos mounts before it enters the image. It would follow a link such as /var/run -> /run on the
+agent, and the task would write beside its volume. So Mesos gets only paths without links.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Mapping
+
+from holdfast_executor import safe_files
+from holdfast_executor.containers.entry import ImageEntry
+from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
+from holdfast_executor.contract.mounts import FILES, Mount, clean, is_within, why_no_target
+from holdfast_executor.linux.mounted_folder import give_to_image
+from holdfast_executor.linux.mounts import read_mounts
+from holdfast_executor.operator_api import Message
+from holdfast_executor.preparation import TaskPlan
+
+COPYING, COPIED = ".holdfast-copying", ".holdfast-copied"
+"""The folder on a new volume with the image's files, until they are all in their places."""
+
+
+def prepared_volumes(plan: TaskPlan, image: str) -> list[Message]:
+    """Return all volumes of the task's container; its files are in `image`. Raises OSError."""
+    assert plan.launch.container is not None
+    volumes = list(plan.launch.container.get("volumes", ()))
+    for mount in sorted(plan.launch.mounts or ()):  # a volume is filled before it gets subfolders
+        source = _prepare_source(plan, mount, image + resolve(mount.target, {"/": image}))
+        # Only volumes of the same type are mounted in the order of this list.
+        origin = {"type": "HOST_PATH", "host_path": {"path": source}}
+        mode = "RW" if mount.writable else "RO"
+        volumes.append({"container_path": mount.target, "mode": mode, "source": origin})
+    folders = {"/": image}
+    absolute = [each for each in volumes if os.path.isabs(each["container_path"])]
+    ordered = [each for each in volumes if each not in absolute]
+    for volume in sorted(absolute, key=lambda each: resolve(each["container_path"], folders)):
+        written = volume["container_path"]
+        target = resolve(written, folders)
+        if target != clean(written) and (why := why_no_target(target)):
+            raise OSError(f"a link leads from {written} to {target}, but {why}")
+        if any(is_within(other, target) for other in folders):
+            raise OSError(f"{written} would hide another mount, because links lead to {target}")
+        folders[target] = volume["source"].get("host_path", {}).get("path", os.devnull)
+        ordered.append({**volume, "container_path": target})
+    return ordered
+
+
+def resolve(path: str, folders: Mapping[str, str]) -> str:
+    """Return the path without links, in a container that has `folders` at these mount points."""
+    here, todo, links = "/", path.split("/"), 0
+    while todo:
+        there = os.path.normpath(os.path.join(here, todo.pop(0)))
+        top = max((each for each in folders if is_within(there, each)), key=len)
+        file = os.path.join(folders[top], os.path.relpath(there, top))
+        if not os.path.islink(file):
+            here = there
+            continue
+        links += 1
+        if links > safe_files.MOST_LINKS:
+            raise OSError(f"the links on the path {path} form a loop")
+        target = os.readlink(file)
+        here, todo = "/" if os.path.isabs(target) else here, target.split("/") + todo
+    return here
+
+
+def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
+    """Return the path at which the agent finds the source. A missing one becomes a folder."""
+    sandbox, (name, *rest) = os.path.realpath(plan.sandbox), mount.source.split("/")
+    top = os.path.join(sandbox, name)
+    if name in plan.in_subfolders:
+        top, rest = os.path.join(sandbox, disk_path(name)), [SUBFOLDER, *rest]
+    path = os.path.join(top, *rest)
+    if os.path.realpath(path) != path:
+        raise OSError(f"{mount.source} leads through a link; mount the target of that link instead")
+    with safe_files.located(path, plan.volumes) as (above, last):
+        if not os.path.exists(path):
+            os.mkdir(last, dir_fd=above)
+        opened = os.open(last, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=above)
+    try:
+        if name == FILES:  # an entry point may drop root; the sandbox keeps the agent's users out
+            os.fchmod(opened, 0o644 if mount.writable else 0o444)
+        elif mount.writable and os.path.isdir(path):
+            _fill(opened, covered)
+            if not _drops_root(plan):
+                give_to_image(opened, covered)
+    finally:
+        os.close(opened)
+    return os.path.join(_mount_of_driver(top) if name in plan.replicated else top, *rest)
+
+
+def _drops_root(plan: TaskPlan) -> bool:
+    """Return whether the task starts as another user, who gets the folders then."""
+    if plan.launch.entry is None or plan.launch.container is None:
+        return False
+    entry = ImageEntry(plan, plan.launch.entry, no_cores=False)
+    entry.learn(plan.launch.container["mesos"]["image"]["docker"]["name"], is_pulled=True)
+    return entry.user.partition(":")[0] not in ("", "0", "root")
+
+
+def _fill(folder: int, covered: str) -> None:
+    """Copy the image's files to an empty folder, as Docker does. The next start resumes this."""
+    place = f"/proc/self/fd/{folder}"
+    copying, copied = os.path.join(place, COPYING), os.path.join(place, COPIED)
+    if os.path.lexists(copying):
+        shutil.rmtree(copying)
+    if not os.listdir(place) and os.access(f"{covered}/", os.R_OK) and os.listdir(covered):
+        command = ("/bin/sh", "-c", 'cp -aT "$0" "$1" && sync -f "$1"', covered, copying)
+        done = subprocess.run(command, capture_output=True, pass_fds=(folder,), check=False)
+        if done.returncode:
+            why = done.stderr.decode(errors="replace").partition("\n")[0]
+            raise OSError(f"the image's files cannot be copied to the new volume: {why}")
+        os.rename(copying, copied)
+    if os.path.lexists(copied):
+        files = os.open(copied, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+        for name in os.listdir(files):
+            os.rename(name, name, src_dir_fd=files, dst_dir_fd=folder)
+        os.close(files)
+        os.rmdir(copied)
+
+
+def _mount_of_driver(point: str) -> str:
+    """Return where the agent has a replicated volume: only the executor sees it in the sandbox."""
+    mounts = read_mounts()
+    devices = {each.device for each in mounts if each.point == point}
+    for each in mounts:
+        if each.device in devices and each.point != point and os.path.samefile(each.point, point):
+            return each.point
+    raise OSError(f"the driver's mount of volume {os.path.basename(point)} is gone")

@@ -1,0 +1,61 @@
+"""Gives a command in an image the mounts that the pod's tasks have at absolute paths."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Mapping
+
+from holdfast.agent.backup.container import MS_BIND, MS_REC, mount, show
+from holdfast_executor.contract.mounts import ENV_MOUNTS, FILES, Mount
+from holdfast_executor.linux.mounted_folder import drop_lost_and_found, give_to_image
+
+ON_TRIAL = "RESTORE_TRIAL"
+"""The variable that tells `restore` and `verify` that nobody will use what they restore."""
+
+
+def mounts_of(environment: Mapping[str, str]) -> list[Mount]:
+    return [Mount(*each) for each in json.loads(environment.get(ENV_MOUNTS, "[]"))]
+
+
+def mount_all(environment: Mapping[str, str]) -> None:
+    """Call this in a new process that is in the image, and in its sandbox or in the stand-in."""
+    try:
+        for each in sorted(mounts_of(environment), key=lambda m: os.path.realpath(m.target)):
+            _prepare_source(each, ON_TRIAL in environment)
+            _create(each.target, like=each.source)
+            if each.writable:
+                mount(each.source, each.target, MS_BIND | MS_REC)
+            else:
+                show(each.source, each.target)
+    except OSError as error:
+        os.write(2, f"cannot mount the volumes and files of the pod: {error}\n".encode())
+        os._exit(1)
+
+
+def _prepare_source(each: Mount, on_trial: bool) -> None:
+    source = each.source
+    if os.path.isabs(source):  # a volume of the host, or an external one
+        if not (on_trial and each.writable):
+            return
+        empty = f"{FILES}-{os.path.basename(source)}"
+        _create(empty, like=source)
+        mount(empty, source, MS_BIND)
+    _create(source, like=".")
+    if os.statvfs(source).f_flag & os.ST_RDONLY:
+        return
+    if source.startswith(f"{FILES}/"):
+        os.chmod(source, 0o644)
+    elif each.writable and os.path.isdir(source):
+        folder = os.open(source, os.O_RDONLY | os.O_DIRECTORY)  # it closes when the command starts
+        drop_lost_and_found(source)
+        give_to_image(folder, each.target)
+
+
+def _create(path: str, like: str) -> None:
+    """Create a missing path as an empty folder or file, whichever `like` is."""
+    real, is_folder = os.path.realpath(path), os.path.isdir(like)
+    if not os.path.exists(real):
+        os.makedirs(real if is_folder else os.path.dirname(real), exist_ok=True)
+        if not is_folder:
+            open(real, "a").close()

@@ -1,0 +1,92 @@
+"""The sources and targets that Mesos gets for the mounts of a task."""
+
+import os
+from types import SimpleNamespace
+
+import pytest
+
+from holdfast_executor.containers.mount_paths import COPIED, COPYING, prepared_volumes
+from holdfast_executor.contract.launch import ContractError, TaskLaunch
+from holdfast_executor.contract.mounts import Mount
+from holdfast_executor.linux.mounted_folder import drop_lost_and_found
+from holdfast_executor.volumes.paths import Volumes
+
+
+@pytest.fixture
+def site(tmp_path):
+    image, sandbox = tmp_path / "image", tmp_path / "sandbox"
+    (image / "db").mkdir(parents=True)
+    (sandbox / "data").mkdir(0o700, parents=True)
+
+    def targets(*mounts):
+        launch = TaskLaunch("", {}, container={}, mounts=tuple(Mount(*each) for each in mounts))
+        plan = SimpleNamespace(
+            launch=TaskLaunch.decode(launch.encode()),
+            sandbox=str(sandbox),
+            volumes=Volumes(str(sandbox), ["data"]),
+            in_subfolders=(),
+            replicated=(),
+        )
+        return [each["container_path"] for each in prepared_volumes(plan, str(image))]
+
+    return SimpleNamespace(image=image, data=sandbox / "data", targets=targets)
+
+
+def test_links_are_resolved_in_the_container_and_outer_mounts_come_first(site):
+    (site.image / "a").symlink_to("/db/inner")
+    (site.data / "out").symlink_to("../../../srv")
+    found = site.targets(("a", "/a"), ("b", "/db/out/b"), ("data", "/db"))
+    assert found == ["/db", "/db/inner", "/srv/b"]
+
+
+@pytest.mark.parametrize(("link", "why"), [("/", "itself"), ("a", "loop"), ("db", "would hide")])
+def test_links_to_bad_targets_are_refused(site, link, why):
+    (site.image / "a").symlink_to(link)
+    with pytest.raises(OSError, match=why):
+        site.targets(("data", "/a"), ("b", "/db"))
+    assert not os.listdir(site.data)
+
+
+def test_a_source_stays_in_the_sandbox(site):
+    (site.data / "logs").symlink_to(site.image)
+    with pytest.raises(OSError, match="leads through a link"):
+        site.targets(("data/logs", "/logs"))
+    with pytest.raises(ContractError, match="cannot be mounted"):
+        site.targets(("../image", "/logs"))
+
+
+@pytest.mark.parametrize(
+    ("left", "expected"),
+    [
+        ([], ["a", "b"]),
+        (["lost+found"], ["a", "b"]),
+        ([f"{COPYING}/a"], ["a", "b"]),
+        (["a", f"{COPIED}/b"], ["a", "b"]),
+        (["rows"], ["rows"]),
+        (["lost+found/12"], ["lost+found"]),
+    ],
+)
+def test_only_an_empty_volume_gets_the_files_of_the_image(site, left, expected):
+    for path in (site.image / "db/a", site.image / "db/b", *(site.data / each for each in left)):
+        path.mkdir(parents=True)
+    drop_lost_and_found(str(site.data))
+    site.targets(("data", "/db"))
+    assert sorted(os.listdir(site.data)) == expected
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root changes owners")
+@pytest.mark.parametrize(
+    ("owner", "of_image", "expected"),
+    [
+        (0, (999, 0o1777), (999, 0o700)),
+        (0, (0, 0o755), (0, 0o711)),
+        (0, (0, 0o775), (0, 0o775)),
+        (70, (999, 0o755), (70, 0o700)),
+    ],
+)
+def test_a_volume_of_root_gets_the_owner_of_the_images_folder(site, owner, of_image, expected):
+    os.chown(site.data, owner, 0)
+    os.chown(site.image / "db", of_image[0], 0)
+    (site.image / "db").chmod(of_image[1])
+    site.targets(("data", "/db"))
+    assert (site.data.stat().st_uid, site.data.stat().st_mode & 0o7777) == expected
