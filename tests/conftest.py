@@ -1,6 +1,7 @@
 """Settings of all tests."""
 
 import gc
+import os
 import signal
 
 import structlog
@@ -21,6 +22,9 @@ providers._get_local_constants = providers.Constants
 
 # As in the scheduler's own log. By default `rich` draws each traceback, which takes a second.
 structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.plain_traceback
+
+# No test may ask a public registry.
+os.environ["HOLDFAST_PLAYGROUND_REGISTRY"] = ""
 
 # A shell that starts pytest in the background has it, and all that it starts, ignore this one.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -21,6 +21,7 @@ from typing import Final, Self
 from holdfast_playground.errors import PlaygroundError
 
 ZOOKEEPER_PORT: Final = 2181
+REGISTRY_PORT: Final = 8182
 MASTER_PORT: Final = 5050
 AGENT_PORT: Final = 5051
 FIRST_MASTER: Final = 2

@@ -1,5 +1,6 @@
 """Runs a Mesos cluster in a directory: ZooKeeper, masters and agents; and causes failures."""
 
+import os
 import shlex
 import signal
 import ssl
@@ -29,7 +30,7 @@ from holdfast_playground import (
 )
 from holdfast_playground.dcos import flags, root
 from holdfast_playground.errors import PlaygroundError
-from holdfast_playground.layout import ZOOKEEPER, Layout, agent_name, master_name
+from holdfast_playground.layout import REGISTRY, ZOOKEEPER, Layout, agent_name, master_name
 from holdfast_playground.library import library
 from holdfast_playground.network import Network
 from holdfast_playground.processes import ProcessRecord
@@ -362,6 +363,8 @@ class Cluster:
             certificates.make(self.layout.certificates, servers)
         if state.spec.credentials:
             access.make(self.layout.access)
+        if state.spec.registry and state.launcher == "linux":
+            self._registry_start(state.spec.registry)
         self._zookeeper_start()
         # To a new scheduler, a master that waited long for its election looks like a failover.
         self._wait(
@@ -374,6 +377,12 @@ class Cluster:
             self._master_start(number)
         for number in range(1, state.spec.agents + 1):
             self._agent_start(number)
+
+    def _registry_start(self, upstream: str) -> None:
+        place = self.state.block.zookeeper, str(addresses.REGISTRY_PORT), str(self.layout.images)
+        command = mesos_command.python_command("registry", "main(*sys.argv[1:])", *place, upstream)
+        proxies = {k: v for k, v in os.environ.items() if k.lower() in ("https_proxy", "no_proxy")}
+        self._start(REGISTRY, command, mesos_command.basic_environment() | proxies)
 
     def _zookeeper_start(self) -> None:
         command = zookeeper.command(self.state.block.zookeeper, self.layout.zookeeper)

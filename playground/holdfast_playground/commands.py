@@ -7,6 +7,7 @@ import socket
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -14,6 +15,7 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import MEGABYTES
+from holdfast_executor.contract.pull import DOCKER_HUB
 from holdfast_playground import access
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
@@ -65,7 +67,8 @@ def _command(directory: Path) -> str:
 
 def start(directory: Path, spec: ClusterSpec) -> Cluster:
     """Start a cluster, and let schedulers and `holdfast` of this user find its credentials."""
-    cluster = Cluster.create(directory, spec)
+    registry = os.environ.get("HOLDFAST_PLAYGROUND_REGISTRY", f"https://{DOCKER_HUB}")
+    cluster = Cluster.create(directory, replace(spec, registry=registry or None))
     cluster.up()
     access.hand_over(_handed_over(cluster), cluster.variables)
     return cluster

@@ -8,6 +8,7 @@ from typing import Final
 from holdfast_playground.spec import ClusterSpec
 
 ZOOKEEPER: Final = "zookeeper"
+REGISTRY: Final = "registry"
 NOTIFICATIONS: Final = "notifications"
 
 
@@ -35,7 +36,7 @@ class Layout:
     def remove_logs(self) -> None:
         """Delete the logs, and their directory if nothing else is in it."""
         servers = (ZOOKEEPER, master_name("*"), agent_name("*"), "scheduler", NOTIFICATIONS)
-        for pattern in (f"{server}.log" for server in servers):
+        for pattern in (f"{server}.log" for server in (*servers, REGISTRY)):
             for path in self.logs.glob(pattern):
                 path.unlink()
         _remove_if_empty(self.logs)

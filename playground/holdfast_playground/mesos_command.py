@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from holdfast_playground import access, storage
-from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT
+from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT, REGISTRY_PORT
 from holdfast_playground.certificates import authority, pair
 from holdfast_playground.dcos import flags
 from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION
@@ -125,9 +125,10 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
         "MESOS_WORK_DIR": str(machine),
     }
     if state.launcher == "linux":
+        registry = f"http://{state.block.zookeeper}:{REGISTRY_PORT}"
         settings |= {
             "MESOS_CGROUPS_ROOT": agent_cgroup(number, state),
-            "MESOS_DOCKER_REGISTRY": str(layout.directory / "images"),
+            "MESOS_DOCKER_REGISTRY": registry if spec.registry else str(layout.images),
             "MESOS_DOCKER_STORE_DIR": str(machine / "images"),
             "MESOS_IMAGE_PROVIDERS": "docker",
             "MESOS_IMAGE_PROVISIONER_BACKEND": "copy",

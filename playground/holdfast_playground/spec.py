@@ -34,6 +34,7 @@ class ClusterSpec:
     `tls`: Mesos accepts only TLS, with its own certificates. `credentials`: Mesos requires
     credentials, which `Cluster.variables` contains. `like="dcos"`: Mesos has the flags of DC/OS
     and no zones, and the tasks of each agent have a minimal root of their own (root only).
+    `registry`: the URL for images that have no archive; without one, agents know only archives.
     Raises PlaygroundError.
     """
 
@@ -54,6 +55,7 @@ class ClusterSpec:
     tls: bool = False
     credentials: bool = False
     like: str | None = None
+    registry: str | None = None
 
     def __post_init__(self) -> None:
         _check("agents", self.agents, 1 <= self.agents <= MOST_AGENTS, f"1 to {MOST_AGENTS}")
@@ -71,6 +73,8 @@ class ClusterSpec:
             self.launcher in ("auto", "posix", "linux"),
             "auto, posix or linux",
         )
+        is_url = self.registry is None or self.registry.startswith(("http://", "https://"))
+        _check("registry", self.registry, is_url, "a URL that begins with http:// or https://")
         _check("like", self.like, self.like in (None, "dcos"), "dcos")
         for name in ("allocation_interval_ms", "ping_timeout_seconds", "max_ping_timeouts"):
             _check(name, getattr(self, name), getattr(self, name) >= 1, "at least 1")

@@ -175,7 +175,7 @@ def test_images_from_a_folder_keep_running_under_a_policy(cluster_factory, tmp_p
 
 @pytest.mark.long
 def test_what_mesos_pulls_by_itself(cluster_factory, tmp_path):
-    """Why the pin is not the digest of a list, and why an OCI manifest is refused."""
+    """Why the pin is not the digest of a list, and why an OCI manifest is translated."""
     with Registry(tmp_path / "registry", login=True) as registry:
         site = Site(registry, cluster_factory, tmp_path, agents=1)
         amd64 = {"amd64": registry.push("db", "one", runs=True)}

@@ -16,11 +16,14 @@ MOST_ASKED = 32
 
 @dataclass(frozen=True, slots=True)
 class AgentSource:
-    """`registry` is the URL of the agents' --docker_registry. If it is "", `why_not` says why."""
+    """`registry` is the URL of the agents' --docker_registry; "" if that is a folder, or unknown.
+
+    `why_not` says why it is unknown.
+    """
 
     registry: str = ""
     may_log_in: bool = True
-    why_not: str = "no agent has told its --docker_registry"
+    why_not: str = "no agent that runs images has answered"
 
 
 def ask_agents(detector: LeaderDetector, access: Access, agent_access: Access) -> AgentSource:
@@ -38,7 +41,7 @@ def ask_agents(detector: LeaderDetector, access: Access, agent_access: Access) -
         master = detector.detect(None, SECONDS)
         urls = list(agent_urls(access, master.url if master else None).values())
     except (MasterAddressError, NoAnswer) as error:
-        return AgentSource(why_not=f"the agents' --docker_registry is unknown: {error}")
+        return AgentSource(why_not=str(error))
     with ThreadPoolExecutor(MOST_ASKED) as pool:
         able = [e for e in pool.map(flags_of, urls[:MOST_ASKED]) if e.get("image_providers")]
     match sorted({flags.get("docker_registry", "") for flags in able}):
@@ -48,5 +51,5 @@ def ask_agents(detector: LeaderDetector, access: Access, agent_access: Access) -
             without_path = "/".join(url.split("/")[:3])
             return AgentSource(without_path, any("docker_config" in flags for flags in able))
         case [_]:
-            return AgentSource(why_not="the agents take images from a folder")
-    return AgentSource(why_not="the agents differ in their --docker_registry")
+            return AgentSource(why_not="")
+    return AgentSource(why_not="it differs between agents")

@@ -24,6 +24,7 @@ from holdfast_executor.contract.pull import ENV_LOGIN
 
 REGISTRY_SECONDS = 20.0
 """For all requests about one image."""
+_NO_REGISTRY = "--docker_registry is unknown ({}). Set `images.default-registry` in the policy"
 
 
 def _on_other_hosts(definition: ServiceSpec, policy: SitePolicy) -> dict[str, str]:
@@ -101,7 +102,9 @@ class ImageChecker:
                 if pod.type not in kept:
                     registry = rules.default_registry or agents().registry
                     if not (registry or is_required):
-                        raise Unpinnable(agents().why_not)
+                        if not agents().why_not:
+                            continue  # the agents take every image from a folder
+                        raise Unpinnable(_NO_REGISTRY.format(agents().why_not))
                     name = parse_name(image, registry)
                     pin = self._pin(name, self._login(pod), known.get(image), rules, deadline)
                     pins[pod.type] = known[image] = pin

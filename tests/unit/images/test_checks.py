@@ -160,26 +160,17 @@ def test_a_redirect_to_an_unclear_host_is_not_followed():
     assert (len(server.asked), store.asked) == (1, [])
 
 
-@pytest.mark.parametrize(
-    ("own", "config", "passes"),
-    [
-        ({"mediaType": OCI_MANIFEST}, "oci.image", True),
-        ({}, "oci.image", False),
-        ({"mediaType": OCI_INDEX}, "oci.image", False),
-        ({"mediaType": OCI_MANIFEST}, "cncf.helm", False),
-    ],
-)
-def test_an_oci_image_passes_if_the_policy_says_that_agents_run_it(own, config, passes):
-    content = {**own, "config": {"mediaType": f"application/vnd.{config}.config.v1+json"}}
+@pytest.mark.parametrize(("own", "config"), [(OCI_INDEX, "oci.image"), (OCI_MANIFEST, "cncf.helm")])
+def test_an_oci_manifest_of_something_else_is_refused(own, config):
+    content = {
+        "mediaType": own,
+        "config": {"mediaType": f"application/vnd.{config}.config.v1+json"},
+    }
     with answering() as server:
         server.body, server.headers = json.dumps(content).encode(), {"Content-Type": OCI_MANIFEST}
         spec = with_images(f"{server.url.removeprefix('http://')}/app:1")
-        without, allowed = (
-            ImageChecker().check(spec, (), parse_policy(f"images: {{pin: required{more}}}")[0])
-            for more in ("", ", oci: true")
-        )
-    assert ("`images.oci: true`" in without.refused["p0"]) == passes
-    assert [pin.digest for pin in allowed.pins.values()] == passes * [digest_of(server.body)]
+        found = ImageChecker().check(spec, (), NO_POLICY, pull=True)
+    assert "not that of an image" in found.refused["p0"]
 
 
 def test_the_api_for_referrers_comes_before_the_tag():

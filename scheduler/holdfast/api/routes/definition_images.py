@@ -14,6 +14,7 @@ from holdfast.api.routes.definition_bodies import UNCHANGED, Unusable
 from holdfast.api.server.parameters import Flag
 from holdfast.core.updates.images import earlier_definitions
 from holdfast.images.errors import StillScanning
+from holdfast.inputs.problems import Problem
 from holdfast.service.image_pins import kept_pins, with_pins
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import NO_POLICY
@@ -55,10 +56,13 @@ def image_bodies(spec: ServiceSpec) -> Iterator[ImageBody]:
 
 async def with_checked_images(
     context: Context, spec: ServiceSpec, pull: bool, is_preview: bool = False
-) -> ServiceSpec:
-    """Return the definition with its pins. Raises Unusable, or a 503 while the scanner runs."""
+) -> tuple[ServiceSpec, list[Problem]]:
+    """Return the definition with its pins, and warnings about the images that were not checked.
+
+    Raises Unusable, or a 503 while the scanner runs.
+    """
     if all(pod.image is None for pod in spec.pods):
-        return spec
+        return spec, []
     try:
         return await run_in_threadpool(_pinned, context, spec, pull, is_preview)
     except StillScanning as image:
@@ -66,7 +70,9 @@ async def with_checked_images(
         raise HTTPException(503, text, {"Retry-After": "1", SCANNING: str(image)}) from None
 
 
-def _pinned(context: Context, spec: ServiceSpec, pull: bool, is_preview: bool) -> ServiceSpec:
+def _pinned(
+    context: Context, spec: ServiceSpec, pull: bool, is_preview: bool
+) -> tuple[ServiceSpec, list[Problem]]:
     view = context.source.view
     running = view.services.get(spec.name)
     earlier = () if running is None else earlier_definitions(running)
@@ -76,4 +82,6 @@ def _pinned(context: Context, spec: ServiceSpec, pull: bool, is_preview: bool) -
     )
     if problems := found.problems():
         raise Unusable(f"{'. '.join(map(str, problems))}. {UNCHANGED}", problems)
-    return with_pins(spec, found.pins if pull else {**kept_pins(spec, earlier), **found.pins})
+    pins = found.pins if pull else {**kept_pins(spec, earlier), **found.pins}
+    warnings = [Problem(0, f"pods.{type_}.image", text) for type_, text in found.unchecked.items()]
+    return with_pins(spec, pins), warnings

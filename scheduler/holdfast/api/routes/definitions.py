@@ -63,7 +63,7 @@ class CheckBody(TypedDict):
     id of the configuration to replace, empty for a new service. `at` is the path of the service's
     API, relative to this one. `resets` is there if settings would return to their defaults
     because the update leaves them out, and `images` if any are pinned. `warnings` names the
-    paths at which an image keeps data without a volume.
+    paths at which an image keeps data without a volume, and the images that were not checked.
     """
 
     accepted: Annotated[bool, Example(True)]
@@ -101,7 +101,7 @@ async def check_definition(context: Current, request: Request, pull: Pull = Fals
     """Show what an update to the definition in the body would do. Changes nothing."""
     try:
         _, spec, _, resets = await definition_in(context, request, None)
-        spec = await with_checked_images(context, spec, pull, is_preview=True)
+        spec, unchecked = await with_checked_images(context, spec, pull, is_preview=True)
     except Unusable as error:
         return as_json(_check_body(error.problems))
     view, at, cannot = (
@@ -111,7 +111,7 @@ async def check_definition(context: Current, request: Request, pull: Pull = Fals
     )
     if cannot is not None:
         return as_json(_check_body([cannot]))
-    warnings = [_problem(each) for each in volume_warnings(spec)]
+    warnings = [_problem(each) for each in (*unchecked, *volume_warnings(spec))]
     found = {"images": list(image_bodies(spec)), "warnings": warnings}
     images = {key: value for key, value in found.items() if value}
     if view is None:
@@ -195,7 +195,7 @@ async def update_service(
     """
     name = context.view.service.name
     hosted, spec, settings, _ = await definition_in(context, request, name)
-    spec = await with_checked_images(context, spec, pull)
+    spec, _ = await with_checked_images(context, spec, pull)
     by = caller.get()
     future = context.source.order(
         lambda id_: od.DefineService(id_, hosted, spec, by, former, settings=settings)

@@ -130,7 +130,7 @@ async def host_service(
     the YAML itself.
     """
     hosted, spec, settings, _ = await definition_in(context, request, name)
-    spec = await with_checked_images(context, spec, pull)
+    spec, _ = await with_checked_images(context, spec, pull)
     sources, notes = NO_SOURCES, ""
     if from_backup:
         try:
