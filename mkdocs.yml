@@ -50,6 +50,7 @@ nav:
       - Upgrade notes: install/upgrade-notes.md
       - Downgrading: install/downgrading.md
       - Uninstalling: install/uninstalling.md
+      - From Marathon: install/marathon.md
       - Migrating: install/migrating.md
   - Operate:
       - operate/updates.md

@@ -48,7 +48,6 @@ def _health(task: Task, check: Fields, probe: dict[str, Any]) -> None:
 
 def _by_protocol(task: Task, check: Fields) -> dict[str, Any]:
     protocol = check.choice("protocol", *_PROTOCOLS)
-    check.skip("ipProtocol")  # both are tried
     if protocol == "COMMAND":
         return {"cmd": check.child("command").required("value")}
     port = _port(task, check)
@@ -71,7 +70,8 @@ def _by_key(task: Task, check: Fields) -> dict[str, Any]:
 
 
 def _readiness_request(check: Fields) -> dict[str, Any]:
-    check.skip("name")
+    if check.text("name"):
+        check.note("name", "left out: a check has no name; nothing to do")
     codes = check.items("httpStatusCodesForReady")
     status = [codes.whole(each) for each in codes.values] or [200]
     scheme = check.choice("protocol", "HTTP", "HTTPS")

@@ -44,7 +44,8 @@ def import_marathon(source: Path | str, folder: Path, user: str | None, ca: str 
     except OSError as error:
         raise Failure(f"Cannot write {svc_yml}: {error.strerror}. Choose another folder.") from None
     definition.show_problems(svc_yml, [*_merged(report.warnings), *warnings])
-    start = shlex.join(["holdfast", "run", str(folder)]) + "".join(f" -o {n}=..." for n in required)
+    start = shlex.join(["holdfast", "service", "add", str(svc_yml)])
+    start += "".join(f" -o {name}=..." for name in required)
     click.echo(f"Wrote {svc_yml}. No data was copied. To start the service, type: {start}")
 
 

@@ -30,6 +30,8 @@ def check_data(pod: Pod) -> None:
 def _check_variable(pod: Pod, task: Task, name: str) -> None:
     """Check a variable that names the folder of the data."""
     folder, volumes = normpath(task.env[name]), pod.named("volumes")
+    if found := _SANDBOX.match(folder):
+        folder = folder[found.end() + 1 :]
     top = folder.partition("/")[0]
     if pod.image and top in volumes:  # the image's working directory need not be the sandbox
         mount = volumes[top]["mount"] = volumes[top]["mount"] or f"/{top}"
@@ -37,20 +39,19 @@ def _check_variable(pod: Pod, task: Task, name: str) -> None:
         task.env[name] = mount + folder.removeprefix(top)
         task.source.note(
             "",
-            f"{name} is now {task.env[name]}, which is on the volume. With the relative path, the"
+            f"{name} is now {task.env[name]}, which is on the volume. With the former path, the"
             " old app may have its data only in its container: copy the data BEFORE you stop it",
         )
         return
     others = (*pod.named("host-volumes").values(), *pod.named("external-volumes").values())
     kept = [*volumes, *(each["container-path"] for each in others)]
     kept += [path for path, source in pod.mounted.items() if source.partition("/")[0] in volumes]
-    if found := _SANDBOX.match(folder):
-        folder = folder[found.end() + 1 :]
-    if not any(is_within(folder, path) for path in kept):
+    is_adrift = pod.image and not isabs(task.env[name])
+    if is_adrift or not any(is_within(folder, path) for path in kept):
         task.source.error(
             "",
             f"data would be lost at each restart, because {name} is {task.env[name]!r}, which is on"
-            f" no volume. Set it to a folder in {kept[-1]}",
+            f" no volume. Set it to the absolute path of a folder in {kept[-1]}",
         )
 
 
@@ -61,7 +62,9 @@ def _check_use(pod: Pod, name: str) -> None:
     uses = [text for text in texts if word.search(_SANDBOX.sub(".", text))]
     if any(_SANDBOX.search(text) or not pod.image for text in uses):
         return
-    if (uses and not pod.under_docker) or (pod.fetched and not pod.image):
+    # A `cmd` starts in the sandbox, as it did under Mesos, unless the image has a WORKDIR.
+    has_cmd = all("cmd" in task.keys for task in pod.tasks.values())
+    if (uses and has_cmd and not pod.under_docker) or (pod.files and not pod.image):
         pod.source.note("id", f"check that the server keeps its data in $MESOS_SANDBOX/{name}")
         return
     entry = f'{{"hostPath": "{name}", "containerPath": "/FOLDER/OF/THE/DATA", "mode": "RW"}}'

@@ -4,6 +4,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Any
 
+from holdfast.service.sandbox_files import fetched_name
 from holdfast_cli.marathon.fields import Fields
 
 
@@ -42,7 +43,7 @@ class Task:
 
 @dataclass(slots=True)
 class Pod:
-    """`user` is for `scheduler.user`, `fetched` has the items of `uris` by their addresses,
+    """`user` is for `scheduler.user`. `files` has the name of each fetched file by its old path,
     `mounted` the source in the sandbox for each path, and `host_data` the agent's paths with data.
     """
 
@@ -54,7 +55,7 @@ class Pod:
     user: str = ""
     keys: dict[str, Any] = field(default_factory=dict)
     tasks: dict[str, Task] = field(default_factory=dict)
-    fetched: dict[str, Any] = field(default_factory=dict)
+    files: dict[str, str] = field(default_factory=dict)
     mounted: dict[str, str] = field(default_factory=dict)
     host_data: list[str] = field(default_factory=list)
 
@@ -66,6 +67,11 @@ class Pod:
         """Return a mapping of the pod, such as its `secrets`, to read or to fill."""
         entries: dict[str, Any] = self.keys.setdefault(key, {})
         return entries
+
+    def fetch(self, uri: str, old_path: str = "", cached: bool = False) -> None:
+        self.files[old_path or fetched_name(uri)] = fetched_name(uri)
+        if (item := {"uri": uri} if cached else uri) not in self.keys.setdefault("uris", []):
+            self.keys["uris"].append(item)
 
     def add(self, key: str, wish: str, entry: dict[str, Any]) -> None:
         """Add the entry to a mapping of the pod, unless it is there already."""

@@ -52,9 +52,7 @@ def add_external(
     elif INDEX in name:
         at.error("", f"Holdfast would replace {INDEX} in the name; rename the volume")
     elif writes:
-        at.note(
-            "", "the service mounts this very volume. Stop the app in Marathon before it starts"
-        )
+        at.note("", "is the app's own volume; stop the app before you start the service")
     if {"shared=true", "sharedv4=true"} & set(name.split(",")):  # Portworx' options in a name
         keys["shared"] = True
     keys |= {"exact-name": name, "container-path": path, "volume-mode": None if writes else "RO"}

@@ -1,5 +1,6 @@
 """Lists the keys that were not translated, each with what to do instead."""
 
+from holdfast.inputs.spelling import closest
 from holdfast_cli.marathon.fields import Fields
 
 SERVICE_PORT = "marathon-lb does not see this service; use `holdfast endpoints` for your balancer"
@@ -34,9 +35,11 @@ _ADVICE = {
     "expungeAfterSeconds": "an instance is never forgotten; `holdfast recover` replaces it",
     "ignoreHttp1xx preserveLastResponse": "a check judges the final status, and `holdfast explain`"
     " shows it; nothing to do",
+    "ipProtocol": "a check tries IPv4 and IPv6; nothing to do",
     "storeUrls": "there is no store of artifacts; add the files to `uris`",
 }
 _BY_KEY = {key: advice for keys, advice in _ADVICE.items() for key in keys.split()}
+_FOR_DATA = ("volumes", "volumemounts", "persistent", "external")
 _UNKNOWN = "unknown or without effect here; check its spelling and its place"
 _ASKS_NOTHING: tuple[object, ...] = (0, "", [], {}, ["*"])
 
@@ -44,5 +47,8 @@ _ASKS_NOTHING: tuple[object, ...] = (0, "", [], {}, ["*"])
 def list_unread(top: Fields) -> None:
     """Note each key that nothing has read, unless its value asks for nothing."""
     for owner, key in top.unread():
-        if owner.has(key) and not (key in _BY_KEY and owner.values[key] in _ASKS_NOTHING):
+        if owner.values[key] and closest(key.lower(), _FOR_DATA, 0.8):
+            why = "so data would not be on a volume; check its spelling and its place"
+            owner.error(key, f"has no effect here, {why}")
+        elif owner.has(key) and not (key in _BY_KEY and owner.values[key] in _ASKS_NOTHING):
             owner.note(key, f"left out: {_BY_KEY.get(key, _UNKNOWN)}")

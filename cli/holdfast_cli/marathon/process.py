@@ -39,7 +39,8 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
     elif user:
         task.keys["user"] = user
     elif not (shell or pod.under_docker):
-        task.source.note("", "the image's USER now counts; to run as root, add `user: root`")
+        why = "now runs as the image's USER, and not in the sandbox"
+        task.source.note("", f"{why}; if it needs that, use `user: root` and absolute paths")
 
 
 def read_resources(task: Task, resources: Fields) -> None:
@@ -82,12 +83,12 @@ def read_linux(pod: Pod, owner: Fields) -> None:
 def read_artifacts(pod: Pod, task: Task, key: str) -> None:
     for artifact in task.source.children(key):
         uri = artifact.required("uri")
-        pod.fetched[uri] = {"uri": uri} if artifact.flag("cache") else uri
         name = fetched_name(uri)
-        target = artifact.text("destPath") or name
+        target = posixpath.normpath(artifact.text("destPath") or name)
+        pod.fetch(uri, target, artifact.flag("cache"))
         mode = 755 if artifact.flag("executable") else 644
         step = f"install -D -m {mode} {in_sandbox(name)} {in_sandbox(target)}"
-        if posixpath.normpath(target) == name:
+        if target == name:
             step = f"chmod +x {in_sandbox(name)}" if mode == 755 else ""
         if step and not task.run_first(step):
             artifact.note("", f"is fetched as the plain file {name}; begin a `cmd` with: {step}")

@@ -35,7 +35,7 @@ def read_unreachable(pod: Pod, owner: Fields) -> None:
     key = "unreachableStrategy"
     if isinstance(owner.values.get(key), str):
         owner.choice(key, "disabled")
-    elif not pod.has_data:
+    elif owner.has(key) and not pod.has_data:
         seconds = owner.child(key).whole("inactiveAfterSeconds")
         pod.keys["replacement-failure-policy"] = {"permanent-failure-timeout-secs": max(seconds, 1)}
     elif owner.has(key):
@@ -50,8 +50,8 @@ def pin_to_hosts(pod: Pod, setting: str) -> dict[str, Any]:
     if not pod.host_data:
         return {}
     paths = ", ".join(pod.host_data)
-    why = "must exist on the agent, and is not backed up or moved"
-    pod.source.note("id", f"{paths} {why}. Stop the app in Marathon before the service starts")
+    why = "Holdfast does not create, back up or move the host paths"
+    pod.source.note("id", f"{why} {paths}. Stop the app in Marathon before the service starts")
     rules = pod.keys.setdefault("placement", [])
     if any(map(_names_one_host, rules)):
         return {}

@@ -46,7 +46,7 @@ def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, An
     for pod in _in_order(found, report):
         own = free_name(pod.id.removeprefix(group) or posixpath.basename(group), pods)
         check_data(pod)
-        settings |= pin_to_hosts(pod, f"{env_name(own) if found[1:] else 'NODE'}_HOSTS")
+        settings |= pin_to_hosts(pod, f"NODE_HOSTS_{env_name(own)}" if found[1:] else "NODE_HOSTS")
         for task in pod.tasks.values() if found[1:] else ():
             task.prefix_ports(own)
         pods[own] = _keys_of(pod)
@@ -60,9 +60,17 @@ def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, An
         raise Stopped
     scheduler = None if "root" in users else {"user": users.pop()}
     name = group.strip("/") or name
+    plans = _plans(pods, in_turn=any(needs for _, needs in found))
     return with_usual_settings(
-        {"settings": settings, "name": name, "scheduler": scheduler, "pods": pods}
+        {"settings": settings, "name": name, "scheduler": scheduler, "pods": pods, "plans": plans}
     )
+
+
+def _plans(pods: dict[str, Any], in_turn: bool) -> dict[str, Any]:
+    """Start instances together, as Marathon does: no member of a quorum is ready by itself."""
+    phases = {name: {"pod": name, "strategy": "parallel"} for name in pods}
+    deploy = {"strategy": "serial" if in_turn else "parallel", "phases": phases}
+    return {"deploy": deploy} if sum(pod["count"] for pod in pods.values()) > 1 else {}
 
 
 def _walk(node: Fields, base: str, needs: Needs) -> Iterator[tuple[Pod, Needs]]:
@@ -123,6 +131,5 @@ def _keys_of(pod: Pod) -> dict[str, Any]:
         "image": pod.image or None,
         **({"volume": volumes.popitem()[1]} if len(volumes) == 1 else {"volumes": volumes}),
         **pod.keys,
-        "uris": list(pod.fetched.values()),
         **(tasks[ONLY_TASK] if pod.image and list(tasks) == [ONLY_TASK] else {"tasks": tasks}),
     }

@@ -22,7 +22,8 @@ def read_app(app: Fields, id_: str) -> Pod:
     process.read_grace_period(task, app, "taskKillGracePeriodSeconds")
     process.read_pull_secret(pod, docker)
     process.read_linux(pod, container)
-    pod.fetched = {uri: uri for uri in app.texts("uris")}
+    for uri in app.texts("uris"):
+        pod.fetch(uri)
     process.read_artifacts(pod, task, "fetch")
     variables.read_variables(pod, task, app.child("env"))
     variables.read_labels(task, app)

@@ -3,7 +3,6 @@
 import re
 from posixpath import isabs, normpath
 
-from holdfast.service.sandbox_files import fetched_name
 from holdfast_cli.marathon.draft import Pod, Task
 from holdfast_cli.marathon.external import read_external
 from holdfast_cli.marathon.fields import Fields
@@ -16,7 +15,7 @@ _NO_DATA = re.compile(
 
 
 def read_app_volumes(pod: Pod, task: Task, container: Fields) -> None:
-    for volume in sorted(container.children("volumes"), key=lambda v: not v.has("persistent")):
+    for volume in sorted(container.children("volumes"), key=lambda each: each.has("hostPath")):
         path = normpath(volume.required("containerPath"))
         writes = volume.choice("mode", "RW", "RO") == "RW"
         if volume.has("persistent"):
@@ -82,14 +81,19 @@ def mount_host_path(pod: Pod, task: Task, at: Fields, host: str, path: str, writ
         if writes and not _NO_DATA.match(host):
             pod.host_data.append(host)
         return
+    for external in pod.named("external-volumes").values():
+        if external["container-path"] == host and isabs(path):
+            external["container-path"] = path
+            at.note("", f"the volume is now only at {path}; use that path instead of {host!r}")
+            return
     top = host.partition("/")[0]
-    if writes and top not in pod.named("volumes") and host not in map(fetched_name, pod.fetched):
+    if writes and top not in pod.named("volumes") and host not in pod.files:
         at.error(
             "",
             f"data in {path} would be lost at each restart, because {host!r} is a folder of the"
             f" sandbox. Add a persistent volume {top!r}; or, if it has no data, make it read-only",
         )
-    _mount_from_sandbox(pod, task, at, host, path, writes)
+    _mount_from_sandbox(pod, task, at, pod.files.get(host, host), path, writes)
 
 
 def _mount_from_sandbox(

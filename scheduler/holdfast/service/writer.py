@@ -29,7 +29,10 @@ class When:
 def svc_yml_text(service: Mapping[Any, Any], comment: str = "") -> str:
     """Return the file, which begins with the comment. Keys with None, {} or [] are left out."""
     comments = [f"# {_without_tags(_visible(line))}".rstrip() for line in comment.splitlines()]
-    return "".join(f"{line}\n" for line in (*comments, *_block(_pruned(service), "")))
+    lines = list(_block(_pruned(service), ""))
+    if any(r"{\x7B" in line for line in lines):
+        comments.append(r"# {\x7B stands for two braces that are text, and begin no variable.")
+    return "".join(f"{line}\n" for line in (*comments, *lines))
 
 
 def _pruned(value: Any) -> Any:

@@ -1,0 +1,223 @@
+"""What apps, groups and pods of Marathon become, as the scheduler reads the result."""
+
+import subprocess
+
+import pytest
+
+from holdfast.service.external_volumes import external_volume_name
+from holdfast.service.problems import ServiceError
+
+DISK = {"containerPath": "data", "mode": "RW", "persistent": {"size": 600}}
+MAPPED = {"containerPath": "/var/lib/db", "hostPath": "data", "mode": "RW"}
+ON_HOST = {**MAPPED, "hostPath": "/srv/db"}
+REXRAY = {"name": "db_vol", "provider": "dvdi", "options": {"dvdi/driver": "rexray"}}
+EXTERNAL = {"containerPath": "/var/lib/db", "external": REXRAY}
+
+
+def app(*volumes, options=None, engine="DOCKER", docker=None, **keys):
+    parameters = [{"key": key, "value": value} for key, value in (options or {}).items()]
+    docker = {"image": "db:1", "parameters": parameters, **(docker or {})}
+    return {
+        "id": "/prod/db",
+        "container": {"type": engine, "docker": docker, "volumes": volumes},
+        **keys,
+    }
+
+
+def test_a_volume_keeps_its_name_and_settings_change_it(importer):
+    pod = importer.pod({"app": app(MAPPED, DISK)})
+    assert (pod.type, pod.image, pod.data_mounts) == ("db", "db:1", {"/var/lib/db": "data"})
+    assert (pod.count, pod.tasks[0].cpus, pod.tasks[0].memory_mb) == (1, 1, 128)
+    service = importer.load(
+        NODE_DISK="1GB", NODE_IMAGE="db:2", ENCRYPTION="true", BACKUP_REPOSITORY="a"
+    )
+    (pod,) = service.pods
+    assert (service.name, pod.image, pod.volumes[0].size_mb) == ("prod/db", "db:2", 1024)
+    assert pod.volumes[0].encryption
+    assert any(task.backup for task in pod.tasks)
+    assert importer.load(STORAGE="fast").pods[0].replicated_volumes[0].path == "data"
+
+
+@pytest.mark.parametrize(
+    ("document", "why"),
+    [
+        (app(MAPPED), "'data' is a folder of the sandbox"),
+        (app(MAPPED, options={"volume-driver": "pxd"}), "'data' is a folder of the sandbox"),
+        (app(DISK), "nothing uses the persistent volume 'data'"),
+        (app(DISK, cmd="db --dir data"), "nothing uses"),
+        (app(DISK, args=["--dir=data"], engine="MESOS"), "nothing uses"),
+        (app(DISK, cmd="$MESOS_SANDBOX/db --dir /var/data"), "nothing uses"),
+        ({"id": "a", "cmd": "db /data", "container": {"volumes": [DISK]}}, "nothing uses"),
+        (app(DISK, MAPPED, env={"PGDATA": "/var/lib/db2"}), "which is on no volume"),
+        (app(DISK, MAPPED, env={"PGDATA": "pgdata"}), "which is on no volume"),
+        (app(options={"volume": "named:/data"}), "only Docker can mount"),
+        (app(options={"volume": "/data", "volume-driver": "pxd"}), "only Docker can mount"),
+        (app(options={"volumes-from": "other"}), "would not be on a volume"),
+        (app(docker={"volumes": [ON_HOST]}), "docker.volumes: has no effect here"),
+        (app(env={"DVDI_VOLUME_NAME": "a"}), "would not be mounted"),
+        (app(EXTERNAL, instances=2), "would both write"),
+    ],
+)
+def test_data_at_risk_fails_the_import(importer, document, why):
+    assert why in importer.refusal(document)
+
+
+@pytest.mark.parametrize("folder", ["data/pg", "/mnt/mesos/sandbox/data/pg"])
+def test_a_data_folder_in_the_sandbox_gets_a_mount(importer, folder):
+    pod = importer.pod(app(DISK, env={"PGDATA": folder}))
+    assert (pod.data_mounts, pod.tasks[0].env["PGDATA"]) == ({"/data": "data"}, "/data/pg")
+
+
+@pytest.mark.parametrize(
+    ("document", "name"),
+    [
+        (app({**EXTERNAL, "containerPath": "data"}, MAPPED), "db_vol"),
+        (
+            app(options={"volume": "repl=3,name=a:/var/lib/db:rw", "volume-driver": "pxd"}),
+            "repl=3,name=a",
+        ),
+    ],
+)
+def test_an_external_volume_keeps_its_exact_name(importer, document, name):
+    (volume,) = importer.pod(document).external_volumes
+    assert external_volume_name("prod/db", "db", 0, volume) == name
+    assert (volume.container_path, volume.fenced) == ("/var/lib/db", False)
+
+
+def test_data_in_a_host_path_stays_on_the_agents_of_the_tasks(importer):
+    pod = importer.pod(app(ON_HOST, tasks=[{"host": "b.x"}, {"host": "a"}]))
+    assert [(c.operator, c.parameter) for c in pod.placement] == [
+        ("UNIQUE", ""),
+        ("LIKE", r"a|b\.x"),
+    ]
+
+
+def test_a_host_path_on_unknown_agents_does_not_start(importer):
+    assert importer.run(app(ON_HOST, constraints=[["hostname", "LIKE", "db.*"]])) == 0
+    assert "-o NODE_HOSTS=" in importer.output
+    with pytest.raises(ServiceError, match="NODE_HOSTS"):
+        importer.load()
+
+
+@pytest.mark.parametrize("volumes", [(), (DISK, MAPPED), (ON_HOST,), (EXTERNAL,)])
+def test_only_an_app_without_data_is_replaced(importer, volumes):
+    pod = importer.pod(
+        app(*volumes, unreachableStrategy={"inactiveAfterSeconds": 60}), NODE_HOSTS="a"
+    )
+    assert (pod.replacement is None) == bool(volumes)
+
+
+def test_an_upgrade_stops_only_a_minority_of_instances_with_data(importer):
+    document = app(DISK, MAPPED, instances=5, upgradeStrategy={"minimumHealthCapacity": 0})
+    assert importer.pod(document).max_unavailable == 2
+
+
+@pytest.mark.parametrize(
+    ("document", "expected"),
+    [
+        (app(cmd="a b", user="x"), ("", ("/bin/sh", "-c"), ("a b",), "")),
+        (app(cmd="a b", user="x", engine="MESOS"), ("a b", None, None, "x")),
+        (app(args=["a b", ""], options={"user": "x"}), ("", None, ("a b", ""), "x")),
+        ({"id": "a", "args": ["a", "$b c"]}, ("exec a '$b c'", None, None, "")),
+    ],
+)
+def test_the_command_runs_as_under_its_containerizer(importer, document, expected):
+    (task,) = importer.pod(document).tasks
+    assert (task.cmd, task.entrypoint, task.args, task.user) == expected
+
+
+def test_text_stays_text(importer):
+    text = "{{x}} {{NODE_IMAGE}} {{#A}} $HOST 'a': \"b\"\n# é"
+    (task,) = importer.pod(app(args=[text], env={"A": text}, labels={"a": text})).tasks
+    assert (*task.args, task.env["A"], task.labels["a"]) == (text,) * 3
+
+
+def test_ports_have_marathons_variables_unless_the_app_sets_them(importer):
+    mappings = [{"containerPort": 80, "name": "web"}, {"containerPort": 53, "hostPort": 54}]
+    docker = {"network": "BRIDGE", "portMappings": mappings}
+    (task,) = importer.pod(app(docker=docker, env={"PORT": "80"})).tasks
+    assert [(p.env_key, p.port, p.container_port) for p in task.ports] == [
+        ("PORT0", 0, 80),
+        ("PORT1", 54, 53),
+    ]
+    assert task.derived_env == {
+        "HOST": "$POD_HOSTNAME",
+        "PORTS": "$PORT0,$PORT1",
+        "PORT_80": "$PORT0",
+        "PORT_WEB": "$PORT0",
+        "PORT_53": "$PORT1",
+    }
+    assert (task.env["PORT"], task.env["MARATHON_APP_RESOURCE_MEM"]) == ("80", "128.0")
+
+
+@pytest.mark.parametrize(
+    ("keys", "numbers"),
+    [
+        ({}, [0]),
+        ({"portDefinitions": []}, []),
+        ({"ports": [80]}, [0]),
+        ({"ports": [80], "requirePorts": True}, [80]),
+    ],
+)
+def test_only_required_ports_are_fixed(importer, keys, numbers):
+    assert [each.port for each in importer.pod(app(**keys)).tasks[0].ports] == numbers
+
+
+def test_a_check_that_never_kills_becomes_a_readiness_check(importer):
+    (task,) = importer.pod(app(healthChecks=[{"maxConsecutiveFailures": 0}])).tasks
+    assert (task.health_check, task.readiness_check.interval) == (None, 60)
+
+
+def test_a_group_starts_in_the_order_of_its_dependencies(importer):
+    inner = {"id": "front", "dependencies": ["../db"], "apps": [app(id="web")]}
+    apps = [app(id="lb", dependencies=["front"]), app(id="db", instances=3)]
+    service = importer.service({"id": "shop", "apps": apps, "groups": [inner]})
+    assert (service.name, [pod.type for pod in service.pods]) == ("shop", ["db", "front-web", "lb"])
+    deploy = service.deploy
+    assert (deploy.strategy, deploy.phases[0].strategy) == ("serial", "parallel")
+
+
+def test_a_container_finds_its_volume_and_its_fetched_program(importer, tmp_path):
+    container = {
+        "name": "a",
+        "exec": {"command": {"shell": "bin/db > other/file"}},
+        "volumeMounts": [{"name": "data", "mountPath": "other"}],
+        "artifacts": [
+            {"uri": "http://files.example/db-1", "destPath": "bin/db", "executable": True}
+        ],
+    }
+    volumes = [{"name": "data", "persistent": {"size": 10}}]
+    (task,) = importer.pod({"id": "a", "containers": [container], "volumes": volumes}).tasks
+    (tmp_path / "data").mkdir()
+    (tmp_path / "db-1").write_text("echo row")
+    subprocess.run(["sh", "-c", f"MESOS_SANDBOX=$PWD\n{task.cmd}"], cwd=tmp_path, check=True)
+    assert (tmp_path / "data/file").read_text() == "row\n"
+
+
+def test_unknown_keys_are_listed_and_nothing_is_overwritten(importer):
+    assert importer.run({"memory": 0, **app()}) == 0
+    assert "app.json:2: warning: memory: left out: unknown" in importer.output
+    assert (importer.made / "svc.yml").stat().st_mode & 0o777 == 0o600
+    assert importer.run(app(id="other")) == 5
+    assert importer.load().name == "prod/db"
+
+
+@pytest.mark.parametrize(
+    ("document", "why"),
+    [
+        (7, "it has no `id`"),
+        ({"apps": []}, "expected 1 to 100 apps"),
+        ({"mem": "1G", **app()}, "app.json:2: error: mem: expected a number"),
+        ([app(), app()], "the same id"),
+        ([app(id="a", dependencies=["b"]), app(id="b", dependencies=["a"])], "wait for each other"),
+        (app(constraints=[["a", "NEAR"]]), "placement of the result: unknown operator"),
+    ],
+)
+def test_bad_input_is_refused(importer, document, why):
+    assert why in importer.refusal(document)
+
+
+def test_validate_names_the_import(importer):
+    importer.file.write_text('[{"id": "a", "cmd": "echo {{#x}}"}]')
+    assert importer.type("validate", importer.file) == 9
+    assert f"holdfast import {importer.file} FOLDER" in importer.output
