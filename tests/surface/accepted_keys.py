@@ -78,7 +78,7 @@ pods:
     volume: {path: data, type: REPLICATED, size: 512, storage: fast,
       snapshots: {schedule: 0 * * * *, keep: 1}, clone: {service: other}}
     external-volumes: {shared: {type: CSI, plugin: p, volume-id: v, container-path: shared}}
-    tasks: {server: {goal: RUNNING, cmd: run, cpus: 1}}
+    tasks: {server: {goal: RUNNING, cmd: run, cpus: 1, health-check: {http: {port: 80} } } }
 plans:
   deploy: {phases: {nodes: {pod: node, steps: [default: [[server]]]}, copies: {pod: copied}}}
   chores: {schedule: 0 3 * * *, phases: {all: {pod: node, steps: [default: [[chore]]]}}}
@@ -128,6 +128,14 @@ PLACES: Mapping[str, Steps] = {
     "configs.*": (*TASK, "configs", "app"),
     "health-check": (*TASK, "health-check"),
     "readiness-check": (*TASK, "readiness-check"),
+    "health-check.http, readiness-check.http": (
+        "pods",
+        "copied",
+        "tasks",
+        "server",
+        "health-check",
+        "http",
+    ),
     "discovery": (*TASK, "discovery"),
     "transport-encryption[]": (*TASK, "transport-encryption", 0),
     "plans.*": ("plans", "deploy"),
