@@ -399,14 +399,12 @@ class Core:
         soon = parts.countdown.look(parts.offers.values(), now)
         if parts.countdown.keeps_offers:
             parts.news.is_confirmed(now)  # asks now for the echo that the failover will need
-        unrecorded = self.ledger.observed.unrecorded
-        # A task that joins an executor waits until Mesos has told of all tasks, but not for offers.
-        waits = parts.coordinator.wanted if unrecorded.asks else parts.coordinator.starts_instances
-        may_start = unrecorded.settled(now) or not waits
+        wanted = parts.coordinator.wanted.values()
+        may_start = self.ledger.observed.unrecorded.may_start((each.join for each in wanted), now)
         if may_start and not (parts.countdown.keeps_offers or parts.relabelling.holds_offers(now)):
             # Those of moves are read after the offers were used: a target may be new by then.
             closing = chain(parts.restores.agents(), parts.move_offers.agents(), soon)
-            self._match(parts.coordinator.wanted.values(), closing, now)
+            self._match(wanted, closing, now)
         self._follow_up(parts.countdown.needs, now)
 
     def _take_down(self, now: float) -> None:

@@ -349,11 +349,6 @@ class PlanCoordinator:
             self.wanted.pop(rank, None)
 
     @property
-    def starts_instances(self) -> bool:
-        """Whether an offer is wanted for more than tasks that join a running executor."""
-        return any(not wanted.join for wanted in self.wanted.values())
-
-    @property
     def waits_for_writers(self) -> bool:
         """Whether an instance waits until another task has left its external volumes."""
         return bool(self._waiters.for_writers)

@@ -164,14 +164,14 @@ class Ledger:
 
         # Not stored: a takeover loses these.
         self.observed = Observed(has_subscribed=framework.current is not None)
+        self.announced: Mapping[str, Mapping[str, str]] = {}
+        """What is under way without a record: see `instances/activity.py`."""
 
         # Not stored: each core decides these again, also after an update.
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan."""
         self.holds: dict[str, str] = {}
         """What the runs that nobody ordered wait for."""
-        self.announced: Mapping[str, Mapping[str, str]] = {}
-        """What is under way without a record: see `instances/activity.py`."""
 
     def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
         """Take in records that are stored already."""

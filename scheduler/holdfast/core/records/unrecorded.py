@@ -124,6 +124,11 @@ class Unrecorded:
         has_waited = now >= self._offered_at and not self._awaits_offers
         return self._told and (has_waited or (self._is_proven and not self._has_found))
 
+    def may_start(self, joins: Iterable[bool], now: float) -> bool:
+        """Return whether all of these launches may begin. A launch that `joins` a running executor
+        waits until Mesos has told of all tasks, but not for offers."""
+        return self.settled(now) or all(each and not self.asks for each in joins)
+
     @property
     def wakes_at(self) -> float:
         """When the wait for offers ends, of which no event tells; `inf` if nothing waits."""
