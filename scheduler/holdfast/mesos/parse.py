@@ -6,9 +6,12 @@ ParseError if the message lacks a field that the API guarantees.
 
 import re
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from sys import intern
 from types import MappingProxyType
 from typing import Any
+
+import orjson
 
 from holdfast.mesos.messages import (
     NEW_KEY,
@@ -190,7 +193,7 @@ def _offer(message: Json) -> Offer:
         region=region,
         zone=zone,
         attributes=parse_attributes(message.get("attributes", ())),
-        resources=tuple([_resource(r) for r in message.get("resources", ())]),
+        resources=tuple([_offered(orjson.dumps(r)) for r in message.get("resources", ())]),
         agent_url=_agent_url(url) if url else "",
         unavailability=_unavailability(message.get("unavailability")),
     )
@@ -217,6 +220,12 @@ def _agent_url(url: Json) -> str:
     address = url["address"]
     host = address.get("ip") or address["hostname"]
     return f"{url['scheme']}://{netloc(host, address['port'])}{url.get('path', '')}"
+
+
+@lru_cache(maxsize=1024)
+def _offered(text: bytes) -> Resource:
+    """Parse equal resources once. After each REVIVE all agents make offers, and many are alike."""
+    return _resource(orjson.loads(text))
 
 
 def _resource(message: Json) -> Resource:
