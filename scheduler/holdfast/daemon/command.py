@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import click
 import structlog
 
-from holdfast import __version__, collector, local_clusters
+from holdfast import __version__, local_clusters
 from holdfast.api.auth.credentials_file import BadCredentials
 from holdfast.api.auth.settings import ApiSettings
 from holdfast.api.server.server import ApiServer
@@ -377,7 +377,6 @@ def _run(options: Options) -> None:
     check_images = partial(for_update, peek=store.peek, checker=prepared.images, policy=policy)
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
     monitor.server, monitor.announcer = server, prepared.announcer
-    collector.settle()
     try:
         if options.roll_back:
             store.start(ending.stop, _tell)

@@ -10,6 +10,8 @@ os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
 with collector.paused():  # imports leave no garbage
     from holdfast.daemon.command import main
 
+    collector.settle()
+
 __all__ = ["main"]
 
 if __name__ == "__main__":

@@ -5,11 +5,11 @@ import base64
 import re
 import time
 from collections.abc import Collection
+from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Protocol
 
-import jwt
 import structlog
 from starlette.types import ASGIApp, Receive, Scope, Send
 
@@ -231,12 +231,7 @@ def identify_token(token: str, known: Credentials, now: float) -> Caller:
         return Caller(ours.name, ours.role)
     if known.accounts is None or token.count(".") != 2:
         raise Denied(401, "The token is unknown.")
-    try:
-        uid = _signed_uid(token, known.accounts)
-    except jwt.ExpiredSignatureError:
-        raise Denied(401, "The DC/OS token has expired: run `dcos auth login`.") from None
-    except jwt.PyJWTError:
-        raise Denied(401, "The token is neither known here nor a valid DC/OS token.") from None
+    uid = _signed_uid(token, known.accounts)
     role = known.accounts.roles.get(uid) or known.accounts.roles.get(ANY_ACCOUNT)
     if role is None:
         raise Denied(403, f"The DC/OS account {uid[:SHOWN]!r} has no role here.", uid[:SHOWN])
@@ -244,21 +239,23 @@ def identify_token(token: str, known: Credentials, now: float) -> Caller:
 
 
 def _signed_uid(token: str, accounts: Accounts) -> str:
-    """Return the account of a token that one of the keys has signed. Raises Denied or PyJWTError.
+    """Return the account of a token that one of the keys has signed. Raises Denied.
 
     DC/OS names the key in its JWKS, but not in its tokens (bouncer/app/crypt.py).
     """
-    named = jwt.get_unverified_header(token).get("kid")
-    for key_id, key in accounts.keys.items():
-        if named is None or key_id in (named, None):
-            try:
-                claims = jwt.decode(
-                    token,
-                    key,
-                    algorithms=["RS256"],
-                    options={"require": ["exp", "uid"], "verify_aud": False},
-                )
-            except jwt.InvalidSignatureError:
-                continue
-            return str(claims["uid"])
+    import jwt  # it slows each start, and only DC/OS needs it
+
+    try:
+        named = jwt.get_unverified_header(token).get("kid")
+        for key_id, key in accounts.keys.items():
+            if named is None or key_id in (named, None):
+                with suppress(jwt.InvalidSignatureError):  # another key may have signed it
+                    claims = jwt.decode(
+                        token, key, ["RS256"], {"require": ["exp", "uid"], "verify_aud": False}
+                    )
+                    return str(claims["uid"])
+    except jwt.ExpiredSignatureError:
+        raise Denied(401, "The DC/OS token has expired: run `dcos auth login`.") from None
+    except jwt.PyJWTError:
+        raise Denied(401, "The token is neither known here nor a valid DC/OS token.") from None
     raise Denied(401, "The token is signed with an unknown key.")
