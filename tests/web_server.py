@@ -31,7 +31,7 @@ class WebServer:
 
 
 @contextmanager
-def answering(tls: ssl.SSLContext | None = None) -> Iterator[WebServer]:
+def answering(tls: ssl.SSLContext | None = None, address: str = "127.0.0.1") -> Iterator[WebServer]:
     """One that listens on a free port of this machine."""
     told = WebServer()
 
@@ -54,10 +54,10 @@ def answering(tls: ssl.SSLContext | None = None) -> Iterator[WebServer]:
         def log_message(self, format: str, *args: object) -> None:
             """Not on the terminal of the tests."""
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+    with ThreadingHTTPServer((address, 0), Handler) as server:
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
-        told.url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}"
+        told.url = f"{'https' if tls else 'http'}://{address}:{server.server_port}"
         thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
         thread.start()
         try:

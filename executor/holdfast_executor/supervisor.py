@@ -120,7 +120,7 @@ class Supervisor:
         self._snapshots: SnapshotKeys | None = None
         encryption = Encryption(self._keyring, self._offer_key, self._on_encrypted)
         self._api = OperatorApi(reactor, settings, tls)
-        pull = ImagePull(reactor, self._api, lambda: self._container_id, self._groups)
+        pull = ImagePull(reactor, self._api, lambda: self._container_id, self._groups, log)
         self._steps = preparation_steps(
             reactor,
             own_environment,
@@ -371,6 +371,9 @@ class Supervisor:
         persistent = {**self._persistent, **{volume.path: volume for volume in launch.volumes}}
         mark = os.urandom(8).hex()
         image_login = variables.pop(ENV_LOGIN, inherited.pop(ENV_LOGIN, ""))
+        if image_login:
+            others = set(variables.get(ENV_SECRET_VARIABLES, "").split(",")) - {ENV_LOGIN}
+            variables[ENV_SECRET_VARIABLES] = ",".join(sorted(others))
         return TaskPlan(
             task_id=task_id,
             mark=mark,

@@ -43,8 +43,8 @@ DRILLS = "drills"
 PORT_CHECKS = "port-checks"
 """It makes TCP and HTTP checks itself."""
 
-TRANSLATION = "translation"
-"""It serves the agent a manifest for an image that Mesos cannot pull by itself."""
+PULL = "pull"
+"""It makes the agent pull an image before the task starts, also one in the OCI format."""
 
 MOUNTS = "mounts"
 """It mounts volumes and files at absolute paths of an image."""
@@ -58,7 +58,7 @@ VOLUME_SETTING = "volume."
 
 FEATURES = (
     OF_0_2_0
-    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, MOUNTS, PORT_CHECKS, TRANSLATION}
+    | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, MOUNTS, PORT_CHECKS, PULL}
     | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 )
 """What this executor has. Add new features here."""

@@ -19,7 +19,7 @@ from holdfast_executor.contract.encryption import VolumeKey
 from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.mounts import Mount, why_no_target
 from holdfast_executor.contract.port_check import PortCheck
-from holdfast_executor.contract.pull import Translation
+from holdfast_executor.contract.pull import Pull
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1
@@ -113,7 +113,7 @@ class TaskLaunch(NamedTuple):
     for_0_2_0: bool = False
     volumes: tuple[Volume, ...] = ()
     transfer: Transfer | None = None
-    translation: Translation | None = None
+    pull: Pull | None = None
     encryption: tuple[VolumeKey, ...] = ()
     port_checks: tuple[PortCheck, ...] = ()
     mounts: tuple[Mount, ...] | None = None
@@ -129,7 +129,7 @@ class TaskLaunch(NamedTuple):
             features.MOUNTS: self.mounts is not None,
             features.BESIDE: self.beside,
             features.ENTRY: self.entry is not None,
-            features.TRANSLATION: self.translation is not None,
+            features.PULL: self.pull is not None,
             features.TRANSFER: self.transfer is not None,
             features.ENCRYPTION: bool(self.encryption),
         }
@@ -167,7 +167,7 @@ class TaskLaunch(NamedTuple):
             "beside": self.beside,
             "entry": self.entry and self.entry._asdict(),
             "volumes": [volume._asdict() for volume in self.volumes if volume.settings],
-            "translation": self.translation and self.translation._asdict(),
+            "pull": self.pull and self.pull._asdict(),
             "transfer": self.transfer and self.transfer._asdict(),
             "encryption": [key.to_json() for key in self.encryption],
         }
@@ -194,7 +194,7 @@ _PARTS: Mapping[str, tuple[str, ...]] = {
     "port_checks": PortCheck._fields,
     "rlimits": RLimit._fields,
     "volumes": Volume._fields,
-    "translation": Translation._fields,
+    "pull": Pull._fields,
     "transfer": Transfer._fields,
     "encryption": VolumeKey._fields,
     "secrets": confidential.Secret._fields,
@@ -275,7 +275,7 @@ def _decode(data: str) -> TaskLaunch:
         entry=Entry(**_object(document["entry"], "entry")) if "entry" in document else None,
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
         volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
-        translation=_translation(document["translation"]) if "translation" in document else None,
+        pull=_pull(document["pull"]) if "pull" in document else None,
         mounts=tuple(_mounts(document)) if contained and "mounts" in document else None,
         transfer=_transfer(document["transfer"]) if "transfer" in document else None,
         encryption=tuple(_key(item, where) for where, item in _objects(document, "encryption")),
@@ -324,12 +324,13 @@ def _transfer(value: object) -> Transfer:
     )
 
 
-def _translation(value: object) -> Translation:
-    item = _object(value, "translation")
-    blobs, source = item.get("blobs"), _text(item, "source", "translation")
-    if not isinstance(blobs, list) or not blobs:
-        raise ContractError(f"translation.blobs: expected digests, found {_kind(blobs)}")
-    return Translation(source, tuple(map(str, blobs)), item.get("own_network") is True)
+def _pull(value: object) -> Pull:
+    item = _object(value, "pull")
+    blobs, source = item.get("blobs"), _text(item, "source", "pull")
+    if not isinstance(blobs, list) or (source and not blobs):
+        raise ContractError(f"pull.blobs: expected digests, found {_kind(blobs)}")
+    own_network = item.get("own_network") is True
+    return Pull(_text(item, "store", "pull"), source, tuple(map(str, blobs)), own_network)
 
 
 def _signal_name(value: object) -> str:

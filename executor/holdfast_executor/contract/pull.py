@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 ENV_LOGIN = "HOLDFAST_IMAGE_LOGIN"
@@ -9,18 +10,36 @@ ENV_LOGIN = "HOLDFAST_IMAGE_LOGIN"
 
 DOCKER_HUB = "registry-1.docker.io"
 DOCKER_MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
+RELAYED = "holdfast"
+"""The repository under which the executor serves an image to its agent."""
 
 
-class Translation(NamedTuple):
-    """An image whose manifest the executor serves.
+class Pull(NamedTuple):
+    """How an image gets into `store`, the agent's --docker_store_dir, before its task starts.
 
-    `source` is the URL of its repository, and `blobs` has the digests of its config and its layers.
-    With `own_network` the pod does not share the agent's loopback.
+    With a `source`, the URL of its repository, the executor serves a translated manifest. Then
+    `blobs` has the digests of the config and the layers. With `own_network` the pod does not share
+    the agent's loopback.
     """
 
-    source: str
-    blobs: tuple[str, ...]
-    own_network: bool
+    store: str
+    source: str = ""
+    blobs: tuple[str, ...] = ()
+    own_network: bool = False
+
+
+def token_url(challenge: str, repository: str) -> str:
+    """Return where to get the token that a header WWW-Authenticate asks for, or ""."""
+    from urllib.parse import urlencode  # it would slow the start of every executor
+
+    scheme, _, rest = challenge.partition(" ")
+    asked = {key.lower(): value for key, value in re.findall(r'(\w+)="([^"]*)"', rest)}
+    if scheme.lower() != "bearer" or "realm" not in asked:
+        return ""
+    query = {"scope": f"repository:{repository}:pull"}
+    if "service" in asked:
+        query["service"] = asked["service"]
+    return f"{asked['realm']}{'&' if '?' in asked['realm'] else '?'}{urlencode(query)}"
 
 
 def registry_host(name: str) -> str:

@@ -71,7 +71,7 @@ class Answer:
         try:
             return self._response.read1(MB)
         except _ERRORS as error:
-            raise Unusable(_in_words(error)) from None
+            raise Unusable(in_words(error)) from None
 
 
 def host_of(uri: str) -> str:
@@ -93,7 +93,7 @@ def ask(uri: str, validators: Mapping[str, str], seconds: float, *, proven: bool
         except Unusable as error:
             results.put(error)
         except _ERRORS as error:
-            results.put(Unusable(_in_words(error)))
+            results.put(Unusable(in_words(error)))
 
     threading.Thread(target=work, daemon=True).start()
     try:
@@ -155,7 +155,8 @@ def _get(
     return response
 
 
-def _in_words(error: BaseException) -> str:
+def in_words(error: BaseException) -> str:
+    """Return why a request has failed, without its address."""
     cause = error.reason if isinstance(error, URLError) else error
     if isinstance(cause, ssl.SSLCertVerificationError):
         return f"its certificate is not trusted ({cause.verify_message})"

@@ -1,1 +1,1 @@
-"""Makes the agent pull an image that needs a login, or whose manifest Mesos cannot read."""
+"""Gets a task's image onto the agent's disk, also if it needs a login or has an OCI manifest."""

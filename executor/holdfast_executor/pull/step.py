@@ -21,15 +21,16 @@ class ImagePull(Step):
         api: OperatorApi,
         executor: Callable[[], Message | None],
         groups: dict[int, str],
+        log: Callable[[str], None],
     ) -> None:
         super().__init__()
         self._reactor, self._api, self._executor, self._groups = reactor, api, executor, groups
+        self._log = log
         self._used: dict[StartingTask, tuple[str, str]] = {}
         self._is_pulling = False
 
     def prepare(self, task: StartingTask) -> None:
-        launch = task.plan.launch
-        if not (launch.container and (launch.translation or task.plan.image_login)):
+        if not (task.plan.launch.container and task.plan.launch.pull):
             task.proceed()
         elif stored := dict(self._used.values()).get(_image(task)["name"]):
             self._proceed(task, stored)
@@ -43,7 +44,10 @@ class ImagePull(Step):
         self._used.pop(task, None)
 
     def _pull(self, first: StartingTask) -> None:
-        from holdfast_executor.pull.attempt import Attempt  # it would slow every start
+        from holdfast_executor.pull.attempt import (  # it would slow every start
+            Attempt,
+            Surroundings,
+        )
 
         def ended(problem: str) -> None:
             self._is_pulling = False
@@ -56,9 +60,12 @@ class ImagePull(Step):
                     self._proceed(task, attempt.name)
 
         name, self._is_pulling = _image(first)["name"], True
+        image = first.plan.launch.pull
+        assert image is not None
         first.report(f"pulling the image {name}")
-        attempt = Attempt(self._reactor, name, ended)
-        attempt.start(first.plan, self._api, self._executor(), self._groups)
+        executor = Surroundings(self._reactor, self._api, self._executor(), self._groups, self._log)
+        attempt = Attempt(executor, image, name, ended)
+        attempt.start(first.plan.image_login, first.plan.address)
 
     def _proceed(self, task: StartingTask, stored: str) -> None:
         self._used[task] = _image(task)["name"], stored

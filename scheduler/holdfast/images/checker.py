@@ -23,7 +23,7 @@ from holdfast.service.policy.model import SitePolicy
 from holdfast_executor.contract.pull import ENV_LOGIN
 
 REGISTRY_SECONDS = 20.0
-"""For all requests about one image."""
+"""For all requests about one image. Checks that may be left out share this time."""
 _NO_REGISTRY = "--docker_registry is unknown ({}). Set `images.default-registry` in the policy"
 
 
@@ -32,11 +32,23 @@ def _on_other_hosts(definition: ServiceSpec, policy: SitePolicy) -> dict[str, st
     return {each.pod: str(each) for each in found if each.rule is Rule.IMAGE_HOSTS}
 
 
-def _was_pinned(image: str, earlier: Sequence[ServiceSpec]) -> bool:
-    """Return whether the scheduler has read this repository before, so that it should now."""
-    pinned = (pod.image or "" for spec in earlier for pod in spec.pods if pod.pin)
-    own, *others = (n and (n.host, n.repository) for n in map(parse_image, (image, *pinned)))
-    return own in others
+def _replaces_checked(pod: PodSpec, earlier: Sequence[ServiceSpec]) -> bool:
+    """Return whether the pod's image was checked before. No unchecked image may stop such a pod.
+
+    Pins of releases before 0.17.0 have no config. Those releases accepted any next image.
+    """
+    formers = (each for spec in earlier for each in spec.pods if each.type == pod.type)
+    return any(each.pin and (each.pin.config or each.pin.source) for each in formers)
+
+
+def _as_agents_read(image: str, agents: AgentSource) -> ImageName | None:
+    """Return None if the agents take every image from a folder. Raises ImageRefused."""
+    found = parse_image(image)
+    if agents.registry or (agents.no_folders and found and found.host):
+        return parse_name(image, agents.registry)
+    if agents.why_not:
+        raise Unpinnable(_NO_REGISTRY.format(agents.why_not))
+    return None
 
 
 def _agents_may_pull(error: ImageRefused, agents: AgentSource) -> bool:
@@ -90,24 +102,36 @@ class ImageChecker:
         refused: dict[str, str] = {}
         unchecked: dict[str, str] = {}
         forbidden = cache(partial(_on_other_hosts, definition, policy))
+        resolved: dict[tuple[str, str | None], ImagePin] = {}
+        began = time.monotonic()
+
+        def pin_of(pod: PodSpec, image: str, is_required: bool) -> ImagePin | None:
+            name: ImageName | None
+            if rules.default_registry or is_required:
+                name = parse_name(image, rules.default_registry or agents().registry)
+            elif (name := _as_agents_read(image, agents())) is None:
+                return None
+            login = self._login(pod)
+            if (image, login) not in resolved:
+                until = (time.monotonic() if is_required else began) + REGISTRY_SECONDS
+                pin = self._pin(name, login, known.get(image), rules, until)
+                if rules.scanner:
+                    self._scans.require(rules.scanner, name.at(pin.digest), deadline)
+                    pin = replace(pin, scanned_by=rules.scanner.id)
+                resolved[image, login] = known[image] = pin
+            return resolved[image, login]
+
         for pod in definition.pods:
             if (image := pod.image) is None or rules.exempts(image):
                 continue
-            is_required = pull or rules.pin or _was_pinned(image, earlier)
+            is_required = pull or rules.pin or _replaces_checked(pod, earlier)
             if pod.type not in kept and (policy.lost or pod.type in forbidden()):
                 if is_required and not policy.lost:
                     refused[pod.type] = forbidden()[pod.type]
                 continue  # the scheduler must not even ask there
             try:
-                if pod.type not in kept:
-                    registry = rules.default_registry or agents().registry
-                    if not (registry or is_required):
-                        if not agents().why_not:
-                            continue  # the agents take every image from a folder
-                        raise Unpinnable(_NO_REGISTRY.format(agents().why_not))
-                    name = parse_name(image, registry)
-                    pin = self._pin(name, self._login(pod), known.get(image), rules, deadline)
-                    pins[pod.type] = known[image] = pin
+                if pod.type not in kept and (pin := pin_of(pod, image, is_required)):
+                    pins[pod.type] = pin
                 _check_served(pod, pins.get(pod.type, kept.get(pod.type)), definition.user)
             except ImageRefused as error:
                 pins.pop(pod.type, None)
@@ -142,9 +166,8 @@ class ImageChecker:
         login: str | None,
         known: ImagePin | None,
         rules: ImageRules,
-        deadline: float | None,
+        until: float,
     ) -> ImagePin:
-        until = time.monotonic() + REGISTRY_SECONDS
         repository = Repository(name, rules, until, login or "")
         try:
             pin = resolve(
@@ -159,13 +182,12 @@ class ImageChecker:
             try:
                 Repository(name, replace(rules, docker_config=""), until).manifest(pin.digest)
             except Unreachable as error:
-                why = "the agents' --docker_config does not apply to OCI images"
-                raise ImageRefused(f"{why}, so set `image-pull-secret`: {error}") from None
+                raise ImageRefused(
+                    "the agents' --docker_config does not apply to OCI images, so set"
+                    f" `image-pull-secret`. Without a login, {error}"
+                ) from None
         if rules.keys:
             from holdfast.images.signatures import signer_of  # it slows the start
 
             pin = replace(pin, signed_by=signer_of(repository, pin, rules.keys).fingerprint)
-        if rules.scanner:
-            self._scans.require(rules.scanner, name.at(pin.digest), deadline)
-            pin = replace(pin, scanned_by=rules.scanner.id)
         return pin

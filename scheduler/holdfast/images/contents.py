@@ -1,7 +1,9 @@
 """Reads the config of an image, and decides whether its manifest needs a translation."""
 
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from itertools import compress
 from typing import Any
 
 from holdfast.images.errors import ImageRefused, Unreachable
@@ -12,6 +14,7 @@ from holdfast.service.model import ImageConfig, ImagePin
 from holdfast.service.policy.images import ImageRules
 
 MOST_LAYERS = 128
+ASKED_AT_ONCE = 8
 MOST_CONFIG = 16384
 """Characters. The pin is stored in ZooKeeper, and is a label of each task."""
 
@@ -26,15 +29,18 @@ def with_contents(
     if not is_whole or not 0 < len(layers) <= MOST_LAYERS:
         raise ImageRefused(f"expected a config and 1 to {MOST_LAYERS} layers. Build it again")
     blobs = (config, *(layer["digest"] for layer in layers))
-    if missing := next((each for each in blobs if repository.lacks(each)), None):
-        raise ImageRefused(f"{repository.name.host} lacks its blob {missing}. Push it again")
     agents_read_it = rules.oci and "mediaType" in manifest.content
     if repository.name.is_alias or (manifest.media_type == OCI_MANIFEST and not agents_read_it):
         pin = replace(pin, source=repository.url, blobs=blobs)
     try:
         document = json_object(repository.blob(config) or b"")
     except Unreachable:  # blobs are often on another host, which only agents may reach
+        if pin.source:
+            raise
         document = {}
+    with ThreadPoolExecutor(ASKED_AT_ONCE) as pool:
+        if missing := next(compress(blobs, pool.map(repository.lacks, blobs)), None):
+            raise ImageRefused(f"{repository.name.host} lacks its blob {missing}. Push it again")
     if pin.source:
         _check_runs(layers, document, rules.platform)
     return replace(pin, config=config_of(document))
@@ -47,8 +53,10 @@ def _check_runs(layers: list[Mapping[str, Any]], config: Mapping[str, Any], plat
                 f"it has a layer of the type {printable(kind, 80)}, but agents reliably unpack only"
                 " gzip. Build it with `compression=gzip,force-compression=true`"
             )
+    if not config:
+        raise ImageRefused("its config is missing, or is no JSON object. Build and push it again")
     built_for = [str(config.get("os")), str(config.get("architecture"))]
-    if config and built_for != platform.split("/")[:2]:
+    if built_for != platform.split("/")[:2]:
         raise ImageRefused(
             f"it is built for {printable('/'.join(built_for), 80)}. Build it for {platform}, or set"
             " `images.platform` in the policy to that of the agents"

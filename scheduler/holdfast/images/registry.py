@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
-from urllib.parse import urlencode, urljoin, urlsplit
+from urllib.parse import urljoin, urlsplit
 
 import requests
 from requests.utils import parse_header_links
@@ -22,6 +22,7 @@ from holdfast.images.logins import login_for
 from holdfast.images.names import DIGEST, ImageName
 from holdfast.printable import printable
 from holdfast.service.policy.images import ImageRules
+from holdfast_executor.contract.pull import token_url
 
 DOCKER_MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 DOCKER_LIST = "application/vnd.docker.distribution.manifest.list.v2+json"
@@ -102,7 +103,13 @@ class Repository:
 
     def lacks(self, digest: str) -> bool:
         """Return whether the registry says that it has no such blob. Call `manifest` first."""
-        return self._follow(self._url(f"blobs/{digest}"), self._authorization, "HEAD").status == 404
+        url = self._url(f"blobs/{digest}")
+        try:
+            # A cache may look at its upstream only for a GET.
+            methods = ("HEAD", "GET")
+            return all(self._follow(url, self._authorization, m).status == 404 for m in methods)
+        except Unreachable:  # also if the blob is there, but too long to read
+            return False
 
     def referrers(self, digest: str) -> Iterator[Mapping[str, Any]]:
         """Yield the descriptors of what is attached to a manifest, such as signatures.
@@ -173,13 +180,8 @@ class Repository:
     def _log_in(self, challenge: str) -> str:
         """Return the header that answers the challenge: the login itself, or a token for it."""
         login = login_for(self.name.host, self._rules.docker_config, self._secret)
-        scheme, _, rest = challenge.partition(" ")
-        asked = {key.lower(): value for key, value in re.findall(r'(\w+)="([^"]*)"', rest)}
-        if scheme.lower() != "bearer" or "realm" not in asked:
+        if not (url := token_url(challenge, self.name.repository)):
             return login
-        query = {"scope": f"repository:{self.name.repository}:pull"}
-        query |= {"service": asked["service"]} if "service" in asked else {}
-        url = f"{asked['realm']}{'&' if '?' in asked['realm'] else '?'}{urlencode(query)}"
         body = json_object(self._successful(self._follow(url, login)).body)
         token = body.get("token") or body.get("access_token")
         if not isinstance(token, str) or not _TOKEN.fullmatch(token):

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from holdfast.images.contents import with_contents
-from holdfast.images.errors import ImageRefused, Unpinnable
+from holdfast.images.errors import ImageRefused, Unpinnable, Unreachable
 from holdfast.images.registry import (
     DOCKER_LIST,
     DOCKER_MANIFEST,
@@ -17,6 +17,7 @@ from holdfast.printable import printable
 from holdfast.service.model import ImagePin
 from holdfast.service.policy.images import ImageRules
 
+MOST_NESTED = 4
 _IMAGE_CONFIGS = (
     "application/vnd.oci.image.config.v1+json",
     "application/vnd.docker.container.image.v1+json",
@@ -27,14 +28,26 @@ _PLAIN = {"linux/amd64/v1": "linux/amd64", "linux/arm64/v8": "linux/arm64"}
 
 def resolve(repository: Repository, version: str, rules: ImageRules) -> ImagePin:
     """Return the pin of a tag or digest, without evidence. Raises ImageRefused."""
-    manifest, index = _existing(repository, version), ""
-    if manifest.media_type in (DOCKER_LIST, OCI_INDEX):
+    named = _existing(repository, version)
+    try:
+        return _pin_of(named, repository, rules)
+    except Unreachable as error:
+        if named.media_type in (OCI_INDEX, OCI_MANIFEST) and not rules.oci:
+            raise ImageRefused(str(error)) from None  # agents cannot pull it by its name either
+        raise
+
+
+def _pin_of(manifest: Manifest, repository: Repository, rules: ImageRules) -> ImagePin:
+    index = ""
+    for _ in range(MOST_NESTED):
+        if manifest.media_type not in (DOCKER_LIST, OCI_INDEX):
+            break
         if manifest.content.get("mediaType", manifest.media_type) != manifest.media_type:
             raise ImageRefused(
                 f"{repository.name.host} sends {manifest.digest} as a list, but it names another"
                 " type itself. Check the registry and the proxies before it"
             )
-        index = manifest.digest
+        index = index or manifest.digest
         manifest = _existing(repository, _entry_for(manifest, rules.platform))
     is_docker = manifest.media_type == manifest.content.get("mediaType") == DOCKER_MANIFEST
     if not (is_docker or _is_oci(manifest)):
@@ -70,6 +83,7 @@ def _entry_for(index: Manifest, platform: str) -> str:
     for fits in (
         lambda other: _PLAIN.get(other, other) == plain,
         lambda other: other.startswith(f"{platform}/"),
+        lambda other: not other,  # such as a nested list; an attestation has unknown/unknown
     ):
         if digest := next((digest for other, digest in entries if fits(other)), None):
             return digest
@@ -83,4 +97,4 @@ def _entry_for(index: Manifest, platform: str) -> str:
 def _platform_of(entry: Mapping[str, Any]) -> str:
     told = entry.get("platform")
     parts = (told.get(key) for key in ("os", "architecture", "variant") if isinstance(told, dict))
-    return "/".join(str(part) for part in parts if part) or "unknown"
+    return "/".join(str(part) for part in parts if part)

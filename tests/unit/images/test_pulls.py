@@ -1,35 +1,28 @@
-"""What the scheduler finds out without a policy, and what the relay and the playground serve."""
+"""What the scheduler finds out without a policy, and what the playground serves."""
 
-import base64
 import json
-import socket
 import tarfile
 import threading
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from dataclasses import replace
 
 import pytest
 
 from holdfast.core.records.pin_label import pin_in, pin_label
-from holdfast.http_session import open_session
-from holdfast.images.agents import AgentSource
+from holdfast.images.agents import AgentSource, common_source
 from holdfast.images.checker import ImageChecker
 from holdfast.images.contents import config_of
 from holdfast.images.names import parse_name
-from holdfast.images.registry import OCI_MANIFEST
+from holdfast.images.registry import OCI_INDEX, OCI_MANIFEST
 from holdfast.secrets.store import SecretStore
 from holdfast.service.image_pins import CheckedImages
 from holdfast.service.model import ImageConfig, ImagePin, NetworkSpec, SecretSpec
 from holdfast.service.policy.images import ImageRules
 from holdfast.service.policy.model import NO_POLICY
-from holdfast_executor.contract.pull import ENV_LOGIN, Translation
-from holdfast_executor.pull import relay
-from holdfast_executor.pull.attempt import listen, login_secret
+from holdfast_executor.contract.pull import ENV_LOGIN
 from holdfast_playground.registry import Registry as PlaygroundRegistry
 from tests.cluster.image_archive import write_image
 from tests.images import busybox
-from tests.registry import PASSWORD, USER, Registry, digest_of
+from tests.registry import Registry, digest_of
 from tests.unit.images.definitions import with_images
 from tests.unit.images.tokens import token_server
 from tests.web_server import answering
@@ -85,12 +78,47 @@ def test_no_registry_is_asked_for_a_folder_or_for_an_image_that_runs():
     assert server.asked == []
 
 
-def test_a_silent_registry_refuses_an_update_only_if_it_has_answered_before():
+def test_an_unchecked_image_never_replaces_a_checked_one():
     with answering() as server:
         server.status = 503
-        assert "HTTP 503" in check(server.url, earlier=[with_images("app:0")]).unchecked["p0"]
-        pinned = with_images("app:0", pin=ImagePin(DIGEST))
-        assert "HTTP 503" in check(server.url, earlier=[pinned]).refused["p0"]
+        for of_earlier_release in (None, ImagePin(DIGEST)):
+            earlier = with_images("app:0", pin=of_earlier_release)
+            assert "HTTP 503" in check(server.url, earlier=[earlier]).unchecked["p0"]
+        checked = with_images("other:0", pin=ImagePin(DIGEST, config=ImageConfig()))
+        assert "HTTP 503" in check(server.url, earlier=[checked]).refused["p0"]
+
+
+def test_an_oci_image_is_not_left_to_the_agents_if_its_registry_fails_halfway(public):
+    with answering() as server:
+        server.pages = {"/v2/app/manifests/1": public.get("app", "manifests/1").content}
+        server.status, server.headers = 429, {"Content-Type": OCI_INDEX}
+        assert "HTTP 429" in check(server.url).refused["p0"]
+
+
+def test_an_index_may_be_nested_and_need_not_name_a_platform(public):
+    inner = public.get("app", "manifests/1").content
+    entry = {"mediaType": OCI_INDEX, "digest": digest_of(inner), "size": len(inner)}
+    outer = {"schemaVersion": 2, "mediaType": OCI_INDEX, "manifests": [entry]}
+    index = public.put_manifest("app", "nested", outer)
+    expected = replace(check(public.url).pins["p0"], index=index)
+    assert check(public.url, "app:nested").pins["p0"] == expected
+    assert "no manifest for linux/s390x" in check(public.url, platform="linux/s390x").refused["p0"]
+
+
+def test_with_different_mirrors_a_name_with_a_host_is_resolved_once(public):
+    digest = public.push("once:1", "one", OCI_MANIFEST)
+    spec = with_images(f"{public.host}/once:1", f"{public.host}/once:1", "once:1")
+
+    def check_with(*places):
+        agents = common_source([{"docker_registry": each} for each in places])
+        return ImageChecker(None, lambda: agents).check(spec, (), NO_POLICY)
+
+    found = check_with("https://a.invalid", "https://b.invalid")
+    assert [pin.digest for pin in found.pins.values()] == [digest, digest]
+    assert public.log.count("GET /v2/once/manifests/") == 1
+    assert "differs between agents" in found.unchecked["p2"]
+    assert not check_with("https://a.invalid", "/images").pins
+    assert check_with("/one", "/two") == CheckedImages()
 
 
 def test_what_agents_could_not_run_is_refused(public):
@@ -127,45 +155,6 @@ def test_odd_configs_and_names():
     assert config_of({"config": {"User": "\ud800"}}) is None
     name = parse_name("docker.io/app", "")
     assert (name.repository, name.is_alias) == ("library/app", True)
-    secret = login_secret(
-        '{"https://r.invalid/": {"username": "u", "password": "p"}}', {"r.invalid": "x"}
-    )
-    assert json.loads(base64.b64decode(secret["value"]["data"])) == {
-        "auths": {"x": {"auth": "dTpw"}}
-    }
-
-
-@contextmanager
-def relaying(source, blobs):
-    image = Translation(source, blobs, False)
-    with listen(image, "") as listener, ThreadPoolExecutor() as pool, open_session() as session:
-        pool.submit(relay.serve, listener, "r", image)
-        url = f"http://127.0.0.1:{listener.getsockname()[1]}/v2/r"
-        try:
-            yield lambda path, **more: session.get(f"{url}/{path}", allow_redirects=False, **more)
-        finally:
-            listener.shutdown(socket.SHUT_RDWR)
-
-
-def test_the_relay_gives_a_blob_only_to_a_login_of_the_registry(private):
-    pin = check(private.url, login=private.docker_config()).pins["p0"]
-    other = private.put_blob("app", b"other")["digest"]
-    with relaying(pin.source, pin.blobs), relaying(pin.source, pin.blobs) as get:
-        layer = get(f"manifests/{pin.digest}").json()["layers"][0]["digest"]
-        assert digest_of(get(f"blobs/{layer}", auth=(USER, PASSWORD)).content) == layer
-        assert get(f"blobs/{layer}").status_code == 401
-        assert get(f"blobs/{other}", auth=(USER, PASSWORD)).status_code == 404
-
-
-def test_the_relay_leaves_redirects_and_unreachable_registries_to_the_agent():
-    path = f"blobs/{DIGEST}"
-    with answering() as server, relaying(f"{server.url}/v2/app", (DIGEST,)) as get:
-        server.status, server.headers = 307, {"Location": "/store"}
-        assert get(path).headers["Location"] == f"{server.url}/store"
-        server.status, server.headers = 401, {"WWW-Authenticate": 'Bearer realm="x"'}
-        assert get(path).headers["WWW-Authenticate"].endswith(',scope="repository:app:pull"')
-    with relaying(f"{server.url}/v2/app", (DIGEST,)) as get:
-        assert get(path).headers["Location"] == f"{server.url}/v2/app/{path}"
 
 
 def test_the_playground_serves_archives_and_then_its_upstream(tmp_path):

@@ -34,14 +34,14 @@ def certificate(folder):
 
 
 @contextmanager
-def token_server(folder):
+def token_server(folder, address="127.0.0.1"):
     """Yield a server that lets USER pull `app`, and the settings of a registry that trusts it."""
     key, made = certificate(folder)
     access = [{"type": "repository", "name": "app", "actions": ["pull"]}]
     claims = {"iss": "test", "aud": "images", "exp": int(time.time()) + 3600, "access": access}
     chain = [base64.b64encode(made.public_bytes(serialization.Encoding.DER)).decode()]
     basic = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
-    with answering() as logins:
+    with answering(address=address) as logins:
         logins.body = json.dumps(
             {"token": jwt.encode(claims, key, "ES256", {"x5c": chain})}
         ).encode()

@@ -15,7 +15,7 @@ from holdfast.service.changes import pod_changed
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast_executor.contract import features
 from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch, Volume
-from holdfast_executor.contract.pull import Translation
+from holdfast_executor.contract.pull import ENV_LOGIN, Pull
 
 VERSION_LABEL, FEATURES_LABEL = "holdfast_version", "holdfast_features"
 
@@ -93,10 +93,13 @@ def launch_volumes(spec: PodSpec) -> tuple[Volume, ...]:
     return tuple(Volume(volume.path, volume.settings) for volume in spec.volumes_with_settings)
 
 
-def translation_of(spec: PodSpec) -> Translation | None:
-    """Return what the executor serves for the pod's image; None if Mesos pulls it by itself."""
-    pin = spec.pin
-    return Translation(pin.source, pin.blobs, bool(spec.networks)) if pin and pin.source else None
+def pull_of(spec: PodSpec, task: TaskSpec, store: str = "") -> Pull | None:
+    """Return how the executor pulls the image; None for a task that earlier executors can run."""
+    if spec.pin and spec.pin.source:
+        return Pull(store, spec.pin.source, spec.pin.blobs, bool(spec.networks))
+    logs_in = any(secret.env_key == ENV_LOGIN for secret in spec.secrets)
+    is_new = logs_in or spec.mounts_into_image or entry_of(spec, task) is not None
+    return Pull(store) if spec.image and is_new else None
 
 
 def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
@@ -110,7 +113,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         environment={},
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         kill_signal=str(task.kill_signal or "SIGTERM"),
-        translation=translation_of(spec),
+        pull=pull_of(spec, task),
         reports=backs_up,
         mounts=() if spec.mounts_into_image else None,
         beside=backs_up and spec.image is not None,

@@ -15,9 +15,9 @@ from holdfast.core.launch.entry import entry_of
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
     launch_volumes,
+    pull_of,
     release_labels,
     release_of,
-    translation_of,
 )
 from holdfast.core.launch.fetching import agent_uris, download_labels
 from holdfast.core.launch.mounts import left_to_backup, with_mounts
@@ -353,7 +353,7 @@ def _data(
         certificates=_certificates(launch, spec, task, settings.domains),
         container=container,
         kill_signal=str(spec.kill_signal or "SIGTERM"),
-        translation=translation_of(launch.spec),
+        pull=pull_of(launch.spec, spec, launch.agent.image_store if launch.agent else ""),
         for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
         volumes=launch_volumes(launch.spec),
         encryption=volume_keys(launch.reservation, launch.spec)
