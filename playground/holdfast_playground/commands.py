@@ -15,7 +15,6 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import MEGABYTES
-from holdfast_executor.contract.pull import DOCKER_HUB
 from holdfast_playground import access
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
@@ -67,7 +66,7 @@ def _command(directory: Path) -> str:
 
 def start(directory: Path, spec: ClusterSpec) -> Cluster:
     """Start a cluster, and let schedulers and `holdfast` of this user find its credentials."""
-    registry = os.environ.get("HOLDFAST_PLAYGROUND_REGISTRY", f"https://{DOCKER_HUB}")
+    registry = os.environ.get("HOLDFAST_PLAYGROUND_REGISTRY", "https://registry-1.docker.io")
     cluster = Cluster.create(directory, replace(spec, registry=registry or None))
     cluster.up()
     access.hand_over(_handed_over(cluster), cluster.variables)

@@ -22,6 +22,8 @@ from urllib.request import Request, urlopen
 SILENT_SECONDS: Final = 30.0
 MOST_BYTES: Final = 4 << 20
 MANIFEST: Final = "application/vnd.docker.distribution.manifest.v2+json"
+_CLIENT: Final = {"User-Agent": "holdfast"}
+"""Cloudflare, which serves the blobs of several registries, blocks the name of urllib."""
 _PATH: Final = re.compile(r"/v2/((?:\w[\w.+-]*/)+)(manifests|blobs)/(\w[\w.+:-]*)", re.ASCII)
 
 
@@ -85,7 +87,7 @@ class Registry(socketserver.ThreadingTCPServer):
         if "docker.io" in self._upstream and "/" not in repository:
             repository = f"library/{repository}"
         url = f"{self._upstream}/v2/{repository}/{rest}"
-        request = Request(url, headers={"Accept": accept}, method=method)
+        request = Request(url, headers={"Accept": accept, **_CLIENT}, method=method)
         if token := self._tokens.get(repository):
             request.add_unredirected_header("Authorization", f"Bearer {token}")
         try:
@@ -95,8 +97,11 @@ class Registry(socketserver.ThreadingTCPServer):
             asked = dict(re.findall(r'(\w+)="([^"]*)"', challenge))
             if not (realm := asked.pop("realm", "")).startswith(("http://", "https://")):
                 raise
-        with urlopen(f"{realm}?{urlencode(asked)}", timeout=SILENT_SECONDS) as answer:
-            token = self._tokens[repository] = json.loads(answer.read(MOST_BYTES))["token"]
+        asked["scope"] = f"repository:{repository}:pull"
+        login = Request(f"{realm}?{urlencode(asked)}", headers=_CLIENT)
+        with urlopen(login, timeout=SILENT_SECONDS) as answer:
+            told = dict(json.loads(answer.read(MOST_BYTES)))
+        token = self._tokens[repository] = told.get("token") or told["access_token"]
         request.add_unredirected_header("Authorization", f"Bearer {token}")
         return urlopen(request, timeout=SILENT_SECONDS)
 
@@ -113,16 +118,18 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             if file := self.server.local(repository, version):
                 headers = {"Content-Type": MANIFEST, "Content-Length": str(file.stat().st_size)}
-                self._send(file.open("rb"), headers)
+                content = file.open("rb")
             else:
                 accept = self.headers.get("Accept", "*/*")
-                answer = self.server.remote(self.command, repository, f"{kind}/{version}", accept)
-                self._send(answer, answer.headers)
+                content = self.server.remote(self.command, repository, f"{kind}/{version}", accept)
+                headers = content.headers
         except HTTPError as error:
             self.send_error(error.code)
         except (OSError, EOFError, LookupError, TypeError, ValueError, tarfile.TarError) as error:
             self.log_error("cannot read the image %s: %r", repository, error)
             self.send_error(HTTPStatus.BAD_GATEWAY)
+        else:
+            self._send(content, headers)
 
     def do_HEAD(self) -> None:
         self.do_GET()
