@@ -119,6 +119,7 @@ nav:
       - Tasks: reference/svc-yml/tasks.md
       - Resources and volumes: reference/svc-yml/resources.md
       - Containers and networks: reference/svc-yml/containers.md
+      - Pulling images: reference/svc-yml/pulling.md
       - Plans and hooks: reference/svc-yml/plans.md
       - Failures and disruption: reference/svc-yml/failures.md
       - Drills: reference/svc-yml/drills.md
