@@ -11,6 +11,9 @@ from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.cluster.test_images import pytestmark as needs_images
 from tests.cluster.test_images import text_of, told
 from tests.registry import Cosign, Registry
+from tests.releases.install import PRESENT, installed
+from tests.releases.scheduler import Scheduler as AnyRelease
+from tests.releases.table import BY_VERSION
 
 pytestmark = needs_images
 
@@ -202,3 +205,32 @@ def test_what_mesos_pulls_by_itself(cluster_factory, tmp_path):
                 "a list runs by its tag",
                 lambda: service.get("plans/deploy")["phases"][-1]["status"] == "COMPLETE",
             )
+
+
+@pytest.mark.long
+def test_an_upgrade_restarts_neither_a_pinned_image_nor_one_by_tag(cluster_factory, tmp_path):
+    with Registry(tmp_path / "registry", login=True) as registry:
+        site = Site(registry, cluster_factory, tmp_path, agents=1)
+        for tag in ("pinned", "plain"):
+            registry.push(f"db:{tag}", tag, runs=True)
+        site.define("pinned")
+        text = site.svc_yml.read_text()
+        other = text.partition("  db:\n")[2].replace("db:pinned", "db:plain")
+        site.svc_yml.write_text(f"{text}  other:\n{other}")
+        policy = tmp_path / "policy.yml"
+        policy.write_text("images: {pin: required, docker-config: docker.json, exempt: ['*plain']}")
+        with AnyRelease(site.cluster, tmp_path, 8080, "svc.yml", *site.options) as scheduler:
+            service = scheduler.start(installed(BY_VERSION["0.16.4"])).service()
+            service.wait_deployed()
+            running = service.tasks()
+            scheduler.stop()
+            policy.write_text("images: {docker-config: docker.json}")
+            asked = registry.log
+            scheduler.start(PRESENT)
+            service.wait("it has subscribed", lambda: service.get("health")["connected"])
+            service.holdfast("update", "start", "svc.yml", "--watch", "--timeout", "60")
+            assert service.tasks() == running
+            for pod in ("db-0", "other-0"):
+                service.holdfast("pod", "restart", pod)
+            site.has_started(["pinned"] * 2, ["plain"] * 2)
+            assert registry.log == asked

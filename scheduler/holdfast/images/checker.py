@@ -155,10 +155,15 @@ class ImageChecker:
         path = next((each.secret for each in pod.secrets if each.env_key == ENV_LOGIN), None)
         if path is None:
             return None
+        if self._secrets is None:
+            return ""
         try:
-            return self._secrets.read(path).decode("utf-8-sig", "replace") if self._secrets else ""
+            text = self._secrets.read(path).decode("utf-8-sig", "replace")
         except Unavailable as error:
             raise ImageRefused(f"its `image-pull-secret` cannot be read: {error}") from None
+        if not text:
+            raise ImageRefused("its `image-pull-secret` is empty. Store Docker's config.json in it")
+        return text
 
     def _pin(
         self,

@@ -144,6 +144,7 @@ def test_a_private_image_needs_a_login_that_the_pull_will_have(private, tmp_path
     wrong = private.docker_config("wrong")
     assert "denies access" in check(private.url, login=wrong, agents_log_in=True).refused["p0"]
     assert "cannot be read" in check(private.url, pod={"secrets": LOGIN}).refused["p0"]
+    assert "is empty" in check(private.url, login="\ufeff").refused["p0"]
     assert "hush" not in check(private.url, login="me:hush").refused["p0"]
     (file := tmp_path / "docker.json").write_text(private.docker_config())
     assert "so set `image-pull-secret`" in check(private.url, docker_config=str(file)).refused["p0"]
