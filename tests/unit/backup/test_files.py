@@ -23,7 +23,7 @@ def test_only_links_whose_data_is_not_saved_lead_out(tmp_path, monkeypatch):
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "data").symlink_to("disk")
     inside = ["..", "../../logs/a", f"{tmp_path}/logs", f"{SANDBOX}/logs", "/dev/null", "0"]
-    for number, target in enumerate(inside):
+    for number, target in enumerate([*inside, "/var/run/mysqld/mysqld.sock"]):
         (tmp_path / f"data/sub/{number}").symlink_to(target)
     (tmp_path / "data/sub/pg").symlink_to("../../logs2")
     (tmp_path / "logs/new\nline").symlink_to("/gone")

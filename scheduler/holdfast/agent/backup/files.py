@@ -84,9 +84,10 @@ def has_files(volumes: Sequence[str]) -> bool:
 
 def links_out(volumes: Sequence[str], mounts: Sequence[Mount] = ()) -> Iterator[str]:
     """Yield `LINK -> TARGET` for the links whose targets are in none of the volumes, except those
-    to devices."""
+    to devices and sockets, such as mysql.sock."""
     for link, target, _ in _leading_out(volumes, _links_in(volumes), mounts):
-        yield "".join(c if c.isprintable() else "?" for c in f"{link} -> {target}")
+        if not target.endswith(".sock"):
+            yield "".join(c if c.isprintable() else "?" for c in f"{link} -> {target}")
 
 
 def reached_by_links(volumes: Sequence[str]) -> list[str]:

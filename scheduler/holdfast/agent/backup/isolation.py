@@ -13,7 +13,15 @@ import struct
 from typing import Callable, Sequence
 
 from holdfast.agent.backup.commands import die_with_parent
-from holdfast.agent.backup.container import MS_BIND, MS_PRIVATE, MS_REC, mount, show, unshare
+from holdfast.agent.backup.container import (
+    MS_BIND,
+    MS_PRIVATE,
+    MS_REC,
+    SANDBOX,
+    mount,
+    show,
+    unshare,
+)
 from holdfast.agent.backup.download import FOLDER
 from holdfast_executor.contract.encryption import TEMPORARY, disk_path
 
@@ -131,11 +139,22 @@ def _isolate(place: str, volumes: Sequence[str], linked: Sequence[str]) -> bool:
         mount(os.path.join(place, volume), os.path.realpath(volume), MS_BIND | MS_REC)
     for socket_place in PLACES_OF_SOCKETS:
         if os.path.isdir(socket_place) and not sandbox.startswith(f"{socket_place}/"):
-            mount("none", socket_place, 0, "tmpfs", "mode=1777")
+            _empty(socket_place, keeps_folders=socket_place == "/run" and sandbox == SANDBOX)
     mount(place, sandbox, MS_BIND | MS_REC)
     os.chdir(sandbox)
     _bring_up_loopback()
     return is_root
+
+
+def _empty(place: str, keeps_folders: bool) -> None:
+    """Hide the files of a folder. A server of an image expects its folder, such as /run/mysqld."""
+    entries = os.scandir(place) if keeps_folders else ()
+    folders = {each.path: each.stat() for each in entries if each.is_dir(follow_symlinks=False)}
+    mount("none", place, 0, "tmpfs", "mode=1777")
+    for path, found in folders.items():
+        os.mkdir(path)
+        os.chown(path, found.st_uid, found.st_gid)
+        os.chmod(path, stat.S_IMODE(found.st_mode))
 
 
 def _become_first() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from pathlib import Path
 from typing import Mapping
 
 from holdfast.agent.backup.container import MS_BIND, MS_REC, mount, show
@@ -35,21 +36,28 @@ def mount_all(environment: Mapping[str, str]) -> None:
 
 def _prepare_source(each: Mount, on_trial: bool) -> None:
     source = each.source
-    if os.path.isabs(source):  # a volume of the host, or an external one
-        if not (on_trial and each.writable):
-            return
-        empty = f"{FILES}-{os.path.basename(source)}"
+    is_foreign = os.path.isabs(source)  # a volume of the host, or an external one
+    if on_trial and (each.writable if is_foreign else _has_live_socket(source)):
+        empty = f"{FILES}-empty/{source}"
         _create(empty, like=source)
         mount(empty, source, MS_BIND)
+    elif is_foreign:
+        return
     _create(source, like=".")
     if os.statvfs(source).f_flag & os.ST_RDONLY:
         return
     if source.startswith(f"{FILES}/"):
         os.chmod(source, 0o644)
-    elif each.writable and os.path.isdir(source):
+    elif each.writable and os.path.isdir(source) and os.stat(source).st_uid == 0:
         folder = os.open(source, os.O_RDONLY | os.O_DIRECTORY)  # it closes when the command starts
         drop_lost_and_found(source)
         give_to_image(folder, each.target)
+
+
+def _has_live_socket(folder: str) -> bool:
+    """A test restore sees such a folder of the sandbox read-only, but a client could connect."""
+    is_live = os.path.isdir(folder) and os.statvfs(folder).f_flag & os.ST_RDONLY
+    return bool(is_live) and any(path.is_socket() for path in Path(folder).rglob("*"))
 
 
 def _create(path: str, like: str) -> None:
