@@ -133,6 +133,8 @@ def _run_image(
     if folder is not None and given.found and given.found.spec.pods[0].networks:
         _refuse(["The playground cannot map a port to another number. Give only the image's port."])
     _refuse(preview.check_images(api, given))
+    if not (image.volume or image.scratch):  # not every image declares a VOLUME
+        output.warn("Without --volume, all that the server writes is LOST at each restart.")
     file = image.write or _saved_definitions(api) / f"{key}.yml"
     _save(file, text, overwrite=image.write is None)
     click.echo(f"Installing {given.name} on the scheduler at {api.url}. Its svc.yml is {file}.")

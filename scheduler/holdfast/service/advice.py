@@ -171,6 +171,23 @@ def _config_over_data(at: Path, pod: PodSpec) -> Remarks:
                 )
 
 
+def _not_mounted(at: Path, pod: PodSpec) -> Remarks:
+    """Warn of a volume that an image's own command cannot know of, as after a slip in `mounts`."""
+    tasks = [task for task in pod.tasks if task.backup is None]
+    if not all(task.runs_image for task in tasks):
+        return
+    mounted = {mount.source.partition("/")[0] for mount in pod.mounts}
+    texts = [text for t in tasks for text in (t.command_line, *(c.content for c in t.configs))]
+    texts += (text for task in tasks for text in (*task.env.values(), *task.derived_env.values()))
+    for path in pod.volume_paths:
+        if path not in mounted and not any("sandbox" in text.lower() for text in texts):
+            yield (
+                (*at, "image"),
+                f"the volume {path} is not mounted in the image, so the server's data is LOST at"
+                " each restart; set the volume's `mount` to the folder with that data",
+            )
+
+
 def _killed_at_once(at: Path, pod: PodSpec) -> Remarks:
     for task in _serving(pod):
         if task.kill_grace_period == 0:
@@ -206,5 +223,5 @@ def _serving(pod: PodSpec) -> Iterator[TaskSpec]:
 
 CHECKS: tuple[Callable[[Path, PodSpec], Remarks], ...] = (
     *(_one_replica, _spread, _all_unavailable, _copies, _no_readiness_check, _killed_at_once),
-    _config_over_data,
+    *(_config_over_data, _not_mounted),
 )

@@ -19,10 +19,8 @@ def uncovered(pod: PodSpec) -> list[str]:
 
     The innermost mount at or above the path decides. A read-only one has no files to lose.
     """
-    keeps = {mount.target: mount.mode is AccessMode.RO for mount in pod.mounts}
-    others = [each.container_path for each in pod.host_volumes]
-    others += [each.container_path for each in pod.external_volumes]
-    keeps |= {clean(path): True for path in (*others, *pod.data_mounts) if path.startswith("/")}
+    keeps = {mount.target: mount.mode is AccessMode.RO for mount in pod.all_mounts}
+    keeps |= dict.fromkeys(pod.data_mounts, True)
 
     def is_kept(path: str) -> bool:
         above = [target for target in keeps if is_within(path, target)]
@@ -45,7 +43,7 @@ def volume_warnings(service: ServiceSpec) -> Iterator[Problem]:
     for pod in service.pods:
         if uncovered(pod):
             yield _loss(pod)
-        elif _relies_on_image(pod) and not (pod.pin and pod.pin.config):
+        elif relies_on_image(pod) and not (pod.pin and pod.pin.config):
             yield _warning(
                 pod,
                 f"the scheduler has not read {pod.image} from a registry, so it does not know where"
@@ -56,11 +54,12 @@ def volume_warnings(service: ServiceSpec) -> Iterator[Problem]:
 def moved_volumes(old: ServiceSpec, new: ServiceSpec) -> Iterator[Problem]:
     """Warn of an update after which a server may lose its data, or look for it in another place."""
     before = {pod.type: pod for pod in old.pods}
-    for pod in filter(_relies_on_image, new.pods):
+    for pod in filter(relies_on_image, new.pods):
         was = before.get(pod.type, pod)
         gone = _declared(was) - _declared(pod) - {*uncovered(was), *pod.scratch}
         added = _declared(pod) - _declared(was) - set(was.scratch)
-        if set(uncovered(pod)) - set(uncovered(was)):
+        lost_before = uncovered(was) if relies_on_image(was) else ()
+        if set(uncovered(pod)).difference(lost_before):
             yield _loss(pod)
         elif gone and added:
             yield _warning(
@@ -76,7 +75,7 @@ def _declared(pod: PodSpec) -> set[str]:
     return set(map(clean, paths)) - set(pod.scratch)
 
 
-def _relies_on_image(pod: PodSpec) -> bool:
+def relies_on_image(pod: PodSpec) -> bool:
     """Return False if only commands of svc.yml say where the data goes."""
     return bool(pod.mounts) or any(task.runs_image for task in pod.tasks)
 

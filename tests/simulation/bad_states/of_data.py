@@ -12,6 +12,7 @@ from holdfast.backup.repositories import Repositories, Repository
 from holdfast.backup.watch import RepositoryWatch
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.images import FIRST_FILE_SECONDS
 from holdfast.core.conditions.volumes import DESTROY_SECONDS
 from holdfast.service.image_pins import with_pins
 from holdfast.service.model import ImageConfig, ImagePin
@@ -336,6 +337,18 @@ def the_image_keeps_its_data_beside_the_volume(stage):
     for agent in stage.world.agents:
         agent.features = WITH_IMAGES
     return partial(stage.update, pod={**pod, "scratch": ["/var/lib/db"]})
+
+
+@STATES.row(Code.VOLUME_UNUSED)
+def an_image_that_declares_no_path_writes_beside_the_volume(stage):
+    stage.begin(definition(pod={**ONE, "image": "db:1", "mounts": {"/date": "data"}}), 2)
+    for agent in stage.world.agents:
+        agent.features = WITH_IMAGES
+    stage.wait(60.0)
+    states, empty = stage.world.reports.states, VolumeState(disk=9000.0, free=5000.0)
+    states[stage.volume()] = empty
+    stage.wait(FIRST_FILE_SECONDS)
+    return partial(states.update, {stage.volume(): empty._replace(has_files=1)})
 
 
 @STATES.row(Code.RESERVATIONS_EXPOSED)

@@ -66,3 +66,9 @@ def test_an_unknown_config_is_not_taken_for_one_without_volumes():
 def test_scratch_is_an_absolute_path():
     with pytest.raises(ServiceError, match=r":3: pods.db.scratch\[0\]: expected an absolute path"):
         service("scratch: [cache]")
+
+
+def test_removing_the_cmd_that_names_the_volume_needs_consent():
+    old, new = service(at("data") + ", cmd: run", "/db"), service(at("data"), "/db")
+    (warning,) = update_warnings(old, new, deployed=True)
+    assert "That data is LOST" in warning.message

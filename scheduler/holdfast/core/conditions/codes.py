@@ -361,6 +361,12 @@ class Code(StrEnum):
         "keeps data outside its volumes",
         "The files at that path are LOST at the next restart, and no backup has them.",
     )
+    VOLUME_UNUSED = (
+        "volume-unused",
+        WARNING,
+        "has written nothing to its volumes",
+        "If the server keeps its data at another path, that data is LOST at the next restart.",
+    )
     ENCRYPTION_PENDING = (
         "encryption-pending",
         WARNING,

@@ -3,13 +3,22 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.launch.executor_release import release_of
+from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
-from holdfast.service.image_volumes import why_lost
+from holdfast.service.image_volumes import relies_on_image, why_lost
+from holdfast.service.model import PodSpec
 from holdfast.service.policy.checks import Check
 from holdfast.service.policy.images import image_faults
+from holdfast_executor.contract.features import MOUNTS
+
+FIRST_FILE_SECONDS = 600.0
+"""Most servers have created their files after running so long."""
 
 
 def of_images(view: View, since: float) -> Iterator[Condition]:
@@ -25,12 +34,13 @@ def of_images(view: View, since: float) -> Iterator[Condition]:
 
 
 def of_image_volumes(view: View) -> Iterator[Condition]:
-    """Yield one for each pod type with a running task whose image has an uncovered `VOLUME`.
+    """Yield one for each pod type with a running task whose image has an uncovered `VOLUME`, or
+    whose volumes stay empty: an image may not declare its path, or the scheduler may not know it.
 
     Image and mounts count as they were launched. A new `scratch` counts at once.
     """
     for spec in (spec for spec in view.service.pods if spec.image):
-        pods = filter(None, (view.pods.get(f"{spec.type}-{index}") for index in range(spec.count)))
+        pods = [pod for n in range(spec.count) if (pod := view.pods.get(f"{spec.type}-{n}"))]
         running = [(pod, task) for pod in pods for task in pod.tasks if task.running]
         launched = {task.config_id: view.launched_as(pod, task) for pod, task in running}
         why = {id_: why_lost(replace(its, scratch=spec.scratch)) for id_, its in launched.items()}
@@ -39,3 +49,22 @@ def of_image_volumes(view: View) -> Iterator[Condition]:
             code, subject = Code.DATA_OUTSIDE_VOLUME, Subject(About.POD, spec.type)
             text = why[first.config_id]
             yield affecting(view, code, subject, first.launched, text, "", instances=losing)
+        elif idle := {pod.name: at for pod in pods if (at := _unused_since(view, pod, spec))}:
+            paths = ", ".join(spec.data_mounts or spec.volume_paths)
+            text = (
+                f"{min(idle)} runs, but has written no file to {paths}. Check where {spec.image}"
+                " keeps its data"
+            )
+            code, subject = Code.VOLUME_UNUSED, Subject(About.POD, spec.type)
+            severity = code.severity if relies_on_image(spec) else INFO
+            yield affecting(view, code, subject, min(idle.values()), text, "", severity, idle)
+
+
+def _unused_since(view: View, pod: Pod, spec: PodSpec) -> float | None:
+    """Return when its first file was due, if all volumes that are not `scratch` are empty."""
+    started = running_since(pod)
+    if started is None or MOUNTS not in release_of(pod.executor).features:
+        return None
+    due, spared = started + FIRST_FILE_SECONDS, set(map(spec.volume_named, spec.scratch))
+    known = [view.evidence.volumes.get(v.id) for v in volumes_of(view, pod) if v.path not in spared]
+    return due if known and all(k and k.is_empty and k.probed >= due for k in known) else None

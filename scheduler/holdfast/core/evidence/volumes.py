@@ -68,7 +68,7 @@ class Measured:
     and the inodes are those of its file system; 0 if unknown. `short` has the begin of each
     shortage, and `rates` the MB per second of those that are a trend. Files that are
     `deleted` but still open take so many MB of its use. A write to a replicated volume that is
-    mounted with that `epoch` `hangs` since then.
+    mounted with that `epoch` `hangs` since then. It `is_empty` if its folder had no entry.
     """
 
     heard: float = 0.0
@@ -84,6 +84,7 @@ class Measured:
     fault: Fault | None = None
     epoch: int = 0
     hangs: float | None = None
+    is_empty: bool = False
     history: History = field(default_factory=History)
     short: Mapping[Short, float] = field(default_factory=dict)
     rates: Mapping[Short, float] = field(default_factory=dict)
@@ -153,6 +154,7 @@ def _with_state(known: Measured, state: VolumeState, now: float) -> Measured:
         counted=counted,
         count_expires=now + state.count_due + SILENT_SECONDS,
         deleted=state.deleted,
+        is_empty=bool(state.disk) and not (state.has_files or state.fault),
         epoch=state.epoch,
         hangs=now - state.hangs_for if state.hangs_for > 0 else None,
     )

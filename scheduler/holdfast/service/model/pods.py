@@ -328,11 +328,27 @@ class PodSpec:
 
     @cached_property
     def mounts_into_image(self) -> bool:
-        """Return True if its own volumes, host volumes or files have absolute paths in an image."""
+        """Return True if volumes or files have absolute paths in an image.
+
+        External volumes do not count in a pod that releases before 0.17.0 could run.
+        """
         paths = [config.dest for task in self.tasks for config in task.configs]
         paths += [secret.file or "" for secret in self.secrets]
         paths += [volume.container_path for volume in self.host_volumes]
+        if any(task.runs_image or task.user for task in self.tasks):
+            paths += [volume.container_path for volume in self.external_volumes]
         return bool(self.image and (self.mounts or any(path.startswith("/") for path in paths)))
+
+    @cached_property
+    def all_mounts(self) -> tuple[MountSpec, ...]:
+        """Return `mounts`, and the host and external volumes at absolute paths of the image."""
+        hosts = [(v, f"the agent's {clean(v.host_path)}") for v in self.host_volumes]
+        external = [(v, f"the external volume {v.name}") for v in self.external_volumes]
+        return self.mounts + tuple(
+            MountSpec(source, clean(volume.container_path), volume.mode or AccessMode.RW)
+            for volume, source in (*hosts, *external)
+            if self.image and volume.container_path.startswith("/")
+        )
 
     @cached_property
     def data_mounts(self) -> Mapping[str, str]:
@@ -340,13 +356,8 @@ class PodSpec:
         own = {
             m.target: m.source for m in self.mounts if m.source.split("/")[0] in self.volume_paths
         }
-        hosts = [(v, f"the agent's {clean(v.host_path)}") for v in self.host_volumes]
-        external = [(v, f"the external volume {v.name}") for v in self.external_volumes]
-        return own | {
-            clean(volume.container_path): source
-            for volume, source in (*hosts, *external)
-            if self.image and volume.container_path.startswith("/") and volume.mode != AccessMode.RO
-        }
+        others = (each for each in self.all_mounts if each not in self.mounts)
+        return own | {each.target: each.source for each in others if each.mode is AccessMode.RW}
 
     def volume_named(self, path: str) -> str:
         """Return the path in the sandbox of a volume that a user may name by its mount."""
