@@ -96,11 +96,13 @@ def test_a_service_without_root_keeps_its_user(cluster, tmp_path):
     pods = f"""\
   user: nobody
 pods:
-  named: {{count: 1, image: named, tasks: {{t: {{{SMALL}}}}}}}
+  named: {{image: named, volume: {{path: /var/db, size: 16}}, tasks: {{t: {{{SMALL}}}}}}}
   needy: {{count: 1, image: drops, tasks: {{t: {{{SMALL}, entrypoint: [touch, /etc/x]}}}}}}
 """
     with start(cluster, tmp_path, pods) as service:
         wait_until("it is explained", lambda: told(service, "needy-0-t", "`scheduler.user: root`"))
         wait_for_output(service, "serve as 65534:65534 in /tmp\n")
+        holdfast(service.url, "exec", "named-0", "--", "touch", "/var/db/row")
+        assert (volume(service, "named-0", "var-db") / "row").stat().st_uid == 65534
         pid = processes_of(service.task_ids()["named-0-t"])[0]
         assert "NoNewPrivs:\t1" in Path(f"/proc/{pid}/status").read_text()

@@ -49,9 +49,11 @@ def service(*pods):
 class Storage(Cluster):
     """A cluster that runs these pods; `old` is the machine of db-0."""
 
-    def __init__(self, *pods, spec=None):
+    def __init__(self, *pods, spec=None, features=None):
         with quiet():
             self.world = World(3, spec or service(*pods), 3)
+        for agent in self.world.agents if features else ():
+            agent.features = features
         self.until(lambda: "db-0-node" in self.tasks())
         self.old = self.agent_of("db-0-node")
 

@@ -13,6 +13,7 @@ from holdfast_executor.containers import lent_python, stored_config
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
 from holdfast_executor.contract.entry import Entry
+from holdfast_executor.contract.mounts import LENT
 from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.volumes.scratch import TEMPORARY
 
@@ -33,7 +34,7 @@ class ImageEntry:
         self.variables = {"LD_PRELOAD": ""}  # a library of the image does not fit the lent Python
         if plan.environment.get("TMPDIR") == f"{SANDBOX_IN_CONTAINER}/{TEMPORARY}":
             # An entry point that drops root can no longer pass through the sandbox.
-            path = self.variables["TMPDIR"] = f"{lent_python.FOLDER}/tmp"
+            path = self.variables["TMPDIR"] = f"{LENT}/tmp"
             source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": TEMPORARY}}
             self.volumes.append({"mode": "RW", "container_path": path, "source": source})
 
@@ -70,8 +71,16 @@ class ImageEntry:
             words = []
         elif not any(words[:1]):
             raise ValueError("the image has no ENTRYPOINT or CMD; set the task's `args` or `cmd`")
-        given, paused = given_paths(self._plan), self._entry.paused
-        return self.command(words, pipes=pipes, given=given, wait_for=wait_for, paused=paused)
+        plan = self._plan
+        return self.command(
+            words,
+            pipes=pipes,
+            mounts=[(real_source(plan, m.source), m.target) for m in plan.launch.mounts or ()],
+            external=_external_paths(plan),
+            given=[real_source(plan, path) for path in _given_paths(plan)],
+            wait_for=wait_for,
+            paused=self._entry.paused,
+        )
 
     def command(self, words: Sequence[str], **order: object) -> tuple[str, ...]:
         """Return the arguments that run a program of the image as the task's user."""
@@ -114,13 +123,28 @@ def with_remedy(line: str) -> str:
     )
 
 
-def given_paths(plan: TaskPlan) -> list[str]:
+def real_source(plan: TaskPlan, path: str) -> str:
+    """Return a path of the sandbox without the link that an encrypted disk has as its name."""
+    name, *rest = path.split("/")
+    return os.path.join(disk_path(name), SUBFOLDER, *rest) if name in plan.in_subfolders else path
+
+
+def _external_paths(plan: TaskPlan) -> list[str]:
+    """Return where the image has writable external volumes."""
+    return [
+        volume["container_path"]
+        for volume in (plan.launch.container or {}).get("volumes", ())
+        if volume["source"]["type"] in ("DOCKER_VOLUME", "CSI_VOLUME")
+        and volume["mode"] == "RW"
+        and os.path.isabs(volume["container_path"])
+    ]
+
+
+def _given_paths(plan: TaskPlan) -> list[str]:
     """Return the volumes and files in the sandbox that the task's user must own."""
     return [
         *(volume.path for volume in plan.persistent),
-        *plan.replicated,
         *(mount.source for mount in plan.launch.mounts or () if mount.writable),
-        *(os.path.join(disk_path(path), SUBFOLDER) for path in plan.in_subfolders),
         *(secret.file for secret in plan.launch.secrets if secret.file),
         *(template.destination for template in plan.launch.templates),
     ]

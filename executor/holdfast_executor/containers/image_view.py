@@ -31,6 +31,7 @@ def launch_of(container: Message, mark: str) -> Message:
         "command": command_info("exec sleep 86400", {ENV_LAUNCH: mark}),
         "container": {"type": "MESOS", "volumes": [image], "linux_info": {"share_cgroups": False}},
         "resources": _RESOURCES,
+        "limits": {"cpus": {"value": "Infinity"}},  # cgroups v1 refuses a quota above the pod's
     }
 
 

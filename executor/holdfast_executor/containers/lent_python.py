@@ -7,9 +7,8 @@ import os
 import sys
 from collections.abc import Iterator
 
+from holdfast_executor.contract.mounts import LENT
 from holdfast_executor.operator_api import Message
-
-FOLDER = "/.holdfast"
 
 
 class _LinkMap(ctypes.Structure):
@@ -27,17 +26,17 @@ def lend() -> tuple[list[Message], list[str]]:
     """Return the read-only volumes, and the command that starts Python from them."""
     modules = os.path.dirname(os.__file__)
     files = {"bin/python": sys.executable, os.path.relpath(modules, sys.base_prefix): modules}
-    command = [f"{FOLDER}/bin/python", "-ISB", "-Xutf8"]
+    command = [f"{LENT}/bin/python", "-ISB", "-Xutf8"]
     for path in _libraries():
         name = f"lib/{os.path.basename(path)}"
         if os.path.isabs(path) and not path.startswith(f"{modules}/"):
             files[name] = path
         if name.startswith("lib/ld-"):
-            command[:0] = [f"{FOLDER}/{name}", "--library-path", f"{FOLDER}/lib"]
+            command[:0] = [f"{LENT}/{name}", "--library-path", f"{LENT}/lib"]
     volumes = [
         {
             "mode": "RO",
-            "container_path": f"{FOLDER}/{name}",
+            "container_path": f"{LENT}/{name}",
             "source": {"type": "HOST_PATH", "host_path": {"path": os.path.realpath(path)}},
         }
         for name, path in files.items()

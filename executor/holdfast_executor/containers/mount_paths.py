@@ -12,13 +12,13 @@ import subprocess
 from collections.abc import Mapping
 
 from holdfast_executor import safe_files
-from holdfast_executor.containers.entry import ImageEntry
-from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
+from holdfast_executor.containers.entry import ImageEntry, real_source
 from holdfast_executor.contract.mounts import FILES, Mount, clean, is_within, why_no_target
 from holdfast_executor.linux.mounted_folder import give_to_image
 from holdfast_executor.linux.mounts import read_mounts
 from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
+from holdfast_executor.transfer.file_systems import flush
 
 COPYING, COPIED = ".holdfast-copying", ".holdfast-copied"
 """The folder on a new volume with the image's files, until they are all in their places."""
@@ -29,7 +29,9 @@ def prepared_volumes(plan: TaskPlan, image: str) -> list[Message]:
     assert plan.launch.container is not None
     volumes = list(plan.launch.container.get("volumes", ()))
     for mount in sorted(plan.launch.mounts or ()):  # a volume is filled before it gets subfolders
-        source = _prepare_source(plan, mount, image + resolve(mount.target, {"/": image}))
+        target = resolve(mount.target, {"/": image})
+        covered = os.devnull if why_no_target(target) else image + target
+        source = _prepare_source(plan, mount, covered)
         # Only volumes of the same type are mounted in the order of this list.
         origin = {"type": "HOST_PATH", "host_path": {"path": source}}
         mode = "RW" if mount.writable else "RO"
@@ -69,10 +71,9 @@ def resolve(path: str, folders: Mapping[str, str]) -> str:
 
 def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
     """Return the path at which the agent finds the source. A missing one becomes a folder."""
-    sandbox, (name, *rest) = os.path.realpath(plan.sandbox), mount.source.split("/")
-    top = os.path.join(sandbox, name)
-    if name in plan.in_subfolders:
-        top, rest = os.path.join(sandbox, disk_path(name)), [SUBFOLDER, *rest]
+    name = mount.source.partition("/")[0]
+    first, *rest = real_source(plan, mount.source).split("/")
+    top = os.path.join(os.path.realpath(plan.sandbox), first)
     path = os.path.join(top, *rest)
     if os.path.realpath(path) != path:
         raise OSError(f"{mount.source} leads through a link; mount the target of that link instead")
@@ -108,11 +109,12 @@ def _fill(folder: int, covered: str) -> None:
     if os.path.lexists(copying):
         shutil.rmtree(copying)
     if not os.listdir(place) and os.access(f"{covered}/", os.R_OK) and os.listdir(covered):
-        command = ("/bin/sh", "-c", 'cp -aT "$0" "$1" && sync -f "$1"', covered, copying)
+        command = ("cp", "-aT", covered, copying)
         done = subprocess.run(command, capture_output=True, pass_fds=(folder,), check=False)
         if done.returncode:
             why = done.stderr.decode(errors="replace").partition("\n")[0]
             raise OSError(f"the image's files cannot be copied to the new volume: {why}")
+        flush(os.fsencode(place))
         os.rename(copying, copied)
     if os.path.lexists(copied):
         files = os.open(copied, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
@@ -123,10 +125,13 @@ def _fill(folder: int, covered: str) -> None:
 
 
 def _mount_of_driver(point: str) -> str:
-    """Return where the agent has a replicated volume: only the executor sees it in the sandbox."""
+    """Return where the agent has a replicated volume: only the executor sees it in the sandbox.
+
+    Only root can look into the driver's folder, so the table of mounts must do.
+    """
     mounts = read_mounts()
     devices = {each.device for each in mounts if each.point == point}
     for each in mounts:
-        if each.device in devices and each.point != point and os.path.samefile(each.point, point):
+        if each.device in devices and each.point != point and each.root == "/":
             return each.point
     raise OSError(f"the driver's mount of volume {os.path.basename(point)} is gone")

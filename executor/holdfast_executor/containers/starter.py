@@ -30,6 +30,8 @@ def main(
     preload: str,
     no_cores: bool,
     pipes: Sequence[str] = (),
+    mounts: Sequence[tuple[str, str]] = (),
+    external: Sequence[str] = (),
     given: Sequence[str] = (),
     wait_for: str = "",
     paused: bool = False,
@@ -37,6 +39,7 @@ def main(
     """Run the program in the arguments, if any, after all writers of the pipe `wait_for` have left.
 
     `pipes` take stdout and stderr. `given` are the paths in the sandbox that the user must own.
+    `mounts` pairs paths in the sandbox with their targets. `external` has the external volumes.
     """
     for number in (signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ):  # Python has changed these
         signal.signal(number, signal.SIG_DFL)
@@ -48,6 +51,9 @@ def main(
         import resource
 
         resource.setrlimit(resource.RLIMIT_CORE, (0, resource.getrlimit(resource.RLIMIT_CORE)[1]))
+    for source, target in mounts:
+        check_mount(source, target)
+    given = [*given, *filter(open_if_new, external)]
     os.chdir(folder)
     os.umask(0o022)
     variables.setdefault(b"HOME", os.fsencode(become(user, given)))
@@ -71,6 +77,33 @@ def redirect(pipes: Sequence[str]) -> None:
         os.dup2(os.open(path, os.O_WRONLY | os.O_NOFOLLOW), number)
         os.unlink(path)
         os.fchmod(number, 0o622)
+
+
+def check_mount(source: str, target: str) -> None:
+    """Exit unless the target shows that path of the sandbox. Mesos has mounted it by its name, so a
+    hook or a storage driver may have put something else there since the executor has looked."""
+    path = os.path.join(os.path.realpath(os.environ["MESOS_SANDBOX"]), source)
+    are_files = os.path.isfile(path) and os.path.isfile(target)  # each start replaces a secret
+    if os.path.realpath(path) != path or not (are_files or os.path.samefile(path, target)):
+        sys.exit(
+            f"{source} is not mounted at {target}, so nothing was started. Check that no hook or"
+            " task replaces it by a link"
+        )
+
+
+def open_if_new(volume: str) -> bool:
+    """Let all users pass through an empty external volume of root. Return whether it is one."""
+    try:
+        found = os.stat(volume)
+        with os.scandir(volume) as entries:
+            if found.st_uid != 0 or any(each.name != "lost+found" for each in entries):
+                return False
+        if os.listdir(volume):
+            os.rmdir(f"{volume}/lost+found")  # initdb refuses it
+        os.chmod(volume, stat.S_IMODE(found.st_mode) | 0o011)
+    except OSError:  # fsck has saved files, or this user may not change the volume
+        return False
+    return True
 
 
 def become(user: str, given: Sequence[str]) -> str:
@@ -134,6 +167,7 @@ def id_of(name: str, rows: list[list[str]], path: str) -> int:
 def give(path: str, uid: int, gid: int) -> None:
     """Make the user the owner of a file or folder of root, unless a link leads there.
 
+    The user also gets another user's folder that has only its own files, as after a restore.
     A private file that the user of another task has got becomes readable for both.
     """
     if not os.path.lexists(path):
@@ -142,11 +176,21 @@ def give(path: str, uid: int, gid: int) -> None:
     if os.readlink(opened) != os.path.normpath(path):
         return
     found = os.stat(opened)
-    if found.st_uid == 0:
-        os.chown(opened, uid, gid)
+    if found.st_uid == 0 or (found.st_uid != uid and owners_in(opened) - {0} == {uid}):
+        try:
+            os.chown(opened, uid, gid)
+        except OSError as error:  # some network file systems have fixed owners, and let all write
+            sys.stderr.write(f"cannot give {path} to user {uid}: {error.strerror}\n")
     elif found.st_uid != uid and found.st_mode == stat.S_IFREG | 0o600:
         os.chown(opened, -1, SANDBOX_GROUP)
         os.chmod(opened, 0o640)
+
+
+def owners_in(folder: str) -> set[int]:
+    try:
+        return {os.lstat(os.path.join(folder, name)).st_uid for name in os.listdir(folder)}
+    except (NotADirectoryError, FileNotFoundError):  # it is a file, or a server works in it
+        return set()
 
 
 def run(words: list[str], variables: dict[bytes, bytes]) -> None:

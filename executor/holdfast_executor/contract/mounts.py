@@ -10,6 +10,9 @@ from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 FILES = ".mounted"
 """The folder of the sandbox with the config files and secrets that have absolute paths."""
 
+LENT = "/.holdfast"
+"""The folder of a container with what the executor lends to it."""
+
 ENV_MOUNTS = "HOLDFAST_MOUNTS"
 """In the container of a backup: the mounts that its commands get, as JSON."""
 
@@ -41,7 +44,8 @@ def why_no_target(path: str) -> str:
         return f"expected an absolute path without '..', such as /var/lib/db; found {path!r}"
     if len(path.encode()) > LONGEST_TARGET:
         return f"expected a path of at most {LONGEST_TARGET} bytes"
-    if clean(path) in ("/", "/dev", "/sys") or is_within(clean(path), "/proc"):
+    is_taken = any(is_within(clean(path), each) for each in ("/proc", LENT))
+    if is_taken or clean(path) in ("/", "/dev", "/sys"):
         return f"the container needs {path} itself; choose another path"
     if is_within(clean(path), SANDBOX_IN_CONTAINER) or is_within(SANDBOX_IN_CONTAINER, clean(path)):
         return f"{path} overlaps the sandbox at {SANDBOX_IN_CONTAINER}; choose another path"

@@ -18,15 +18,20 @@ def drop_lost_and_found(volume: str) -> None:
 
 
 def give_to_image(folder: int, covered: str) -> None:
-    """Let the users of the image into an open folder that root owns. Raises OSError.
+    """Let the users of the image into an open folder. Raises OSError.
 
-    Mesos gives a volume back to root at each launch, so this is needed each time. If the `covered`
-    folder has no other owner, an entry point may still give a subfolder to any user.
+    A folder of root gets the owner of the `covered` folder. If that is root, or another image has
+    given it to its user, an entry point may still give a subfolder to any user. Each executor makes
+    its volumes private, so this is needed each time.
     """
     own = os.fstat(folder)
-    if own.st_uid != 0 or os.geteuid() != 0:
+    if os.geteuid() != 0:
         return
     model = os.stat(covered) if os.path.isdir(covered) else own
+    if own.st_uid != 0:
+        if model.st_uid not in (0, own.st_uid):  # postgres is 999 in Debian, and 70 in Alpine
+            os.fchmod(folder, stat.S_IMODE(own.st_mode) | model.st_mode & _PASS_THROUGH)
+        return
     os.fchown(folder, model.st_uid, model.st_gid)
     if model.st_uid == 0:
         mode = model.st_mode if model.st_mode & _OTHERS_WRITE else own.st_mode | _PASS_THROUGH

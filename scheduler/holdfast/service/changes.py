@@ -111,7 +111,9 @@ def _unmounted(
     server would start on an empty folder, and be healthy."""
     new = next((pod for pod in service.pods if pod.type == old.type), None)
     earlier = (pod for former in formers for pod in former.pods if pod.type == old.type)
-    if new is None or any(_mounted(pod) == _mounted(new) for pod in earlier):
+    if new is None or not (old.mounts_into_image or new.mounts_into_image):
+        return
+    if any(_mounted(pod) == _mounted(new) for pod in earlier):
         return
     for path in sorted({*old.data_mounts, *_mounted(new)} - set(new.remount)):
         was, now = (_source_at(path, _mounted(pod)) for pod in (old, new))
@@ -124,7 +126,7 @@ def _unmounted(
 
 
 def _mounted(pod: PodSpec) -> dict[str, str]:
-    return {**{each.target: each.source for each in pod.mounts}, **pod.data_mounts}
+    return {each.target: each.source for each in pod.all_mounts}
 
 
 def _source_at(path: str, mounts: Mapping[str, str]) -> str:

@@ -19,6 +19,8 @@ def with_command(task: TaskSpec, section: Section, has_image: bool) -> TaskSpec:
         elif key != "user" and section.has("cmd"):
             why = "cannot be used with `cmd`, which replaces the image's whole command; remove one"
             section.error(key, why)
+    if has_image and "cmd" in section.node.entries and not section.has("cmd"):
+        section.error("cmd", "has no value; give it one, or remove the key to run the image's")
     user = section.text("user", "")
     if user and not _USER.fullmatch(user):
         section.error("user", f"expected USER or USER:GROUP, as names or numbers; found {user!r}")

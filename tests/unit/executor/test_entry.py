@@ -94,6 +94,39 @@ def test_nothing_behind_a_link_is_given_away(tmp_path):
     assert (tmp_path / "file").stat().st_uid == 0
 
 
+@as_root
+@pytest.mark.parametrize(("of_files", "owner"), [((), 999), ((0, 7), 7), ((999, 7), 999)])
+def test_a_user_gets_the_folder_of_another_only_for_its_own_files(tmp_path, of_files, owner):
+    os.chown(tmp_path, 999, 999)
+    for uid in of_files:
+        (tmp_path / str(uid)).touch()
+        os.chown(tmp_path / str(uid), uid, uid)
+    starter.give(str(tmp_path), 7, 7)
+    assert tmp_path.stat().st_uid == owner
+
+
+@as_root
+@pytest.mark.parametrize(
+    ("path", "is_new"), [("", True), ("lost+found", True), ("lost+found/1", False), ("db", False)]
+)
+def test_only_an_empty_external_volume_is_changed(tmp_path, path, is_new):
+    (tmp_path / path).mkdir(parents=True, exist_ok=True)
+    assert starter.open_if_new(str(tmp_path)) == is_new
+    assert tmp_path.stat().st_mode & 0o777 == (0o711 if is_new else 0o700)
+    assert bool(os.listdir(tmp_path)) != is_new
+
+
+@pytest.mark.parametrize("source", ["other", "link"])
+def test_nothing_starts_on_another_folder_than_its_source(tmp_path, monkeypatch, source):
+    monkeypatch.setenv("MESOS_SANDBOX", str(tmp_path))
+    for name in ("data", "other"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "link").symlink_to("data")
+    starter.check_mount("data", str(tmp_path / "data"))
+    with pytest.raises(SystemExit, match=f"{source} is not mounted"):
+        starter.check_mount(source, str(tmp_path / "data"))
+
+
 def test_a_store_is_read_and_a_damaged_one_is_refused(tmp_path):
     def field(number, value):
         return bytes((number << 3 | 2, len(value))) + value

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from holdfast_executor.containers import mount_paths
 from holdfast_executor.containers.mount_paths import COPIED, COPYING, prepared_volumes
 from holdfast_executor.contract.launch import ContractError, TaskLaunch
 from holdfast_executor.contract.mounts import Mount
@@ -18,18 +19,21 @@ def site(tmp_path):
     (image / "db").mkdir(parents=True)
     (sandbox / "data").mkdir(0o700, parents=True)
 
-    def targets(*mounts):
+    def volumes(*mounts, replicated=()):
         launch = TaskLaunch("", {}, container={}, mounts=tuple(Mount(*each) for each in mounts))
         plan = SimpleNamespace(
             launch=TaskLaunch.decode(launch.encode()),
             sandbox=str(sandbox),
             volumes=Volumes(str(sandbox), ["data"]),
             in_subfolders=(),
-            replicated=(),
+            replicated=replicated,
         )
-        return [each["container_path"] for each in prepared_volumes(plan, str(image))]
+        return prepared_volumes(plan, str(image))
 
-    return SimpleNamespace(image=image, data=sandbox / "data", targets=targets)
+    def targets(*mounts):
+        return [each["container_path"] for each in volumes(*mounts)]
+
+    return SimpleNamespace(image=image, data=sandbox / "data", targets=targets, volumes=volumes)
 
 
 def test_links_are_resolved_in_the_container_and_outer_mounts_come_first(site):
@@ -81,7 +85,9 @@ def test_only_an_empty_volume_gets_the_files_of_the_image(site, left, expected):
         (0, (999, 0o1777), (999, 0o700)),
         (0, (0, 0o755), (0, 0o711)),
         (0, (0, 0o775), (0, 0o775)),
-        (70, (999, 0o755), (70, 0o700)),
+        (70, (999, 0o755), (70, 0o711)),
+        (70, (70, 0o1777), (70, 0o700)),
+        (70, (0, 0o755), (70, 0o700)),
     ],
 )
 def test_a_volume_of_root_gets_the_owner_of_the_images_folder(site, owner, of_image, expected):
@@ -90,3 +96,12 @@ def test_a_volume_of_root_gets_the_owner_of_the_images_folder(site, owner, of_im
     (site.image / "db").chmod(of_image[1])
     site.targets(("data", "/db"))
     assert (site.data.stat().st_uid, site.data.stat().st_mode & 0o7777) == expected
+
+
+def test_the_mount_of_the_driver_is_found_without_entering_its_folder(site, monkeypatch):
+    rows = [("/", "/other", "rbd1"), ("/a", "/part", "rbd0"), ("/", "/closed/mount", "rbd0")]
+    rows.append(("/", str(site.data), "rbd0"))
+    table = [SimpleNamespace(root=root, point=at, device=device) for root, at, device in rows]
+    monkeypatch.setattr(mount_paths, "read_mounts", lambda: table)
+    (volume,) = site.volumes(("data/db", "/db"), replicated=["data"])
+    assert volume["source"]["host_path"]["path"] == "/closed/mount/db"

@@ -34,6 +34,11 @@ def test_a_cmd_alone_is_launched_as_before():
     assert entry_of(pod, pod.task("t")) is None
 
 
+def test_a_cmd_with_mounts_has_them_checked_and_ignores_the_user_of_the_image():
+    pod = model(text("cmd: x, volume: {path: /db, size: 1}")).pod("db")
+    assert entry_of(pod, pod.task("t")).user == "root"
+
+
 def test_the_launch_has_the_keys_and_the_config():
     pod = model(text("args: [--save, '', 010], kill-signal: SIGTERM")).pod("db")
     pin = ImagePin("sha256:1", config=ImageConfig(user="db", stop_signal="INT"))
@@ -46,6 +51,7 @@ def test_the_launch_has_the_keys_and_the_config():
     ("definition", "message"),
     [
         (text("cmd: x, args: [y]"), "args: cannot be used with `cmd`"),
+        (text("cmd: "), "cmd: has no value"),
         (text("args: x y"), "one for each argument"),
         (text("args: [[x]]"), "expected a text"),
         (text("entrypoint: ['']"), "names no program"),

@@ -3,6 +3,7 @@
 import pytest
 
 from holdfast.service.admission.rules import value_at
+from holdfast.service.advice import advice
 from holdfast.service.changes import refusals
 from holdfast.service.encode import to_json, with_all_keys
 from holdfast.service.hosted import Hosted
@@ -54,13 +55,14 @@ def test_earlier_releases_do_not_read_a_secret_at_an_absolute_path():
     [
         (["volume: {path: /, size: 1}"], "needs / itself"),
         (["mounts: {/proc/1: a}"], "needs /proc/1 itself"),
+        (["mounts: {/.holdfast/lib: a}"], "itself"),
         (["mounts: {/mnt: a}"], "overlaps the sandbox"),
         ([HOST % "/mnt/mesos/sandbox/a"], "overlaps the sandbox"),
         ([SECRET % "/a/../b"], "without '..'"),
         (["mounts: {a: a}"], "expected an absolute path"),
         (["mounts: {/a: ../a}"], "inside the sandbox"),
         (["mounts: {/a: /etc}"], "inside the sandbox"),
-        (["mounts: {/" + "a" * 300 + ": a}"], "at most 240"),
+        (["mounts: {/" + "a" * 245 + ": a}"], "at most 240"),
         (["volume: {path: /a, mount: /b, size: 1}"], "needs a name as `path`"),
         (["volume: {path: a, mount: , size: 1}"], "volume.mount"),
         ([MOUNTED, "mounts: {/db/: other}"], "already mounted"),
@@ -88,6 +90,7 @@ def test_mounts_need_an_image(line):
         ([MOUNTED], [MOUNTED, "mounts: {/db/wal: empty}"], "/db/wal"),
         ([EXTERNAL % "/a"], [EXTERNAL % "/b"], "/a"),
         ([HOST % "/a"], [], "/a"),
+        ([MOUNTED], [MOUNTED, HOST % "/db/wal, mode: RO"], "/db/wal"),
     ],
 )
 def test_data_leaves_a_path_only_by_name_or_by_a_rollback(old, new, path):
@@ -101,9 +104,31 @@ def test_data_leaves_a_path_only_by_name_or_by_a_rollback(old, new, path):
     ("old", "new"),
     [
         ([DATA], [MOUNTED]),
+        ([HOST % "/a"], [HOST % "/a, mode: RO"]),
         ([DATA, "mounts: {/db/17: data/17}"], [MOUNTED]),
         ([MOUNTED, "mounts: {/db/a: a.conf}"], [MOUNTED, "mounts: {/db/a: b.conf}"]),
     ],
 )
 def test_changes_that_leave_the_data_at_its_path_are_allowed(old, new):
     assert not refusals(service(*old), service(*new))
+
+
+def test_an_external_volume_of_a_cmd_is_treated_as_in_earlier_releases():
+    old, new = (service(EXTERNAL % path, "cmd: run") for path in ("/a", "/b"))
+    assert not refusals(old, new)
+    assert not old.pods[0].mounts_into_image
+    assert service(EXTERNAL % "/a").pods[0].mounts_into_image
+
+
+@pytest.mark.parametrize(
+    ("line", "warns"),
+    [
+        ("", True),
+        ("mounts: {/db: date}", True),
+        ("mounts: {/db: data/db}", False),
+        ("args: [--dir, /mnt/mesos/sandbox/data]", False),
+        ("cmd: run", False),
+    ],
+)
+def test_a_volume_that_the_image_cannot_find_gets_a_warning(line, warns):
+    assert any("not mounted" in each.message for each in advice(service(DATA, line))) == warns

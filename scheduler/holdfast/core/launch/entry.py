@@ -7,13 +7,14 @@ from holdfast_executor.contract.entry import Entry
 
 
 def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -> Entry | None:
-    """Return None for a `cmd` that the image's shell runs as `scheduler.user`."""
+    """Return None for a `cmd` without `user` and mounts, which Mesos starts by itself."""
     if task.backup is not None:  # it stays root, but the image may have no shell
         return Entry(config={}) if any(each.runs_image for each in pod.tasks) else None
-    if not (task.runs_image or task.user):
+    if not (task.runs_image or task.user or pod.mounts_into_image):
         return None
     signal = str(task.kill_signal or "")
-    entry = Entry(task.entrypoint, task.args, task.user, signal, paused=task.cmd == SLEEP)
+    user = task.user or ("" if task.runs_image else "root")  # any other `scheduler.user` stays
+    entry = Entry(task.entrypoint, task.args, user, signal, paused=task.cmd == SLEEP)
     if pod.pin is None or (known := pod.pin.config) is None:
         return entry._replace(store=agent.image_store, archives=agent.registry) if agent else entry
     config = {
