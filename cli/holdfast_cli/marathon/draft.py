@@ -1,11 +1,13 @@
 """The pod of svc.yml that an app or a pod of Marathon becomes, while it is put together."""
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
 from holdfast.service.sandbox_files import fetched_name
 from holdfast_cli.marathon.fields import Fields
+from holdfast_cli.marathon.left_out import PULL_SECRET
 
 
 @dataclass(slots=True)
@@ -26,6 +28,21 @@ class Task:
     def checks(self) -> list[dict[str, Any]]:
         return [self.keys[key] for key in ("health-check", "readiness-check") if key in self.keys]
 
+    def replace(self, old: re.Pattern[str], new: Callable[[re.Match[str]], str]) -> bool:
+        """Change the `texts` and the commands of checks. Return whether the `texts` changed."""
+        before = self.texts()
+        self.env = {name: old.sub(new, text) for name, text in self.env.items()}
+        if "args" in self.keys:
+            self.keys["args"] = [old.sub(new, each) for each in self.keys["args"]]
+        for owner in (each for each in (self.keys, *self.checks()) if "cmd" in each):
+            owner["cmd"] = old.sub(new, owner["cmd"])
+        return self.texts() != before
+
+    def rename_variable(self, old: str, new: str) -> None:
+        """Make the `offered` variables use another variable."""
+        for name, value in self.offered.items():
+            self.offered[name] = re.sub(rf"\b{old}\b", new, value)
+
     def prefix_ports(self, prefix: str) -> None:
         """Rename the ports, whose names must be unique in a service."""
         self.ports = {f"{prefix}-{name}": port for name, port in self.ports.items()}
@@ -44,7 +61,8 @@ class Task:
 @dataclass(slots=True)
 class Pod:
     """`user` is for `scheduler.user`. `files` has the name of each fetched file by its old path,
-    `mounted` the source in the sandbox for each path, and `host_data` the agent's paths with data.
+    `mounted` the source in the sandbox for each path, and `host_data` what only some agents have.
+    `in_sandbox` has the persistent and external volumes by their path in Marathon's sandbox.
     """
 
     source: Fields
@@ -57,6 +75,7 @@ class Pod:
     tasks: dict[str, Task] = field(default_factory=dict)
     files: dict[str, str] = field(default_factory=dict)
     mounted: dict[str, str] = field(default_factory=dict)
+    in_sandbox: dict[str, dict[str, Any]] = field(default_factory=dict)
     host_data: list[str] = field(default_factory=list)
 
     @property
@@ -68,10 +87,27 @@ class Pod:
         entries: dict[str, Any] = self.keys.setdefault(key, {})
         return entries
 
+    def path_of(self, name: str) -> str:
+        """Return the absolute path of a volume of `in_sandbox`; "" if it has none."""
+        volume = self.in_sandbox[name]
+        path: str = volume.get("mount") or volume.get("container-path", "")
+        return path if path.startswith("/") else ""
+
+    def mount(self, name: str, path: str) -> None:
+        """Give a volume of `in_sandbox` an absolute path. An external volume has only one path."""
+        volume = self.in_sandbox[name]
+        volume["mount" if "mount" in volume else "container-path"] = path
+        self.mounted[path] = name
+
     def fetch(self, uri: str, old_path: str = "", cached: bool = False) -> None:
-        self.files[old_path or fetched_name(uri)] = fetched_name(uri)
+        name = fetched_name(uri)
+        if self.under_docker and name in ("docker.tar.gz", ".dockercfg"):
+            self.source.note("", f"the registry's login in {name} is not used; {PULL_SECRET}")
         if (item := {"uri": uri} if cached else uri) not in self.keys.setdefault("uris", []):
+            if name in self.files.values():
+                self.source.error("", f"two fetched files would be saved as {name!r}; rename one")
             self.keys["uris"].append(item)
+        self.files[old_path or name] = name
 
     def add(self, key: str, wish: str, entry: dict[str, Any]) -> None:
         """Add the entry to a mapping of the pod, unless it is there already."""

@@ -1,8 +1,10 @@
 """Translates the volumes of Docker drivers and CSI plugins, which keep their exact names."""
 
+import re
+from posixpath import isabs
 from typing import Any
 
-from holdfast.service.external_volumes import INDEX
+from holdfast.service.external_volumes import INDEX, PORTWORX
 from holdfast_cli.marathon.draft import Pod
 from holdfast_cli.marathon.fields import Fields
 
@@ -17,7 +19,7 @@ def read_external(pod: Pod, external: Fields, path: str, writes: bool) -> None:
         given = {key.removeprefix("dvdi/"): options.text(key).strip() for key in names}
         given |= {"size": str(external.whole("size"))} if external.has("size") else {}
         keys["driver-options"] = ";".join(map("=".join, given.items())) or None
-        keys["shared"] = external.flag("shared") or given.get("shared") == "true" or None
+        keys["shared"] = external.flag("shared") or None
     add_external(pod, external, external.required("name"), path, writes, keys)
 
 
@@ -53,7 +55,21 @@ def add_external(
         at.error("", f"Holdfast would replace {INDEX} in the name; rename the volume")
     elif writes:
         at.note("", "is the app's own volume; stop the app before you start the service")
-    if {"shared=true", "sharedv4=true"} & set(name.split(",")):  # Portworx' options in a name
-        keys["shared"] = True
+    if keys.get("driver-name", "").partition(":")[0] == PORTWORX:
+        _read_portworx_options(pod, at, name, keys)
     keys |= {"exact-name": name, "container-path": path, "volume-mode": None if writes else "RO"}
     pod.add("external-volumes", path, keys)
+    if writes and not isabs(path):
+        pod.in_sandbox[path] = keys
+
+
+def _read_portworx_options(pod: Pod, at: Fields, name: str, keys: dict[str, Any]) -> None:
+    """Portworx takes options also in the name, as in `size=5,name=db`."""
+    options = dict(re.findall(r"\b(\w+)=([^,;]*)", f"{keys.get('driver-options') or ''};{name}"))
+    if "true" in (options.get("shared"), options.get("sharedv4")):
+        keys["shared"] = True
+    elif re.fullmatch("[2-9]|[1-9][0-9]+", options.get("scale", "")):
+        keys["shared"] = pod.count > 1 or None
+        pod.host_data.append(f"the volume set {options.get('name', name)}")
+        why = "Portworx gives each agent one volume of this set, and may create an empty one"
+        at.note("", f"{why}; keep the rules for `hostname` in `placement`")

@@ -4,6 +4,7 @@ from holdfast.inputs.spelling import closest
 from holdfast_cli.marathon.fields import Fields
 
 SERVICE_PORT = "marathon-lb does not see this service; use `holdfast endpoints` for your balancer"
+PULL_SECRET = "store Docker's config.json as a secret, and name it in `image-pull-secret`"
 _ADVICE = {
     "version versionInfo tasks tasksStaged tasksRunning tasksHealthy tasksUnhealthy taskStats"
     " tasksStats deployments lastTaskFailure readinessCheckResults": "Marathon's own records;"
@@ -11,7 +12,7 @@ _ADVICE = {
     "residency": "an instance always waits for the agent that has its data; nothing to do",
     "backoff backoffSeconds backoffFactor maxLaunchDelaySeconds": "the backoff is the same for all"
     " tasks; to change it, set ENABLE_BACKOFF in the scheduler's environment",
-    "killSelection scaleBy": "to scale, change `count`; the highest indexes are removed first",
+    "killSelection scaleBy maxInstances": "to scale, change `count`; the highest indexes go first",
     "maximumOverCapacity": "an instance never runs twice; for spare capacity, raise `count`",
     "acceptedResourceRoles": "to use what agents reserve for a role, set `pre-reserved-role`",
     "role enforceRole": "the service gets a role of its own; set your quotas for that role",
@@ -22,7 +23,7 @@ _ADVICE = {
     "privileged": "a task has the capabilities that its agent allows; mount devices as"
     " `host-volumes`",
     "forcePullImage forcePull": "a restart pulls nothing; update to a new tag or digest instead",
-    "credential": "store Docker's config.json as a secret, and name it in `image-pull-secret`",
+    "credential": PULL_SECRET,
     "servicePort": SERVICE_PORT,
     "portMappings portDefinitions ports requirePorts": "has no effect in this kind of network;"
     " add other ports of the server to `ports`",
@@ -36,6 +37,7 @@ _ADVICE = {
     "ignoreHttp1xx preserveLastResponse": "a check judges the final status, and `holdfast explain`"
     " shows it; nothing to do",
     "ipProtocol": "a check tries IPv4 and IPv6; nothing to do",
+    "secrets": "no variable or volume uses them; nothing to do",
     "storeUrls": "there is no store of artifacts; add the files to `uris`",
 }
 _BY_KEY = {key: advice for keys, advice in _ADVICE.items() for key in keys.split()}

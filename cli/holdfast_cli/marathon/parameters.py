@@ -2,8 +2,10 @@
 
 import math
 import re
+import shlex
 from posixpath import isabs, normpath
 
+from holdfast.service.writer import Raw
 from holdfast_cli.marathon.draft import Pod, Task
 from holdfast_cli.marathon.external import add_external, of_driver
 from holdfast_cli.marathon.fields import Fields
@@ -19,7 +21,6 @@ _ADVICE = {
     "cpu.*|memory.*|oom-.*": "use `cpus`, `memory` and `resource-limits`",
     "env.*": "write the variables into `env` or `secrets`",
     "tmpfs": "name the path in `scratch`",
-    "workdir": "begin a `cmd` with `cd`",
     "(?s).*": "if the app needs it, configure it in the image or on the agents",
 }
 
@@ -43,6 +44,10 @@ def read_parameters(pod: Pod, task: Task, docker: Fields) -> None:
                 )
         elif key in ("v", "volume", "volumes", "volumes-from", "mount"):
             at.error("", "its data would not be on a volume; use the key `volume` with NAME:/PATH")
+        elif key == "workdir":
+            if not task.run_first(f"cd {shlex.quote(value)}"):
+                why = "the server would start in the image's WORKDIR, and might keep its data there"
+                at.error("", f"{why}. Give the app a `cmd`, or remove this parameter")
         elif key != "volume-driver" and not _translate(pod, task, key, value):
             advice = next(text for keys, text in _ADVICE.items() if re.fullmatch(keys, key))
             at.note("", f"left out: Docker's option {key}; {advice}")
@@ -59,7 +64,7 @@ def _translate(pod: Pod, task: Task, key: str, value: str) -> bool:
         case "user":
             task.keys["user"] = value
         case "entrypoint" if "cmd" not in task.keys:
-            task.keys["entrypoint"] = [value]
+            task.keys["entrypoint"] = [value] if value else Raw("[]")
         case "stop-signal":
             task.keys["kill-signal"] = "SIG" + value.upper().removeprefix("SIG")
         case "shm-size" if size := _SIZE.fullmatch(value.lower()):

@@ -101,6 +101,20 @@ def read_endpoints(pod: Pod, task: Task) -> None:
             endpoint.note("", "only this task gets the number; if others need it, set a `hostPort`")
 
 
+def join_protocols(task: Task) -> None:
+    """Make one port of a TCP port and a UDP port that have the same numbers."""
+
+    def numbers(port: dict[str, Any]) -> tuple[int, int | None]:
+        return port["port"], port.get("container-port")
+
+    of_tcp = {numbers(each): each for each in task.ports.values() if "protocol" not in each}
+    for name, port in list(task.ports.items()):
+        if port["port"] and port.get("protocol") == "udp" and (twin := of_tcp.get(numbers(port))):
+            twin |= task.ports.pop(name) | twin | {"protocol": "tcp,udp"}
+            task.rename_variable(port["env-key"], twin["env-key"])
+            task.offered[port["env-key"]] = f"${twin['env-key']}"
+
+
 def _numbers(pod: Pod, port: Fields, inside: int) -> dict[str, Any]:
     networks, outside = pod.named("networks"), port.whole("hostPort")
     if not networks:

@@ -13,8 +13,15 @@ _ARCHIVES = (".tar", ".gz", ".tgz", ".bz2", ".tbz2", ".xz", ".txz", ".zip")
 
 
 def in_sandbox(path: str) -> str:
-    """Return the path as a word for the shell."""
-    return f'"$MESOS_SANDBOX"/{shlex.quote(path)}'
+    """Return the path as a word for the shell. A relative path is in the sandbox."""
+    return ("" if posixpath.isabs(path) else '"$MESOS_SANDBOX"/') + shlex.quote(path)
+
+
+def link_in_sandbox(source: str, path: str) -> str:
+    """Return the command that makes the path a link to the source."""
+    folder = posixpath.dirname(path)
+    prepare = f"mkdir -p {in_sandbox(folder)} && " if folder else ""
+    return f"{prepare}ln -sfT {in_sandbox(source)} {in_sandbox(path)}"
 
 
 def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) -> None:
@@ -44,8 +51,8 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
 
 
 def read_resources(task: Task, resources: Fields) -> None:
-    task.keys["cpus"] = resources.number("cpus", 1)
-    task.keys["memory"] = math.ceil(resources.number("mem", 128))
+    task.keys["cpus"] = resources.number("cpus", 1) or 0.01  # for 0, Mesos gave its minimum
+    task.keys["memory"] = math.ceil(resources.number("mem", 128)) or 32
     task.keys["gpus"] = resources.whole("gpus") or None
     limits = task.source.child("resourceLimits")
     task.keys["resource-limits"] = {
@@ -94,3 +101,5 @@ def read_artifacts(pod: Pod, task: Task, key: str) -> None:
             artifact.note("", f"is fetched as the plain file {name}; begin a `cmd` with: {step}")
         if not artifact.flag("extract", True) and name.endswith(_ARCHIVES):
             artifact.note("extract", "left out: the archive is kept, but is also unpacked")
+        elif target.endswith(_ARCHIVES) and not name.endswith(_ARCHIVES):
+            artifact.note("destPath", "is not unpacked; if you need that, unpack it in `cmd`")

@@ -46,21 +46,21 @@ def read_unreachable(pod: Pod, owner: Fields) -> None:
 
 
 def pin_to_hosts(pod: Pod, setting: str) -> dict[str, Any]:
-    """Keep a pod with data in host paths off all other agents. Return the setting for that."""
+    """Keep a pod with data on certain agents off all other agents. Return the setting for that."""
     if not pod.host_data:
         return {}
     paths = ", ".join(pod.host_data)
-    why = "Holdfast does not create, back up or move the host paths"
-    pod.source.note("id", f"{why} {paths}. Stop the app in Marathon before the service starts")
+    why = f"Holdfast does not create, back up or move {paths}, and runs one instance per agent"
+    pod.source.note("id", f"{why}. Stop the app in Marathon before the service starts")
     rules = pod.keys.setdefault("placement", [])
+    if ["hostname", "UNIQUE"] not in rules:
+        rules.append(["hostname", "UNIQUE"])
     if any(map(_names_one_host, rules)):
         return {}
     hosts = sorted({task.text("host") for task in pod.source.children("tasks")} - {""})
     pod.source.skip("tasks")
-    if ["hostname", "UNIQUE"] not in rules:
-        rules.append(["hostname", "UNIQUE"])
     rules.append(["hostname", "LIKE", text_setting(setting)])
-    keys = {"description": "The agents that have the data of the host volumes, as in host1|host2"}
+    keys = {"description": "The agents that have the data, as in host1|host2"}
     if hosts:
         return {setting: {**keys, "default": "|".join(map(re.escape, hosts))}}
     why = f"the service does not start until you name the agents that have {paths}"

@@ -15,6 +15,7 @@ from holdfast_cli.marathon.data import check_data
 from holdfast_cli.marathon.draft import Pod, free_name
 from holdfast_cli.marathon.fields import Fields, by_key
 from holdfast_cli.marathon.left_out import list_unread
+from holdfast_cli.marathon.ports import join_protocols
 from holdfast_cli.marathon.scheduling import pin_to_hosts
 from holdfast_cli.marathon.specs import read_app, read_pod
 from holdfast_cli.marathon.variables import add_marathons_variables
@@ -119,6 +120,7 @@ def _keys_of(pod: Pod) -> dict[str, Any]:
         pod.source.note("id", "is suspended; set `count` to the number of instances that you want")
     tasks = {}
     for name, task in pod.tasks.items():
+        join_protocols(task)
         add_marathons_variables(pod, task)
         tasks[name] = task.keys | {
             "ports": task.ports,

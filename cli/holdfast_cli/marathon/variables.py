@@ -12,6 +12,7 @@ _FOR_MARATHON = {
     "MARATHON": "only Marathon reads this label; nothing to do",
 }
 _OLD_NAME = re.compile(r"\.marathon\.(mesos|l4lb|autoip|containerip|agentip|slave)\b")
+_OF_HOLDFAST = ("REGION", "ZONE", "TASK_NAME", "FRAMEWORK_NAME", "FRAMEWORK_HOST", "POD_INSTANCE")
 _ALWAYS = re.compile(r"MARATHON_(APP|CONTAINER)_(ID|RESOURCE_CPUS|RESOURCE_MEM)")
 
 
@@ -44,18 +45,22 @@ def add_marathons_variables(pod: Pod, task: Task) -> None:
     if _OLD_NAME.search(text):
         task.source.note("", "uses DNS names of Marathon; change those of apps that you move")
     words = set(re.findall(r"\w+", text))
-    own = {*task.env, *(each.get("env-key") for each in pod.named("secrets").values())}
+    secret = {each.get("env-key") for each in pod.named("secrets").values()}
+    for name in task.env.keys() & {*secret, *_OF_HOLDFAST}:
+        setter = "a secret of the pod" if name in secret else "Holdfast"
+        task.source.note("", f"{setter} also sets {name}; to keep its value, export it in `cmd`")
+    own = {*task.env, *secret}
     for name, value in _context(pod, task).items():
         if name not in own and (name in words or _ALWAYS.fullmatch(name)):
             task.env[name] = value
-    offered = {"HOST": "$POD_HOSTNAME", **task.offered}
+    task.offered = {"HOST": "$POD_HOSTNAME", **task.offered}
     if "MESOS_TASK_ID" in words:
-        offered["MESOS_TASK_ID"] = "$TASK_NAME"
+        task.offered["MESOS_TASK_ID"] = "$TASK_NAME"
     for port in (each for each in task.ports.values() if each["env-key"] in own):
         old = port["env-key"]  # in Marathon the app's own variable wins
         port["env-key"] = new = f"ASSIGNED_{old}"
-        offered = {name: re.sub(rf"\b{old}\b", new, value) for name, value in offered.items()}
-    task.offered = {name: value for name, value in offered.items() if name not in own}
+        task.rename_variable(old, new)
+    task.offered = {name: value for name, value in task.offered.items() if name not in own}
 
 
 def _context(pod: Pod, task: Task) -> dict[str, str]:

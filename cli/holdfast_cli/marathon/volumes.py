@@ -6,11 +6,12 @@ from posixpath import isabs, normpath
 from holdfast_cli.marathon.draft import Pod, Task
 from holdfast_cli.marathon.external import read_external
 from holdfast_cli.marathon.fields import Fields
-from holdfast_cli.marathon.process import in_sandbox
+from holdfast_cli.marathon.process import in_sandbox, link_in_sandbox
 from holdfast_cli.marathon.variables import secret_path
+from holdfast_executor.contract.mounts import is_within
 
 _NO_DATA = re.compile(
-    r"/(dev(?!/[a-z]+d[a-z]|/nvme)|proc|sys|run|var/run|var/log|etc/localtime)(/|$)"
+    r"/(dev/(log|shm|fuse|net|u?random)|proc|sys|run|var/run|var/log|etc/localtime)(/|$)"
 )
 
 
@@ -70,6 +71,8 @@ def _persistent(pod: Pod, volume: Fields, path: str) -> None:
         "type": None if kind == "ROOT" else kind,
         "profiles": [profile] if profile else None,
     }
+    if not isabs(path):
+        pod.in_sandbox[path] = pod.named("volumes")[path]
 
 
 def mount_host_path(pod: Pod, task: Task, at: Fields, host: str, path: str, writes: bool) -> None:
@@ -78,16 +81,21 @@ def mount_host_path(pod: Pod, task: Task, at: Fields, host: str, path: str, writ
     if isabs(host):
         keys = {"host-path": host, "container-path": path, "mode": None if writes else "RO"}
         pod.add("host-volumes", path, keys)
-        if writes and not _NO_DATA.match(host):
+        # Agents keep the data of some servers, such as Kafka, among their logs.
+        if writes and not _NO_DATA.match(path if is_within(host, "/var/log") else host):
             pod.host_data.append(host)
         return
-    for external in pod.named("external-volumes").values():
-        if external["container-path"] == host and isabs(path):
-            external["container-path"] = path
-            at.note("", f"the volume is now only at {path}; use that path instead of {host!r}")
-            return
+    if any(is_within(host, each) for each in pod.in_sandbox.keys() - pod.named("volumes").keys()):
+        if host in pod.in_sandbox and not pod.path_of(host) and writes and isabs(path):
+            pod.mount(host, path)
+        else:
+            at.error("", "an external volume can be mounted only once, as a whole; remove this")
+        return
     top = host.partition("/")[0]
-    if writes and top not in pod.named("volumes") and host not in pod.files:
+    is_lost = writes and top not in pod.named("volumes") and host not in pod.files
+    if is_lost and _NO_DATA.match(path):
+        at.note("", f"{path} is emptied at each restart; for data, add a persistent volume {top!r}")
+    elif is_lost:
         at.error(
             "",
             f"data in {path} would be lost at each restart, because {host!r} is a folder of the"
@@ -102,7 +110,7 @@ def _mount_from_sandbox(
     volume = pod.named("volumes").get(source)
     if not isabs(path):
         steps = [] if volume else [f"mkdir -p {in_sandbox(source)}"]
-        steps += [] if path == source else [f"ln -sfT {in_sandbox(source)} {in_sandbox(path)}"]
+        steps += [] if path == source else [link_in_sandbox(source, path)]
         if steps and not task.run_first(" && ".join(steps)):
             at.error("", f"{source!r} cannot be mounted inside the sandbox; use an absolute path")
     if pod.mounted.setdefault(path, source) != source:

@@ -99,7 +99,8 @@ class VolumeUser:
 
 
 def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[VolumeUser]]]:
-    """Yield each external volume that several instances can write to, with those instances."""
+    """Yield each external volume that several instances can write to, with those instances,
+    unless they agree to that."""
     users: dict[str, list[VolumeUser]] = {}
     for service in services:
         for pod in service.pods:
@@ -107,7 +108,14 @@ def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[
                 for name, volume in writable_volumes(service.name, pod, index).items():
                     user = VolumeUser(service.name, pod.type, index, volume)
                     users.setdefault(name.replace(":latest/", "/", 1), []).append(user)
-    return ((name, found) for name, found in users.items() if len(found) > 1)
+    return ((name, found) for name, found in users.items() if len(found) > 1 and not _agree(found))
+
+
+def _agree(users: list[VolumeUser]) -> bool:
+    """Return whether one service declares a driver's volume as `shared` for all its users."""
+    return all(
+        u.volume.shared and not u.volume.csi and u.service == users[0].service for u in users
+    )
 
 
 def shared_single_node(service: ServiceSpec) -> Iterator[tuple[tuple[str, ...], str]]:

@@ -12,6 +12,7 @@ MAPPED = {"containerPath": "/var/lib/db", "hostPath": "data", "mode": "RW"}
 ON_HOST = {**MAPPED, "hostPath": "/srv/db"}
 REXRAY = {"name": "db_vol", "provider": "dvdi", "options": {"dvdi/driver": "rexray"}}
 EXTERNAL = {"containerPath": "/var/lib/db", "external": REXRAY}
+IN_SANDBOX = {**EXTERNAL, "containerPath": "data"}
 
 
 def app(*volumes, options=None, engine="DOCKER", docker=None, **keys):
@@ -43,7 +44,7 @@ def test_a_volume_keeps_its_name_and_settings_change_it(importer):
     [
         (app(MAPPED), "'data' is a folder of the sandbox"),
         (app(MAPPED, options={"volume-driver": "pxd"}), "'data' is a folder of the sandbox"),
-        (app(DISK), "nothing uses the persistent volume 'data'"),
+        (app(DISK), "nothing uses the volume 'data'"),
         (app(DISK, cmd="db --dir data"), "nothing uses"),
         (app(DISK, args=["--dir=data"], engine="MESOS"), "nothing uses"),
         (app(DISK, cmd="$MESOS_SANDBOX/db --dir /var/data"), "nothing uses"),
@@ -55,6 +56,21 @@ def test_a_volume_keeps_its_name_and_settings_change_it(importer):
         (app(options={"volumes-from": "other"}), "would not be on a volume"),
         (app(docker={"volumes": [ON_HOST]}), "docker.volumes: has no effect here"),
         (app(env={"DVDI_VOLUME_NAME": "a"}), "would not be mounted"),
+        (app(IN_SANDBOX), "nothing uses the volume 'data'"),
+        (app(IN_SANDBOX, {**MAPPED, "hostPath": "data/db"}), "only once, as a whole"),
+        (app(DISK, cmd="$MESOS_SANDBOX/db --dir data"), "nothing uses"),
+        (app(DISK, MAPPED, args=["--datadir", "/srv"]), "datadir is '/srv', which is on no volume"),
+        (app(env={"PGDATA": "/pg"}), "Add a volume there"),
+        ({"id": "a", "cmd": "mongod --dbpath=/srv"}, "which is on no volume"),
+        (app(DISK, MAPPED, options={"workdir": "/var/lib/db"}), "the image's WORKDIR"),
+        (
+            app(instances=2, options={"volume": "name=a,scale=1:/a", "volume-driver": "pxd"}),
+            "would both write",
+        ),
+        (
+            app(instances=2, options={"volume": "a,shared=true:/a", "volume-driver": "rbd"}),
+            "would both write",
+        ),
         (app(EXTERNAL, instances=2), "would both write"),
     ],
 )
@@ -65,13 +81,13 @@ def test_data_at_risk_fails_the_import(importer, document, why):
 @pytest.mark.parametrize("folder", ["data/pg", "/mnt/mesos/sandbox/data/pg"])
 def test_a_data_folder_in_the_sandbox_gets_a_mount(importer, folder):
     pod = importer.pod(app(DISK, env={"PGDATA": folder}))
-    assert (pod.data_mounts, pod.tasks[0].env["PGDATA"]) == ({"/data": "data"}, "/data/pg")
+    assert (pod.data_mounts, pod.tasks[0].env["PGDATA"]) == ({"/mnt/data": "data"}, "/mnt/data/pg")
 
 
 @pytest.mark.parametrize(
     ("document", "name"),
     [
-        (app({**EXTERNAL, "containerPath": "data"}, MAPPED), "db_vol"),
+        (app(IN_SANDBOX, MAPPED), "db_vol"),
         (
             app(options={"volume": "repl=3,name=a:/var/lib/db:rw", "volume-driver": "pxd"}),
             "repl=3,name=a",
@@ -84,6 +100,55 @@ def test_an_external_volume_keeps_its_exact_name(importer, document, name):
     assert (volume.container_path, volume.fenced) == ("/var/lib/db", False)
 
 
+@pytest.mark.parametrize(
+    ("volumes", "path"),
+    [([DISK], "/mnt/data"), ([IN_SANDBOX], "/mnt/data"), ([IN_SANDBOX, MAPPED], "/var/lib/db")],
+)
+def test_a_command_reaches_its_volume_without_the_sandbox(importer, volumes, path):
+    command = 'db --datadir=/mnt/mesos/sandbox/data "$MESOS_SANDBOX"/data/a $MESOS_SANDBOX/data2'
+    check = {"protocol": "COMMAND", "command": {"value": "ls ${MESOS_SANDBOX}/data"}}
+    pod = importer.pod(app(*volumes, cmd=command, healthChecks=[check]))
+    assert pod.tasks[0].args == (f'db --datadir={path} "{path}"/a $MESOS_SANDBOX/data2',)
+    assert (list(pod.data_mounts), pod.tasks[0].health_check.cmd) == ([path], f"ls {path}")
+
+
+def test_a_command_in_the_sandbox_still_finds_a_mapped_external_volume(importer):
+    (task,) = importer.pod(app(IN_SANDBOX, MAPPED, cmd="db data", engine="MESOS")).tasks
+    assert task.cmd == 'ln -sfT /var/lib/db "$MESOS_SANDBOX"/data || exit\ndb data'
+
+
+def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importer):
+    options = {"volume": "name=a,scale=3:/a", "volume-driver": "pxd"}
+    pod = importer.pod(app(instances=2, options=options), NODE_HOSTS="a|b")
+    assert [(c.operator, c.parameter) for c in pod.placement] == [("UNIQUE", ""), ("LIKE", "a|b")]
+    assert external_volume_name("prod/db", "db", 1, pod.external_volumes[0]) == "name=a,scale=3"
+    assert "both write" not in importer.output
+
+
+@pytest.mark.parametrize(
+    ("document", "warning"),
+    [
+        (app({"hostPath": "logs", "containerPath": "/var/log/db"}), "is emptied at each restart"),
+        (app(uris=["file:///etc/docker.tar.gz"]), "`image-pull-secret`"),
+        (app(env={"REGION": "eu"}), "Holdfast also sets REGION"),
+        (app(cmd="a", fetch=[{"uri": "http://a.example/1", "destPath": "a.tgz"}]), "not unpacked"),
+        (app(cpus=0, mem=0, env={"DATA_PATH": "s3://a"}), "has no volume"),
+    ],
+)
+def test_differences_are_named(importer, document, warning):
+    assert importer.run(document) == 0, importer.output
+    assert warning in importer.output
+
+
+def test_one_number_can_be_mapped_for_tcp_and_for_udp(importer):
+    ports = [{"containerPort": 53, "hostPort": 54, "protocol": each} for each in ("udp", "tcp")]
+    docker = {"network": "BRIDGE", "portMappings": ports}
+    (task,) = importer.pod(app(docker=docker, healthChecks=[{"portIndex": 1}])).tasks
+    assert [(each.env_key, each.port) for each in task.ports] == [("PORT1", 54)]
+    assert (task.derived_env["PORT0"], task.derived_env["PORTS"]) == ("$PORT1", "$PORT1,$PORT1")
+    assert "protocol: 'tcp,udp'" in (importer.made / "svc.yml").read_text()
+
+
 def test_data_in_a_host_path_stays_on_the_agents_of_the_tasks(importer):
     pod = importer.pod(app(ON_HOST, tasks=[{"host": "b.x"}, {"host": "a"}]))
     assert [(c.operator, c.parameter) for c in pod.placement] == [
@@ -92,8 +157,10 @@ def test_data_in_a_host_path_stays_on_the_agents_of_the_tasks(importer):
     ]
 
 
-def test_a_host_path_on_unknown_agents_does_not_start(importer):
-    assert importer.run(app(ON_HOST, constraints=[["hostname", "LIKE", "db.*"]])) == 0
+@pytest.mark.parametrize("path", ["/srv/db", "/var/log/kafka", "/dev/mapper/db"])
+def test_a_host_path_on_unknown_agents_does_not_start(importer, path):
+    volume = {**MAPPED, "hostPath": path}
+    assert importer.run(app(volume, constraints=[["hostname", "LIKE", "db.*"]])) == 0
     assert "-o NODE_HOSTS=" in importer.output
     with pytest.raises(ServiceError, match="NODE_HOSTS"):
         importer.load()
@@ -118,6 +185,11 @@ def test_an_upgrade_stops_only_a_minority_of_instances_with_data(importer):
         (app(cmd="a b", user="x"), ("", ("/bin/sh", "-c"), ("a b",), "")),
         (app(cmd="a b", user="x", engine="MESOS"), ("a b", None, None, "x")),
         (app(args=["a b", ""], options={"user": "x"}), ("", None, ("a b", ""), "x")),
+        (app(args=["a"], options={"entrypoint": ""}), ("", (), ("a",), "")),
+        (
+            app(cmd="a", options={"workdir": "/b"}),
+            ("", ("/bin/sh", "-c"), ("cd /b || exit\na",), ""),
+        ),
         ({"id": "a", "args": ["a", "$b c"]}, ("exec a '$b c'", None, None, "")),
     ],
 )
@@ -180,8 +252,8 @@ def test_a_group_starts_in_the_order_of_its_dependencies(importer):
 def test_a_container_finds_its_volume_and_its_fetched_program(importer, tmp_path):
     container = {
         "name": "a",
-        "exec": {"command": {"shell": "bin/db > other/file"}},
-        "volumeMounts": [{"name": "data", "mountPath": "other"}],
+        "exec": {"command": {"shell": "bin/db > an/other/file"}},
+        "volumeMounts": [{"name": "data", "mountPath": "an/other"}],
         "artifacts": [
             {"uri": "http://files.example/db-1", "destPath": "bin/db", "executable": True}
         ],
@@ -208,6 +280,7 @@ def test_unknown_keys_are_listed_and_nothing_is_overwritten(importer):
         (7, "it has no `id`"),
         ({"apps": []}, "expected 1 to 100 apps"),
         ({"mem": "1G", **app()}, "app.json:2: error: mem: expected a number"),
+        (app(uris=["http://a.example/get?1", "http://a.example/get?2"]), "saved as 'get'"),
         ([app(), app()], "the same id"),
         ([app(id="a", dependencies=["b"]), app(id="b", dependencies=["a"])], "wait for each other"),
         (app(constraints=[["a", "NEAR"]]), "placement of the result: unknown operator"),
