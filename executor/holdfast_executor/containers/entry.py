@@ -38,9 +38,10 @@ class ImageEntry:
             source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": TEMPORARY}}
             self.volumes.append({"mode": "RW", "container_path": path, "source": source})
 
-    def learn(self, image: str, is_pulled: bool) -> str:
+    def learn(self) -> str:
         """Read the image's config if the launch lacks it. Return why the task cannot do without."""
         entry = self._entry
+        image = (self._plan.launch.container or {})["mesos"]["image"]["docker"]["name"]
         try:
             if entry.config is None:
                 if image not in _learned:
@@ -48,7 +49,7 @@ class ImageEntry:
                 self._config = _learned[image]
         except stored_config.ERRORS as error:
             has_command = self._plan.launch.command or entry.entrypoint is not None
-            if not (is_pulled and has_command and (entry.user or os.geteuid() != 0)):
+            if not (has_command and (entry.user or os.geteuid() != 0)):
                 return (
                     f"cannot read the ENTRYPOINT and USER of {image} on the agent: {error}. Let the"
                     " scheduler reach the registry, or set the task's `entrypoint` and `user`"
@@ -85,8 +86,7 @@ class ImageEntry:
     def command(self, words: Sequence[str], **order: object) -> tuple[str, ...]:
         """Return the arguments that run a program of the image as the task's user."""
         variables = dict(each.partition("=")[::2] for each in self._config.get("Env") or ())
-        # Without a WORKDIR Mesos starts in the sandbox, where `chown -R .` would do harm.
-        folder = os.path.join("/", self._config.get("WorkingDir") or "")
+        folder = os.path.join("/", self._config.get("WorkingDir") or "") if self._config else ""
         order.update(
             user=self.user,
             folder="." if self._plan.launch.command else folder,

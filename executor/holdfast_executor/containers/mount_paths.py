@@ -95,10 +95,10 @@ def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
 
 def _drops_root(plan: TaskPlan) -> bool:
     """Return whether the task starts as another user, who gets the folders then."""
-    if plan.launch.entry is None or plan.launch.container is None:
+    if plan.launch.entry is None:
         return False
     entry = ImageEntry(plan, plan.launch.entry, no_cores=False)
-    entry.learn(plan.launch.container["mesos"]["image"]["docker"]["name"], is_pulled=True)
+    entry.learn()
     return entry.user.partition(":")[0] not in ("", "0", "root")
 
 

@@ -79,7 +79,7 @@ class ContainerRunner:
         self._fifos: list[str] = []
         self._complaint = ""
         self._asked: set[int] = set()
-        self._runs_image = self._is_pulled = self._is_ending = False
+        self._runs_image = False
         self._entry: ImageEntry | None = None
         if plan.launch.entry is not None:
             self._entry = ImageEntry(plan, plan.launch.entry, bool(self._no_cores))
@@ -97,25 +97,11 @@ class ContainerRunner:
         entry = self._entry
         if entry is None:
             self._run(partial(self._in_shell, command), on_started, on_exit, on_failure)
-            return
-
-        def pulled(exited: Exit) -> None:
-            self._is_pulled = True
-            if self._is_ending or exited.code != 0:
-                on_exit(exited)
-            else:
-                self.start(command, on_started, on_exit, on_failure, wait_for)
-
-        image = self._container["mesos"]["image"]["docker"]["name"]
-        if not (why := entry.learn(image, self._is_pulled)):
+        elif why := entry.learn():
+            on_failure(why)
+        else:
             self._runs_image = not command
             self._run(partial(entry.first, command, wait_for), on_started, on_exit, on_failure)
-        elif self._is_pulled:
-            on_failure(why)
-        else:  # a container that runs nothing makes the agent pull the image
-            self._run(
-                lambda pipes: entry.command((), pipes=pipes), lambda: None, pulled, on_failure
-            )
 
     def _in_shell(self, command: str, pipes: list[str]) -> str:
         return f"{self._no_cores}exec 1>{pipes[0]} 2>{pipes[1]}\n{command}"
@@ -172,7 +158,6 @@ class ContainerRunner:
         signal processes that are invisible from here. A container that has not started yet is
         killed. Of an image's own command, only the first process gets the signal, as under Docker.
         """
-        self._is_ending = True
         self._asked.clear()
         if self._entry is not None and self._runs_image:
             self._kill_signal = self._entry.stop_signal
@@ -210,7 +195,6 @@ class ContainerRunner:
                 os.kill(pid, self._kill_signal)
 
     def kill(self) -> None:
-        self._is_ending = True
         kill([process.pid for process in self.processes(True)])
         if self._current is not None:
             self._current.kill()

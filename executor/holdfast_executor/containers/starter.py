@@ -54,7 +54,8 @@ def main(
     for source, target in mounts:
         check_mount(source, target)
     given = [*given, *filter(open_if_new, external)]
-    os.chdir(folder)
+    # Mesos starts in the WORKDIR, or else in the sandbox, where `chown -R .` would do harm.
+    os.chdir(folder or ("/" if os.path.samefile(".", os.environ["MESOS_SANDBOX"]) else "."))
     os.umask(0o022)
     variables.setdefault(b"HOME", os.fsencode(become(user, given)))
     variables.setdefault(b"HOSTNAME", os.fsencode(os.uname().nodename))

@@ -70,6 +70,13 @@ def test_the_command_inherits_nothing_of_python_and_dumps_no_core():
     assert (done.returncode, names) == (-signal.SIGPIPE, {"0", "HOME", "HOSTNAME", "PWD"})
 
 
+@pytest.mark.parametrize(("sandbox", "folder"), [("/usr", "/"), ("/etc", "/usr")])
+def test_without_a_config_the_command_stays_in_the_workdir_that_mesos_chose(sandbox, folder):
+    words = [sys.executable, "-ISc", f"{STARTER}\nmain('', '', '', False)", "pwd"]
+    variables = {"LD_PRELOAD": "", "MESOS_SANDBOX": sandbox}
+    assert subprocess.check_output(words, env=variables, cwd="/usr", text=True) == f"{folder}\n"
+
+
 @as_root
 def test_a_secret_stays_readable_when_other_tasks_start(tmp_path):
     def start_task(uid):
