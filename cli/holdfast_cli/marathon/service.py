@@ -48,8 +48,10 @@ def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, An
         own = free_name(pod.id.removeprefix(group) or posixpath.basename(group), pods)
         check_data(pod)
         settings |= pin_to_hosts(pod, f"NODE_HOSTS_{env_name(own)}" if found[1:] else "NODE_HOSTS")
-        for task in pod.tasks.values() if found[1:] else ():
-            task.prefix_ports(own)
+        for task in pod.tasks.values():
+            # A check would take a name such as 80 for the number of the port.
+            if found[1:] or any(map(str.isdigit, task.ports)):
+                task.prefix_ports(own)
         pods[own] = _keys_of(pod)
     users = {pod.user or "root" for pod, _ in found}
     if len(users) > 1:

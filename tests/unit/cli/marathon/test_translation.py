@@ -235,6 +235,11 @@ def test_only_required_ports_are_fixed(importer, keys, numbers):
     assert [each.port for each in importer.pod(app(**keys)).tasks[0].ports] == numbers
 
 
+def test_a_check_finds_a_port_whose_name_is_a_number(importer):
+    (task,) = importer.pod(app(portDefinitions=[{"name": "80"}], healthChecks=[{}])).tasks
+    assert task.port_checks["health"].port == task.ports[0].name
+
+
 def test_a_check_that_never_kills_becomes_a_readiness_check(importer):
     (task,) = importer.pod(app(healthChecks=[{"maxConsecutiveFailures": 0}])).tasks
     assert (task.health_check, task.readiness_check.interval) == (None, 60)
