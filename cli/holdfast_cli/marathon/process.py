@@ -2,6 +2,7 @@
 
 import math
 import posixpath
+import re
 import shlex
 
 from holdfast.service.sandbox_files import fetched_name
@@ -10,6 +11,7 @@ from holdfast_cli.marathon.fields import Fields
 from holdfast_cli.marathon.variables import secret_path
 
 _ARCHIVES = (".tar", ".gz", ".tgz", ".bz2", ".tbz2", ".xz", ".txz", ".zip")
+_ONE_PROGRAM = re.compile(r"(?!(\.|source|eval|command|time) )[\w./-]+( [^;&|\n]*)?")
 
 
 def in_sandbox(path: str) -> str:
@@ -29,6 +31,8 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
         task.source.error("", "has both a shell command and arguments; remove one of them")
     elif not (shell or args or pod.image):
         task.source.error("", "has neither a command nor an image; add one of them")
+    elif shell and pod.under_docker:
+        task.keys["cmd"] = _in_place_of_shell(task, shell)
     elif shell or not pod.image:
         task.keys["cmd"] = shell or f"exec {shlex.join(args)}"
     elif args:
@@ -48,6 +52,16 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
     elif not (shell or pod.under_docker):
         why = "now runs as the image's USER, and not in the sandbox"
         task.source.note("", f"{why}; if it needs that, use `user: root` and absolute paths")
+
+
+def _in_place_of_shell(task: Task, command: str) -> str:
+    """Add `exec` where that is safe: only the first process gets the signal to stop."""
+    if re.search(r"(^|[;&|])\s*exec\s", command, re.MULTILINE):
+        return command
+    if _ONE_PROGRAM.fullmatch(command):
+        return f"exec {command}"
+    task.source.note("cmd", "only the shell gets the signal to stop; put `exec` before the server")
+    return command
 
 
 def read_resources(task: Task, resources: Fields) -> None:

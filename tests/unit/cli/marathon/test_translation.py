@@ -108,7 +108,7 @@ def test_a_command_reaches_its_volume_without_the_sandbox(importer, volumes, pat
     command = 'db --datadir=/mnt/mesos/sandbox/data "$MESOS_SANDBOX"/data/a $MESOS_SANDBOX/data2'
     check = {"protocol": "COMMAND", "command": {"value": "ls ${MESOS_SANDBOX}/data"}}
     pod = importer.pod(app(*volumes, cmd=command, healthChecks=[check]))
-    assert pod.tasks[0].args == (f'db --datadir={path} "{path}"/a $MESOS_SANDBOX/data2',)
+    assert pod.tasks[0].args == (f'exec db --datadir={path} "{path}"/a $MESOS_SANDBOX/data2',)
     assert (list(pod.data_mounts), pod.tasks[0].health_check.cmd) == ([path], f"ls {path}")
 
 
@@ -182,13 +182,17 @@ def test_an_upgrade_stops_only_a_minority_of_instances_with_data(importer):
 @pytest.mark.parametrize(
     ("document", "expected"),
     [
-        (app(cmd="a b", user="x"), ("", ("/bin/sh", "-c"), ("a b",), "")),
+        (app(cmd="a b", user="x"), ("", ("/bin/sh", "-c"), ("exec a b",), "")),
+        *(
+            (app(cmd=each), ("", ("/bin/sh", "-c"), (each,), ""))
+            for each in ("a; b", "A=1 b", ". a", "exec a")
+        ),
         (app(cmd="a b", user="x", engine="MESOS"), ("a b", None, None, "x")),
         (app(args=["a b", ""], options={"user": "x"}), ("", None, ("a b", ""), "x")),
         (app(args=["a"], options={"entrypoint": ""}), ("", (), ("a",), "")),
         (
             app(cmd="a", options={"workdir": "/b"}),
-            ("", ("/bin/sh", "-c"), ("cd /b || exit\na",), ""),
+            ("", ("/bin/sh", "-c"), ("cd /b || exit\nexec a",), ""),
         ),
         ({"id": "a", "args": ["a", "$b c"]}, ("exec a '$b c'", None, None, "")),
     ],
