@@ -122,6 +122,8 @@ def fork_call(function: Callable[[], str], output: int, *kept: int, outlives: bo
             for file in set(map(int, os.listdir("/proc/self/fd"))) - {output, *kept}:
                 with contextlib.suppress(OSError):  # that of the listing is closed already
                     os.close(file)
+            for _ in {0, 1, 2} - {output, *kept}:  # no other file may get these numbers
+                os.open(os.devnull, os.O_RDWR)
             os.write(output, function().encode())
             os._exit(0)
         finally:

@@ -3,10 +3,12 @@ their config."""
 
 import os
 import signal
+import tempfile
 from pathlib import Path
 
 import pytest
 
+from holdfast_playground.cluster import ClusterSpec, running
 from tests.cluster import test_images
 from tests.cluster.image_archive import PROGRAMS, write_image
 from tests.cluster.running_service import holdfast, wait_until
@@ -14,7 +16,6 @@ from tests.cluster.test_images import processes_of, start, text_of, told, volume
 from tests.images.layers import accounts
 
 pytestmark = test_images.pytestmark
-one_agent = test_images.one_agent
 
 ENTRY = b"""#!/bin/sh
 if [ "$(id -u)" = 0 ]; then exec su app -c "exec env -i /entry $*"; fi
@@ -42,6 +43,14 @@ pods:
     image: bare
     tasks: {t: {SMALL, env: {a.b: c}}}
 """.replace("SMALL", SMALL)
+
+
+@pytest.fixture
+def one_agent():
+    with tempfile.TemporaryDirectory() as folder:  # only root can enter the folders of pytest
+        os.chmod(folder, 0o711)
+        with running(Path(folder, "cluster"), ClusterSpec(agents=1, launcher="linux")) as cluster:
+            yield cluster
 
 
 @pytest.fixture

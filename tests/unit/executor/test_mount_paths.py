@@ -10,6 +10,7 @@ from holdfast_executor.containers.mount_paths import COPIED, COPYING, prepared_v
 from holdfast_executor.contract.launch import ContractError, TaskLaunch
 from holdfast_executor.contract.mounts import Mount
 from holdfast_executor.linux.mounted_folder import drop_lost_and_found
+from holdfast_executor.process import fork_call
 from holdfast_executor.volumes.paths import Volumes
 
 
@@ -49,6 +50,14 @@ def test_links_to_bad_targets_are_refused(site, link, why):
     with pytest.raises(OSError, match=why):
         site.targets(("data", "/a"), ("b", "/db"))
     assert not os.listdir(site.data)
+
+
+@pytest.mark.parametrize("source", ["data", "data/inner"])
+def test_a_child_of_the_executor_fills_a_volume(site, tmp_path, source):
+    (site.image / "db/seed").touch()
+    with (tmp_path / "result").open("w") as result:
+        os.waitpid(fork_call(lambda: str(site.targets((source, "/db"))), result.fileno()), 0)
+    assert os.listdir(site.data.parent / source) == ["seed"]
 
 
 def test_a_source_stays_in_the_sandbox(site):
