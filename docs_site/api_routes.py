@@ -32,8 +32,7 @@ def document(many: bool = False) -> Document:
 def index() -> str:
     """Return the tables of all routes."""
     return "".join(
-        f"\n## {heading}\n"
-        + table(("route", "purpose", "role"), [_row(*each) for each in part.items()])
+        f"\n## {heading}\n" + table(("route", "purpose"), [_row(*each) for each in part.items()])
         for heading, part in _parts().items()
     )
 
@@ -60,10 +59,10 @@ def _parts() -> dict[str, dict[str, Operation]]:
     return {"One service": one, "Many services": different}
 
 
-def _row(name: str, operation: Operation) -> tuple[str, str, str]:
-    query = [f"`{p['name']}`" for p in operation.get("parameters", []) if p["in"] == "query"]
-    parameters = f" Query: {', '.join(query)}." if query else ""
-    return f"`{name}`", _first_sentence(operation["description"]) + parameters, _role(operation)
+def _row(name: str, operation: Operation) -> tuple[str, str]:
+    usual = "read-only" if name.startswith("GET ") else "operator"
+    role = "" if _role(operation) == usual else f" Role: {_role(operation)}."
+    return f"`{name}`", _first_sentence(operation["description"]) + role
 
 
 def _route(name: str, operation: Operation) -> str:

@@ -10,6 +10,7 @@ from docs_site.markdown import table
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main
 
+ROOT = click.Context(main, info_name="holdfast", **main.context_settings)
 EXAMPLES = Path(__file__).with_name("examples.txt").read_text().splitlines()
 
 COMMON = {
@@ -20,16 +21,23 @@ COMMON = {
 """The help of options that cli.md explains once. They appear only in a command's usage."""
 
 
+def index() -> str:
+    """Return the tables of global options and of commands, without aliases."""
+    rows = [
+        _summary(context)
+        for context, original in _commands()
+        if original == context.command_path and not isinstance(context.command, click.Group)
+    ]
+    summaries = table(("command", "purpose"), rows)
+    return f"\n## Global options\n{_options(ROOT)}\n## All commands\n{summaries}"
+
+
 def commands() -> str:
-    """Return a section for each command that the help lists."""
-    root = click.Context(main, info_name="holdfast", **main.context_settings)
-    sections = ["\n## Global options\n", _options(root)]
-    contexts = list(_below(root))
-    first = {each.command.callback: each.command_path for each in reversed(contexts)}
-    for context in sorted(contexts, key=lambda each: each.command_path.split()):
+    """Return the whole help of each command, which only the website has."""
+    sections = []
+    for context, original in _commands():
         name = context.command_path
-        original = first[context.command.callback] if context.command.callback else name
-        sections.append(f"\n{'##' if context.parent is root else '###'} {name}\n")
+        sections.append(f"\n{'##' if context.parent is ROOT else '###'} {name}\n")
         sections += _section(context) if name == original else [f"\nSame as `{original}`.\n"]
         examples = [f"    {line}\n" for line in EXAMPLES if f"{line} ".startswith(f"{name} ")]
         if examples and not isinstance(context.command, click.Group):
@@ -40,6 +48,24 @@ def commands() -> str:
 def scheduler_options() -> str:
     """Return the table of the scheduler's options."""
     return _options(click.Context(scheduler))
+
+
+def _commands() -> Iterator[tuple[click.Context, str]]:
+    """Yield each command with its name, or an alias with the name of its original, by alphabet."""
+    contexts = list(_below(ROOT))
+    first = {each.command.callback: each.command_path for each in reversed(contexts)}
+    for context in sorted(contexts, key=lambda each: each.command_path.split()):
+        callback = context.command.callback
+        yield context, first[callback] if callback else context.command_path
+
+
+def _summary(context: click.Context) -> tuple[str, str]:
+    usage = " ".join([*context.command_path.split()[1:], *_arguments(context)]).replace("|", "/")
+    return f"`{usage}`", inspect.cleandoc(context.command.help or "").split("\n\n")[0]
+
+
+def _arguments(context: click.Context) -> list[str]:
+    return [each for each in context.command.collect_usage_pieces(context) if each != "[OPTIONS]"]
 
 
 def _below(parent: click.Context) -> Iterator[click.Context]:
@@ -55,7 +81,7 @@ def _below(parent: click.Context) -> Iterator[click.Context]:
 
 def _section(context: click.Context) -> Iterator[str]:
     command = context.command
-    usage = [piece for piece in command.collect_usage_pieces(context) if piece != "[OPTIONS]"]
+    usage = _arguments(context)
     usage += [f"[{_name(each, context)}]" for each in _visible(command) if each.help in COMMON]
     if usage and not isinstance(command, click.Group):
         yield f"\nArguments: `{' '.join(usage)}`\n"

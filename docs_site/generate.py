@@ -7,7 +7,7 @@ from docs_site import activities, api_routes, commands, svc_keys, timers
 REFERENCE = Path(__file__).parent.parent / "docs" / "reference"
 MARK = "<!-- `python -m docs_site.generate` writes the rest of this page. -->\n"
 PAGES = {
-    "commands.md": commands.commands,
+    "commands.md": commands.index,
     "concurrent-operations.md": activities.activities,
     "options.md": commands.scheduler_options,
     "routes.md": api_routes.index,

@@ -10,18 +10,19 @@ from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
 from docs_site.api_routes import document, routes
+from docs_site.commands import commands
 
 ROOT = Path(__file__).parent.parent
 
-
+DETAILS = {"reference/commands.md": commands, "reference/routes.md": routes}
 SERVICE = re.compile(r"\]\(\.\./((?:\.\./)*services/[\w-]+)/README\.md")
 SIBLING = re.compile(r"\]\(\.\./([\w-]+)/README\.md")
 
 
 def on_page_markdown(markdown: str, page: Page, **_site: Any) -> str:
-    """Add the details of routes, and point links to files outside docs/ at their pages."""
-    if page.file.src_uri == "reference/routes.md":
-        markdown += routes()
+    """Add the details of references, and point links to files outside docs/ at their pages."""
+    if details := DETAILS.get(page.file.src_uri):
+        markdown += details()
     text = SERVICE.sub(r"](\1.md", markdown)
     return text.replace("../CHANGELOG.md", "changelog.md")
 

@@ -8,13 +8,14 @@ from pathlib import Path
 import click
 import pytest
 
+from docs_site.commands import commands
 from holdfast_cli import dcos
 from holdfast_cli.main import PLAYGROUND, main
 from tests import collecting
 from tests.unit.cli.help_texts import GOLDEN, help_texts
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
-PAGE = (REFERENCE / "commands.md").read_text() + (REFERENCE / "cli.md").read_text()
+PAGE = (REFERENCE / "commands.md").read_text() + commands() + (REFERENCE / "cli.md").read_text()
 OF_ALL = {"--json", "--help", "--timeout"}
 """Told of once: the last goes with `--watch`."""
 
