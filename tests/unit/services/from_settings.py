@@ -1,4 +1,4 @@
-"""Makes files from the `settings` of the ready-made services: the tables in their READMEs, and the
+"""Makes files from the `settings` of the ready-made services: the tables in the manual, and the
 options of the package for DC/OS.
 
 `python -m tests.unit.services.from_settings` writes those that are outdated.
@@ -6,6 +6,7 @@ options of the package for DC/OS.
 
 import json
 import re
+from collections import Counter
 from pathlib import Path
 
 from holdfast.service.settings.model import UNITS, Type
@@ -15,8 +16,8 @@ from tests.collecting import files
 ROOT = Path(__file__).parents[3]
 CONFIG = ROOT / "universe-package" / "config.json"
 APP = ROOT / "universe-package" / "marathon.json.mustache"
+SHARED = ROOT / "docs" / "services" / "services.md"
 
-HEADING = "## All settings"
 DEFAULT_SERVICE = "etcd"
 OF_NODES = {
     **{"NODE_COUNT": "count", "NODE_CPUS": "cpus", "NODE_MEM": "mem", "NODE_DISK": "disk"},
@@ -51,8 +52,8 @@ def _kind(setting):
     return ", ".join(filter(None, (kind, setting.limits)))
 
 
-def readme(name, settings, with_runtimes, text):
-    """Return the README with the table in its section, which is the last one if it is new."""
+def _rows(settings, with_runtimes):
+    """Return the row of each setting in a table, by the name of the setting."""
     others = {setting.name: default for setting, default in with_runtimes}
 
     def row(setting, default):
@@ -62,17 +63,37 @@ def readme(name, settings, with_runtimes, text):
         cells = (f"`{setting.name}`", _kind(setting), shown, setting.description)
         return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"
 
+    return {setting.name: row(setting, default) for setting, default in settings}
+
+
+def _with_table(file, heading, introduction, rows):
+    """Return the page with the table in its section, which is the last one if it is new."""
     section = (
-        f"{HEADING}\n\n"
-        f"<!-- Made from svc.yml by python -m {__spec__.name} -->\n"
-        f"Give a setting with `-o SETTING=VALUE` to `holdfast run {name}` or\n"
-        f"[`holdfast update start {name}`](../../docs/operate/updates.md#settings),"
-        " or as a variable of the"
-        " scheduler.\n\n| setting | type | default | meaning |\n| --- | --- | --- | --- |\n"
-    ) + "".join(row(*each) for each in settings)
-    before, _, rest = text.partition(f"\n{HEADING}\n")
+        f"## {heading}\n\n<!-- Made from svc.yml by python -m {__spec__.name} -->\n"
+        f"{introduction}\n\n| setting | type | default | meaning |\n| --- | --- | --- | --- |\n"
+    ) + "".join(rows)
+    before, _, rest = file.read_text().partition(f"\n## {heading}\n")
     after = re.search(r"(?ms)^## .*", rest)
     return f"{before.rstrip()}\n\n{section}" + (f"\n{after[0]}" if after else "")
+
+
+def pages(plain, with_runtimes):
+    """Return the pages with settings. A row that most services have is only on the shared page."""
+    names = {file: file.parent.name for file in files("services/*/README.md", ROOT)}
+    tables = {file: _rows(plain[name], with_runtimes[name]) for file, name in names.items()}
+    counts = Counter(item for rows in tables.values() for item in rows.items())
+    common = dict(sorted(item for item, count in counts.items() if count > len(tables) / 2))
+    introduction = "These settings apply unless the page of a service says otherwise."
+    made = {SHARED: _with_table(SHARED, "Common settings", introduction, common.values())}
+    for file, rows in tables.items():
+        lacking = ", ".join(f"`{setting}`" for setting in common if setting not in rows)
+        introduction = (
+            "The [common settings](../../docs/services/services.md#common-settings) also apply"
+            + (f", except {lacking}." if lacking else ".")
+        )
+        own = [row for row in rows.values() if row not in common.values()]
+        made[file] = _with_table(file, "All settings", introduction, own)
+    return made
 
 
 def _options(name, settings):
@@ -148,9 +169,7 @@ def outdated():
     """Return what each file should contain that does not."""
     plain, known = services(), services(HOLDFAST_RUNTIMES="true")
     made = {CONFIG: config(known, CONFIG.read_text()), APP: app(known, APP.read_text())}
-    for file in files("services/*/README.md", ROOT):
-        name = file.parent.name
-        made[file] = readme(name, plain[name], known[name], file.read_text())
+    made |= pages(plain, known)
     return {file: text for file, text in made.items() if text != file.read_text()}
 
 
