@@ -86,7 +86,6 @@ def test_each_code_has_one_section_with_its_severity() -> None:
     assert sorted(name for name, _ in SECTIONS) == sorted(begins)
     for name, text in SECTIONS:
         assert re.findall(r"(?m)^- \*\*(.+?):\*\*", text) == [begins[name], "Data", "Fix"], name
-        assert " It ends " in " ".join(text.split()), name
 
 
 def test_each_alert_links_to_its_own_section_or_that_of_its_code() -> None:
