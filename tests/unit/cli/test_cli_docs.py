@@ -75,6 +75,7 @@ def test_an_example_is_understood(
         "scheduler.env",
         "notify.yml",
         "options.json",
+        "postgres.json",
         "fast.conf",
         "fast.keyring",
     ):
