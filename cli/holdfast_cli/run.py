@@ -50,6 +50,7 @@ DRILLS = "DRILLS"
 @click.pass_context
 def run(
     context: click.Context,
+    /,
     svc_yml: Path | None,
     options: dict[str, str],
     timeout: float,

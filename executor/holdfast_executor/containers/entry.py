@@ -11,11 +11,10 @@ from typing import Any
 
 from holdfast_executor.containers import lent_python, stored_config
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
-from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
+from holdfast_executor.contract.encryption import SUBFOLDER, TEMPORARY, disk_path
 from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.mounts import LENT
 from holdfast_executor.preparation import TaskPlan
-from holdfast_executor.volumes.scratch import TEMPORARY
 
 STARTER = (pkgutil.get_data("holdfast_executor.containers", "starter.py") or b"").decode()
 _learned: dict[str, Mapping[str, Any]] = {}

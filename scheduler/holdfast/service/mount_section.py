@@ -87,7 +87,7 @@ def check_targets(section: Section, pod: PodSpec) -> None:
                 why = f"the mount at {outer} would hide the one at {inner}; choose another path"
                 _error(section, f"external-volumes.{volume.name}.container-path", why)
     for mount in pod.mounts:
-        for other in (*pod.host_volumes, *pod.external_volumes):
+        for other in pod.host_volumes + pod.external_volumes:
             if is_within(mount.source, normpath(other.container_path)):
                 why = f"is on the volume {other.name!r}; give that an absolute `container-path`"
                 _error(section, f"mounts.{mount.target}", f"{mount.source!r} {why}")

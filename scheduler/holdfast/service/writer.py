@@ -8,7 +8,7 @@ from typing import Any
 _WIDTH = 100
 _PLAIN = re.compile(r"[A-Za-z_/]([\w./=@+-]|:(?=[\w/])| (?=[\w./-]))*|[0-9]+[A-Z]B", re.ASCII)
 _NOT_TEXT = ("null", "true", "false", "yes", "no", "on", "off")
-_ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t"}
+_ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +97,7 @@ def _inline(value: Any) -> str:
         case str() if _PLAIN.fullmatch(value) and value.lower() not in _NOT_TEXT:
             return value
         case str() if _needs_escapes(value) or ("'" in value and '"' not in value):
-            return '"' + _without_tags(_visible(value.translate(str.maketrans(_ESCAPES)))) + '"'
+            return '"' + _without_tags(_visible(value.translate(_ESCAPES))) + '"'
         case str():
             return "'" + value.replace("'", "''") + "'"
     raise TypeError(f"svc.yml has no value of type {type(value).__name__}")

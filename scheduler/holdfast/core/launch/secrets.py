@@ -78,9 +78,10 @@ def with_references(executor: Json, spec: PodSpec, space: str) -> dict[str, Any]
         if values:
             variables.append({"name": name, "type": "VALUE", "value": ",".join(values)})
     info["command"] = {**command, "environment": {"variables": variables}}
-    volumes = reference_volumes(spec)
-    for volume in volumes:  # absolute paths are those of the image, which only tasks have
-        volume["container_path"] = in_sandbox(volume["container_path"])
+    volumes = [  # absolute paths are those of the image, which only tasks have
+        {**volume, "container_path": in_sandbox(volume["container_path"])}
+        for volume in reference_volumes(spec)
+    ]
     if volumes:
         container = {"type": "MESOS", **info.get("container", {})}
         container["volumes"] = [*container.get("volumes", ()), *volumes]

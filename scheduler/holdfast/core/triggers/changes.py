@@ -37,7 +37,8 @@ def definition_inputs(service: ServiceSpec, plan: PlanSpec) -> Inputs:
         files = [(each.name, each.dest, each.content, each.render) for each in task.configs]
         secrets = [(each.secret, each.env_key, each.file) for each in pod.secrets_of(task)]
         steps = [phase.steps for phase in plan.phases if phase.pod == pod.type]
-        work = _digest([task.command_line, {**task.derived_env, **task.env}, files, secrets, steps])
+        env = {**task.derived_env, **task.env}
+        work = _digest([task.command_line, env, files, secrets, steps])
         found[f"task {task.name} of {pod.type}"] = (work,)
     return found
 

@@ -346,7 +346,7 @@ class PodSpec:
         external = [(v, f"the external volume {v.name}") for v in self.external_volumes]
         return self.mounts + tuple(
             MountSpec(source, clean(volume.container_path), volume.mode or AccessMode.RW)
-            for volume, source in (*hosts, *external)
+            for volume, source in hosts + external
             if self.image and volume.container_path.startswith("/")
         )
 
