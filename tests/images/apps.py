@@ -129,7 +129,7 @@ def running_site(folder, spec):
     (folder / "state.key").touch(0o600)
     (folder / "state.key").write_text(os.urandom(32).hex())
     (folder / "archive.env").write_text("RESTIC_PASSWORD=a-password\n")
-    archive = {"url": f"{folder}/archive", "env-file": "archive.env"}
+    archive = {"url": f"{folder}/archive", "env-file": "archive.env", "services": ["*"]}
     (folder / "repositories.yml").write_text(json.dumps({"repositories": {"archive": archive}}))
     with Registry(folder / "registry") as registry:
         settings = cni_network(folder / "network", "mesos-bridge")
@@ -147,3 +147,8 @@ def running_site(folder, spec):
                 scheduler.start()
                 wait_until("the scheduler leads", lambda: "leading" in scheduler.log)
                 yield Site(folder, registry, cluster, scheduler)
+
+
+def sync_access_rules(service):
+    """PostgreSQL's entry point does not sync this file. Linux would write it after 30 seconds."""
+    service.type("exec", "postgres-0", "--", "sh", "-c", 'sync "$PGDATA/pg_hba.conf"')

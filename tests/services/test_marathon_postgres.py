@@ -13,7 +13,7 @@ from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.test_encrypted_disks import own_disk
 from tests.collecting import files
 from tests.images import postgres
-from tests.images.apps import marathon_app, needs_images, running_site
+from tests.images.apps import marathon_app, needs_images, running_site, sync_access_rules
 from tests.loop_disks import needs_loop_disks
 from tests.services import harness
 
@@ -86,6 +86,7 @@ def test_no_acknowledged_row_is_lost(site, version, data, is_encrypted):
     service = site.add(app, "BACKUP_REPOSITORY=archive", f"ENCRYPTION={json.dumps(is_encrypted)}")
     first, rows = service.agent(), set()
 
+    sync_access_rules(service)
     with site.without_registry(), losing_nothing(service, rows):
         cut_power(site.cluster, first)
     assert "automatic recovery in progress" in service.type("logs")

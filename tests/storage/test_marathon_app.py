@@ -9,7 +9,7 @@ from holdfast_playground.ceph import Ceph, obstacle
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import wait_until
 from tests.images import postgres
-from tests.images.apps import marathon_app, needs_images, running_site
+from tests.images.apps import marathon_app, needs_images, running_site, sync_access_rules
 from tests.storage.failovers import history
 from tests.storage.failovers.clients import PASSWORD, PostgresList, Writers
 
@@ -31,6 +31,7 @@ def test_postgres_outlives_its_agent_with_all_acknowledged_rows(tmp_path):
         ceph.add_class(site.cluster)
         postgres("17").push(site.registry, "postgres:17")
         service = site.add(app, "STORAGE=ceph")
+        sync_access_rules(service)
         first = service.agent()
         with closing(PostgresList(first.ip)) as table:
             table.create()
