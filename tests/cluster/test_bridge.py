@@ -49,7 +49,7 @@ def test_instances_on_one_agent_have_the_same_container_ports(tmp_path):
         Scheduler(cluster, tmp_path / "svc.yml", tmp_path).start() as scheduler,
     ):
         wait_until("the scheduler answers", scheduler.answers)
-        wait_until("all checks pass", lambda: scheduler.get("health")["status"] == "healthy")
+        wait_until("all checks pass", lambda: scheduler.get("health")["verdict"] == "healthy")
         web, dns = (scheduler.get(f"endpoints/{name}")["address"] for name in ("web", "dns"))
         assert len({*web, *dns}) == 4
         assert [requests.get(f"http://{at}/address", timeout=30).text for at in web] == web
