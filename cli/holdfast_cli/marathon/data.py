@@ -11,6 +11,13 @@ from holdfast_executor.contract.mounts import is_within
 _DATA_VARIABLE = re.compile(r"PGDATA|path\.data|(.*_)?DATA_?(DIR|DIRECTORY|PATH)", re.IGNORECASE)
 _DATA_OPTION = re.compile(r"""(-data-?dir|-dbpath|path\.data|tsdb\.path)[= ]["']?(/[^\s"';&|,]*)""")
 _SANDBOX = re.compile(r"(?:\$\{?MESOS_SANDBOX\}?|/mnt/mesos/sandbox)")
+_REPLACED = {
+    ("postgres", "PGDATA"): ["/var/lib/postgresql", "/var/lib/postgresql/data"],
+    ("mysql", "datadir"): ["/var/lib/mysql"],
+    ("mariadb", "datadir"): ["/var/lib/mysql"],
+    ("mongo", "dbpath"): ["/data/db", "/data/configdb"],
+}
+"""The `VOLUME`s that an official image leaves empty if this setting names another folder."""
 
 
 def check_data(pod: Pod) -> None:
@@ -79,6 +86,9 @@ def _check_folder(pod: Pod, task: Task, name: str, folder: str) -> None:
             f"data would be lost, because {name} is {folder!r}, which is on no volume. {remedy}."
             f" If those files may be lost, remove {name}, and add it to svc.yml after the import",
         )
+    unused = _REPLACED.get((re.split("[:@]", pod.image)[0], name), [])
+    if unused and len(pod.tasks) == 1 and not any(is_within(folder, path) for path in unused):
+        pod.keys["scratch"] = [path for path in unused if path not in kept]
 
 
 def _check_use(pod: Pod, name: str) -> None:

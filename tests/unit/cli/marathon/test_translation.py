@@ -112,6 +112,12 @@ def test_a_command_reaches_its_volume_without_the_sandbox(importer, volumes, pat
     assert (list(pod.data_mounts), pod.tasks[0].health_check.cmd) == ([path], f"ls {path}")
 
 
+@pytest.mark.parametrize(("image", "is_known"), [("postgres:17", True), ("our/postgres", False)])
+def test_the_folder_that_an_official_image_no_longer_uses_is_scratch(importer, image, is_known):
+    pod = importer.pod(app(DISK, env={"PGDATA": "data"}, docker={"image": image}))
+    assert ("/var/lib/postgresql/data" in pod.scratch) == is_known
+
+
 def test_a_command_in_the_sandbox_still_finds_a_mapped_external_volume(importer):
     (task,) = importer.pod(app(IN_SANDBOX, MAPPED, cmd="db data", engine="MESOS")).tasks
     assert task.cmd == 'ln -sfT /var/lib/db "$MESOS_SANDBOX"/data || exit\ndb data'
@@ -130,6 +136,7 @@ def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importe
     [
         (app({"hostPath": "logs", "containerPath": "/var/log/db"}), "is emptied at each restart"),
         (app(uris=["file:///etc/docker.tar.gz"]), "`image-pull-secret`"),
+        (app(docker={"network": "BRIDGE"}), "need the CNI network mesos-bridge"),
         (app(env={"REGION": "eu"}), "Holdfast also sets REGION"),
         (app(cmd="a", fetch=[{"uri": "http://a.example/1", "destPath": "a.tgz"}]), "not unpacked"),
         (app(cpus=0, mem=0, env={"DATA_PATH": "s3://a"}), "has no volume"),
