@@ -278,7 +278,7 @@ def _show_connection(api: Connection, key: str) -> None:
     endpoints = api.get("service", key, "endpoints").data
     if CONNECT in endpoints:
         click.echo(api.get("service", key, "endpoints", CONNECT).data.strip())
-    else:
+    elif endpoints:
         bodies = {name: api.get("service", key, "endpoints", name).data for name in endpoints}
         rows = [(n, ", ".join(b["address"])) for n, b in bodies.items() if isinstance(b, dict)]
         output.show_table(("endpoint", "address"), rows)

@@ -48,8 +48,8 @@ def test_instances_on_one_agent_have_the_same_container_ports(tmp_path):
         running(tmp_path / "cluster", spec, keep_logs=True) as cluster,
         Scheduler(cluster, tmp_path / "svc.yml", tmp_path).start() as scheduler,
     ):
-        wait_until("the scheduler answers", scheduler.answers)
-        wait_until("all checks pass", lambda: scheduler.get("health")["verdict"] == "healthy")
+        scheduler.wait_well()
+        wait_until("all checks pass", lambda: "check" not in str(scheduler.get("health")["counts"]))
         web, dns = (scheduler.get(f"endpoints/{name}")["address"] for name in ("web", "dns"))
         assert len({*web, *dns}) == 4
         assert [requests.get(f"http://{at}/address", timeout=30).text for at in web] == web

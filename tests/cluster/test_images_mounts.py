@@ -204,7 +204,9 @@ def test_the_users_of_images_can_write_to_whole_disks_and_external_volumes(with_
     write_db(cluster, "alpine", 70)
     config = {"Cmd": ["sleep", "100000"], "User": "65532"}
     files = {"var/srv": Link(str(tmp_path))}  # Mesos would follow it on the agent
-    write_image(cluster.layout.images / "bare.tar", files, config, ("ls", "sleep", "touch"))
+    write_image(
+        cluster.layout.images / "bare.tar", files, config, ("chmod", "ls", "sleep", "touch")
+    )
 
     def inside(pod, command):
         service.wait_well()
@@ -214,6 +216,7 @@ def test_the_users_of_images_can_write_to_whole_disks_and_external_volumes(with_
         inside("external", "touch /var/srv/db/row")
         assert os.listdir(tmp_path / "volumes/a") == ["row"]
         inside("bare", "touch /data/first")
+        inside("bare", "chmod 775 /data")
         for pod in ("drops-0", "bare-0"):
             holdfast(service.url, "pod", "move", pod, *WATCH)
         holdfast(service.url, "backup", "now", "files", *WATCH)
@@ -221,6 +224,7 @@ def test_the_users_of_images_can_write_to_whole_disks_and_external_volumes(with_
         holdfast(service.url, "restore", backups_of(service)[0]["id"], "--yes", *WATCH)
         inside("bare", "touch /data/second")
         assert inside("bare", "ls -A /data") == ["first", "second"]
+        assert inside("bare", "ls -dln /data")[:3:2] == ["drwxrwxr-x", "65532"]
 
         changed = tmp_path / "changed.yml"
         changed.write_text(OTHER_KINDS.replace("debian", "alpine"))

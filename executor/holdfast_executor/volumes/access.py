@@ -1,6 +1,6 @@
 """Makes the folders of volumes private: other users of the machine could read and lock them.
 
-Mesos creates them with mode 0755, and makes the user of the sandbox their owner at each start.
+Mesos creates them with mode 0755, and gives them to a user other than root at each start.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ GROUP_AND_OTHERS = 0o077
 PASS_THROUGH = 0o011
 
 
-def close_to_others(folder: str) -> None:
+def close_to_others(folder: str, keeps_mode: bool = False) -> None:
     """Allow only the user who owns the data to access a volume. Raises OSError.
 
     A command started as root may switch to another user, whose data is then in root's folder: that
     user becomes the owner of the folder. If several users own data in it, they can pass through the
-    folder, but only root can list or lock it.
+    folder, but only root can list or lock it. With `keeps_mode` nobody loses access.
     """
     opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
@@ -24,7 +24,7 @@ def close_to_others(folder: str) -> None:
         users = _users(opened) if found.st_uid == 0 else set()
         if len(users) == 1:
             os.fchown(opened, users.pop(), -1)
-        mode = found.st_mode & 0o7777 & ~GROUP_AND_OTHERS
+        mode = found.st_mode & 0o7777 & ~(0 if keeps_mode else GROUP_AND_OTHERS)
         os.fchmod(opened, mode | PASS_THROUGH if users else mode)
     finally:
         os.close(opened)

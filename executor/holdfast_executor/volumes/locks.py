@@ -13,10 +13,13 @@ import fcntl
 import os
 from collections.abc import Callable
 
+from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.contract.mounts import ENV_MOUNTS
 from holdfast_executor.preparation import Failure, StartingTask, Step
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.volumes.access import close_to_others
 from holdfast_executor.volumes.lock_holders import holders
+from holdfast_executor.volumes.probe import has_files
 
 PATIENCE = 15.0
 """Seconds to wait for a lock. Usually a forgotten executor ends its tasks in that time; if not, the
@@ -57,7 +60,7 @@ class VolumeLocks(Step):
         self.waiting.append(task)
         if len(self.waiting) == 1:
             self._deadline = self._reactor.now() + self._patience
-            self._close_to_others()
+            self._close_to_others(task.plan.launch)
             self._try(first=True)
         else:
             task.report(self._complaint())
@@ -88,11 +91,15 @@ class VolumeLocks(Step):
                     task.report(self._complaint())
             self._timer = self._reactor.call_later(LOOK_AGAIN, self._try)
 
-    def _close_to_others(self) -> None:
-        """Make the volumes private before locking them, so that no other user can lock them."""
+    def _close_to_others(self, launch: TaskLaunch) -> None:
+        """Make the volumes private before locking them, so that no other user can lock them.
+
+        An image may have opened a mounted volume to its users. Backups and moves keep that, too.
+        """
+        keeps_modes = launch.mounts or ENV_MOUNTS in launch.environment or launch.transfer
         for name, folder in self._wanted.items():
             try:
-                close_to_others(folder)
+                close_to_others(folder, bool(keeps_modes) and has_files(folder))
             except OSError as error:
                 self._log(
                     f"volume {name} remains accessible to other users of this machine: "

@@ -63,7 +63,7 @@ def read_backups(
             backup.error(
                 "pod",
                 f"{type_!r} has an `image`, and only root can back up from its container: expected"
-                f" the `user` root, found {user!r}",
+                f" `scheduler.user: root`, found {user!r}",
             )
         if pod.image is not None and backup.text("snapshot", "") == SnapshotMode.CLONE:
             backup.error("snapshot", f"{type_!r} has an `image`; use `stop` or a `command`")

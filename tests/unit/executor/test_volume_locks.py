@@ -10,7 +10,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast_executor.contract.launch import Volume
+from holdfast_executor.contract.launch import TaskLaunch, Volume
+from holdfast_executor.contract.mounts import ENV_MOUNTS, Mount
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.lock_holders import holders
 from holdfast_executor.volumes.locks import VolumeLocks
@@ -151,6 +152,7 @@ def test_a_task_is_killed_while_it_waits(
 class StartingTask:
     def __init__(self, sandbox: Path) -> None:
         self.plan = SimpleNamespace(sandbox=str(sandbox), persistent=[Volume("data", {})])
+        self.plan.launch = TaskLaunch("", {})
         self.calls: list[str] = []
 
     def report(self, message: str) -> None:
@@ -187,6 +189,24 @@ def test_after_a_while_it_is_refused_with_who_has_it(
         f"refused: volume data is still used by process {ours} after 0.05 s: "
         "nothing was started, and the data is unchanged"
     )
+
+
+@pytest.mark.parametrize(
+    ("launch", "file", "mode"),
+    [
+        (TaskLaunch("", {}), "rows", 0o700),
+        (TaskLaunch("", {}, mounts=(Mount("data", "/db"),)), "lost+found", 0o700),
+        (TaskLaunch("", {}, mounts=(Mount("data", "/db"),)), "rows", 0o775),
+        (TaskLaunch("", {ENV_MOUNTS: "[]"}), "rows", 0o775),
+    ],
+)
+def test_only_a_volume_that_an_image_has_used_keeps_its_mode(tmp_path, launch, file, mode):
+    (tmp_path / "data" / file).mkdir(parents=True)
+    (tmp_path / "data").chmod(0o775)
+    task = StartingTask(tmp_path)
+    task.plan.launch = launch
+    VolumeLocks(Reactor(), pytest.fail).prepare(task)
+    assert (tmp_path / "data").stat().st_mode & 0o777 == mode
 
 
 def test_a_volume_that_is_not_there_is_refused(tmp_path: Path) -> None:
