@@ -4,9 +4,11 @@ import os
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
+from holdfast import programs
 from holdfast_executor import secret_files
 from holdfast_executor.containers import starter, stored_config
 from holdfast_executor.containers.entry import STARTER, command_of, signal_number
@@ -154,3 +156,11 @@ def test_a_store_is_read_and_a_damaged_one_is_refused(tmp_path):
     for images, text in (*cut, (listed, "[]"), (listed, "[" * 10**5), (listed, '{"config": 1}')):
         with pytest.raises(stored_config.ERRORS):
             read(images, text)
+
+
+@pytest.mark.slow
+def test_the_starter_is_found_beside_the_byte_code_of_a_runtime(tmp_path):
+    program = programs.executor(tmp_path / "kept", ("python-3", Path(sys.executable)))
+    variables = {"PYTHONPATH": str(program.write(tmp_path / "executor.pyz"))}
+    show = "from holdfast_executor.containers.entry import STARTER; print(STARTER, end='')"
+    assert subprocess.check_output([sys.executable, "-Sc", show], env=variables).decode() == STARTER

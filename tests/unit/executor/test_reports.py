@@ -192,7 +192,7 @@ def test_a_probe_that_hangs_ages_and_an_error_outlasts_one_good_probe(tmp_path, 
     (pid,) = groups
     try:
         assert volume.state().probed_ago == 400
-        eventually(lambda: len(os.listdir(f"/proc/{pid}/fd")) == 1, "it keeps no other file")
+        eventually(lambda: len(os.listdir(f"/proc/{pid}/fd")) == 4, "only 0 to 2 and its pipe")
     finally:
         os.kill(pid, 9)
         reactor.finish()
