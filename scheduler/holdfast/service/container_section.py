@@ -74,7 +74,7 @@ def read_secrets(section: Section) -> tuple[SecretSpec, ...]:
         key = env_key(secret)
         file = secret.words("file") if secret.has("file") else None
         if key is None and file is None and path.strip():
-            file = path
+            file = path.lstrip("/")  # the error below is enough; it is no path of an image
             _check_path(
                 secret,
                 "secret",

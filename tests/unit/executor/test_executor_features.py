@@ -9,7 +9,11 @@ import pytest
 from holdfast_executor.contract import features, framework_message, report, volume_use
 from holdfast_executor.contract.confidential import Certificate, Secret
 from holdfast_executor.contract.encryption import VolumeKey
+from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch, Volume
+from holdfast_executor.contract.mounts import Mount
+from holdfast_executor.contract.port_check import PortCheck
+from holdfast_executor.contract.pull import Pull
 from holdfast_executor.contract.session_order import SessionOrder
 from holdfast_executor.contract.transfer import Transfer
 from tests.releases.install import installed
@@ -24,6 +28,10 @@ USES = {
     features.BESIDE: PLAIN._replace(beside=True),
     features.TRANSFER: PLAIN._replace(transfer=Transfer("s", True, "10.0.0.5", 3000, ("data",))),
     features.ENCRYPTION: PLAIN._replace(encryption=(VolumeKey("data", "v-1", "ab" * 16),)),
+    features.ENTRY: PLAIN._replace(entry=Entry(user="app")),
+    features.PULL: PLAIN._replace(pull=Pull("/store")),
+    features.PORT_CHECKS: PLAIN._replace(port_checks=(PortCheck("health", "tcp", 80),)),
+    features.MOUNTS: PLAIN._replace(mounts=(Mount("data", "/data"),)),
 }
 ORDER = SessionOrder("t1", "127.0.0.1", 1, False, "token")
 
@@ -37,8 +45,8 @@ def test_each_field_of_a_launch_is_one_of_0_1_0_or_has_a_feature():
     kinds = (TaskLaunch, ConfigTemplate, Hook, RLimit, Secret, Certificate, Volume)
     assert {kind.__name__: " ".join(kind._fields) for kind in kinds} == {
         "TaskLaunch": "command environment templates hook rlimits output secrets certificates"
-        " container kill_signal repository reports beside for_0_2_0 volumes transfer"
-        " encryption",
+        " container kill_signal repository reports beside entry for_0_2_0 volumes transfer"
+        " pull encryption port_checks mounts",
         "ConfigTemplate": "name content destination render",
         "Hook": "name command timeout_seconds",
         "Volume": "path settings",

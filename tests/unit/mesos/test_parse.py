@@ -88,7 +88,7 @@ def test_offer() -> None:
     assert disk.labels == {"pod": "db-0", "flag": ""}
     assert (disk.persistence_id, disk.container_path) == ("vol-1", "data")
     assert disk.is_root_disk
-    assert disk.raw is VOLUME
+    assert disk.raw == VOLUME
 
 
 def test_an_attribute_that_an_agent_has_several_times_and_long_numbers() -> None:

@@ -178,7 +178,7 @@ RULES = (
         *("task", HEALTH % "max-consecutive-failures: 1", HEALTH % "max-consecutive-failures: 0"),
         "health-check.max-consecutive-failures",
     ),
-    Rule("a check has all its times", "task", READY % 1, READY % "", "readiness-check.interval"),
+    Rule("a time is not negative", "task", READY % 1, READY % -1, "readiness-check.interval"),
     Rule(
         "who may discover is one of three",
         *("task", "discovery: {prefix: a, visibility: EXTERNAL}"),

@@ -36,7 +36,8 @@ def test_every_key_of_the_format_is_written() -> None:
         for key in each.allowed
     }
     source = inspect.getsource(svc_yaml)
-    assert {key for key in keys if f'"{key}"' not in source} == {"settings"}
+    short_forms = {"mount", "image-pull-secret"}  # of `mounts` and `secrets`
+    assert {key for key in keys if f'"{key}"' not in source} == {"settings", *short_forms}
 
 
 @SLOW

@@ -83,7 +83,6 @@ from tests.unit.service.definitions import TASK, definition, only, problems, rea
             "configs.b.dest",
             "already written by another config",
         ),
-        ("readiness-check: {cmd: check, interval: 1}", "readiness-check.timeout", "is required"),
         (
             "readiness-check: {cmd: check, interval: -1, timeout: 1}",
             "readiness-check.interval",

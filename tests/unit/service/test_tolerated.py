@@ -74,10 +74,13 @@ def test_a_config_may_be_outside_of_the_sandbox(dest: str) -> None:
     ((path, found),) = remarks(text)
     assert path == f"{TASK}.configs.c.dest"
     assert f"'{dest}' is outside the sandbox" in found
-    with_image = text.replace("count: 2", "count: 2\n    image: ubuntu")
-    path, found = only(with_image)
+
+
+def test_a_relative_config_of_an_image_stays_in_the_sandbox() -> None:
+    text = definition("configs: {c: {template: member.sh, dest: ../app.conf}}")
+    path, found = only(text.replace("count: 2", "count: 2\n    image: ubuntu"))
     assert path == f"{TASK}.configs.c.dest"
-    assert f"expected a path inside the sandbox, found '{dest}'" in found
+    assert "inside the sandbox or an absolute one, found '../app.conf'" in found
 
 
 @pytest.mark.parametrize("dest", ["conf/app.conf", "./conf/../app.conf", "..app.conf"])
