@@ -125,7 +125,7 @@ def test_an_index_is_pulled_once_and_a_bad_update_stops_nothing(cluster_factory,
             service.wait_well()
             running = service.task_ids()
             told = holdfast(service.url, "update", "start", str(define("3")), fails=True)
-            assert "has no 3 in app" in told
+            assert "has no image app:3" in told
             assert service.task_ids() == running
 
             holdfast(service.url, "update", "start", str(define("2")))

@@ -71,8 +71,9 @@ def _existing(repository: Repository, version: str) -> Manifest:
     manifest = repository.manifest(version)
     if manifest is None:
         name = repository.name
+        image = f"{name.repository}{'@' if ':' in version else ':'}{version}"
         raise ImageRefused(
-            f"{name.host} has no {version} in {name.repository}. Check the name, or push the image"
+            f"the registry {name.host} has no image {image}. Check the name, or push the image"
         )
     return manifest
 

@@ -180,4 +180,4 @@ def test_the_playground_serves_archives_and_then_its_upstream(tmp_path):
     assert [found[name].pins["p0"].config.user for name in ("new", "old")] == ["app", "app"]
     assert "HTTP 502" in found["broken"].unchecked["p0"]
     assert found["app:1"].pins["p0"].digest == digest
-    assert "has no 2 in app" in found["app:2"].refused["p0"]
+    assert "has no image app:2" in found["app:2"].refused["p0"]

@@ -65,7 +65,7 @@ def test_a_tag_is_resolved_once_until_it_is_pulled(registry, tmp_path):
     assert checker.check(with_images(image, image), running, policy).pins == {"p1": first}
     assert checker.check(with_images(image), running, policy, pull=True).pins == {"p0": second}
     assert check("team/moving:1", tmp_path, **{"default-registry": registry.url}) == second
-    assert "has no 2 in team/moving" in check(f"{registry.host}/team/moving:2", tmp_path)
+    assert "has no image team/moving:2" in check(f"{registry.host}/team/moving:2", tmp_path)
 
 
 @pytest.mark.parametrize("kind", [DOCKER_LIST, OCI_INDEX])
