@@ -63,6 +63,11 @@ pods:
     volume: {path: data, type: ROOT, size: 10, encryption: true}
     tasks:
       server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
+  short:
+    image: busybox
+    volume: {path: /data, size: 10}
+    health-check: {http: {port: 80} }
+    readiness-check: {tcp: 80}
 plans:
   deploy:
     phases:
@@ -72,6 +77,7 @@ plans:
       replicated: {pod: replicated}
       downloading: {pod: downloading}
       encrypted: {pod: encrypted}
+      short: {pod: short}
   custom:
     phases:
       tool: {pod: sections, steps: [0: [[tool]]]}

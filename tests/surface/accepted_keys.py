@@ -74,11 +74,13 @@ pods:
       chore: {goal: FINISH, cmd: run, resource-set: small}
   copied:
     count: 1
+    image: busybox
+    mounts: {/logs: {from: data/logs} }
     failover: {after-secs: 1}
     volume: {path: data, type: REPLICATED, size: 512, storage: fast,
       snapshots: {schedule: 0 * * * *, keep: 1}, clone: {service: other}}
     external-volumes: {shared: {type: CSI, plugin: p, volume-id: v, container-path: shared}}
-    tasks: {server: {goal: RUNNING, cmd: run, cpus: 1, health-check: {http: {port: 80} } } }
+    tasks: {server: {goal: RUNNING, cpus: 1, health-check: {http: {port: 80} } } }
 plans:
   deploy: {phases: {nodes: {pod: node, steps: [default: [[server]]]}, copies: {pod: copied}}}
   chores: {schedule: 0 3 * * *, phases: {all: {pod: node, steps: [default: [[chore]]]}}}
@@ -109,6 +111,7 @@ PLACES: Mapping[str, Steps] = {
     "pods.*.after-replace[]": (*POD, "after-replace", 0),
     "pods.*.disruption-check": (*POD, "disruption-check"),
     "pods.*.failover": ("pods", "copied", "failover"),
+    "pods.*.mounts.*": ("pods", "copied", "mounts", "/logs"),
     "pods.*.rlimits.*": (*POD, "rlimits", "RLIMIT_NOFILE"),
     "pods.*.networks.*": (*POD, "networks", "inner"),
     "pods.*.secrets.*": (*POD, "secrets", "password"),
@@ -155,6 +158,10 @@ OF_OTHER_TYPES: Mapping[tuple[str, str], Steps] = {
     **{
         ("plans.*", key): ("plans", "chores")
         for key in ("schedule", "after-growth", "after-change", "late-after", "timeout")
+    },
+    **{
+        ("pods.*.tasks.*", key): ("pods", "copied", "tasks", "server")
+        for key in ("args", "entrypoint", "user")
     },
     ("drills.scenarios.*", "task"): ("drills", "scenarios", "frozen"),
     **{

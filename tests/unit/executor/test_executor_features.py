@@ -31,7 +31,7 @@ USES = {
     features.ENTRY: PLAIN._replace(entry=Entry(user="app")),
     features.PULL: PLAIN._replace(pull=Pull("/store")),
     features.PORT_CHECKS: PLAIN._replace(port_checks=(PortCheck("health", "tcp", 80),)),
-    features.MOUNTS: PLAIN._replace(mounts=(Mount("data", "/data"),)),
+    features.MOUNTS: PLAIN._replace(container={"type": "MESOS"}, mounts=(Mount("data", "/data"),)),
 }
 ORDER = SessionOrder("t1", "127.0.0.1", 1, False, "token")
 
