@@ -36,7 +36,7 @@ def test_the_guide_does_what_it_says(tmp_path):
             assert "VOLUME)" not in output
             assert "change-me" not in output
         assert "18.1" in ask("holdfast exec postgres-0 -- psql -U postgres -c 'SHOW cluster_name'")
-        assert "2 GB" in ask("holdfast volumes list")
+        assert "2048 MB" in ask("holdfast volumes list")
         assert "change-me" not in ask("cat postgres.yml; holdfast settings; holdfast describe")
 
         warning = "keeps data in /data (VOLUME)"
