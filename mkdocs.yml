@@ -151,3 +151,4 @@ nav:
       - The core enforces the policy: decisions/0010-the-core-enforces-the-policy.md
       - Replicated volumes use fscrypt, too: decisions/0011-replicated-volumes-use-fscrypt-too.md
       - Executors run probes and end faults: decisions/0012-executors-run-probes-and-end-faults.md
+      - The executor translates OCI manifests: decisions/0013-the-executor-translates-oci-manifests.md
