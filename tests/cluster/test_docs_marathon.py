@@ -32,6 +32,6 @@ def test_the_guide_does_what_it_says(tmp_path):
         assert "18.1" in ask(
             f"{psql} -c 'TABLE orders' -c 'SHOW cluster_name'", "run until: anchor"
         )
-        assert "1 GB" in ask("holdfast volumes list")
+        assert "1024 MB" in ask("holdfast volumes list")
         variables = ask("holdfast exec postgres-0 -- sh -c 'echo $HOST:$PORT0:$PORT_SQL'")
         assert f"{site.cluster.agents[0].ip}:5432:5432" in variables
