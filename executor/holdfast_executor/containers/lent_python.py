@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import ctypes
+import json
 import os
 import sys
 from collections.abc import Iterator
 
-from holdfast_executor.contract.mounts import LENT
+from holdfast_executor.contract.mounts import LENT, is_within
 from holdfast_executor.operator_api import Message
+
+AGENT_PATHS = "/etc/holdfast-agent-paths.json"
+"""Where the agent has each of the executor's folders, if the two have different roots. That is so
+in a playground that is like DC/OS."""
 
 
 class _LinkMap(ctypes.Structure):
@@ -37,11 +42,21 @@ def lend() -> tuple[list[Message], list[str]]:
         {
             "mode": "RO",
             "container_path": f"{LENT}/{name}",
-            "source": {"type": "HOST_PATH", "host_path": {"path": os.path.realpath(path)}},
+            "source": {"type": "HOST_PATH", "host_path": {"path": _on_agent(path)}},
         }
         for name, path in files.items()
     ]
     return volumes, command
+
+
+def _on_agent(path: str) -> str:
+    real = os.path.realpath(path)
+    if not os.path.exists(AGENT_PATHS):
+        return real
+    with open(AGENT_PATHS) as file:
+        folders: dict[str, str] = json.load(file)
+    top = max((each for each in folders if is_within(real, each)), key=len)
+    return os.path.join(folders[top], os.path.relpath(real, top))
 
 
 def _libraries() -> Iterator[str]:

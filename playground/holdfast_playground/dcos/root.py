@@ -3,6 +3,7 @@
 Only containers mount something into it, each in its own namespace. So deleting it is safe.
 """
 
+import json
 import pwd
 import shutil
 import socket
@@ -42,7 +43,8 @@ def prepare_cluster(layout: Layout) -> None:
 def mounts(layout: Layout, number: int) -> dict[str, str]:
     """Return the folders of this machine that an agent's tasks see, by their path in the root."""
     own = layout.agent_work(number).parent, layout.shared, layout.backups
-    same = "/proc", "/sys", "/dev", *map(str, own)
+    images = layout.images, layout.agent(number) / "images"  # executors read and sync them
+    same = "/proc", "/sys", "/dev", *map(str, own + images)
     return {TOOLS: str(layout.stock_programs)} | {path: path for path in same}
 
 
@@ -54,6 +56,9 @@ def prepare(layout: Layout, number: int, zookeeper: str) -> None:
         if layout.agent(number).is_mount():  # a power cut must not lose the system itself
             subprocess.run(["sync", "--file-system", root], check=True)
     _make_public(root / "tmp")
+    # The executor asks the agent to mount its Python into images, and the agent is not in the root.
+    paths = {"/": str(root), **mounts(layout, number)}
+    (root / "etc/holdfast-agent-paths.json").write_text(json.dumps(paths))
     if (authority := certificates.authority(layout.certificates)).exists():
         copy = root / authority.relative_to("/")
         copy.parent.mkdir(parents=True, exist_ok=True)
