@@ -43,6 +43,13 @@ pods:
     image: busybox
     tasks:
       server: {goal: RUNNING, cmd: test ! -e /opt/mesosphere && sleep 1000, cpus: 0.5, memory: 128}
+  mounted:
+    image: busybox
+    args: [sh, -c, echo start >> /var/db/starts; busybox sync /var/db/starts /var/db; sleep 1000]
+    cpus: 0.3
+    memory: 128
+    volume: {path: /var/db, size: 16}
+    readiness-check: {cmd: test -s /var/db/starts, interval: 1}
 """
 
 
@@ -83,13 +90,15 @@ def test_a_service_survives_a_power_cut(cluster_factory, tmp_path):
         return holdfast(scheduler.url, "exec", "db-0", "--", "sh", "-c", script).split()
 
     with scheduler.start():
-        scheduler.wait_well()
+        scheduler.wait_well(120)
         assert shell("touch /tmp/lost /var/tmp/kept; sync -f /var/tmp; id -un") == ["nobody"]
         before = scheduler.task_ids().items()
         cluster.agent_cut_power(1)
         cluster.agent_start(1)
         wait_until("it is started again", lambda: not before & scheduler.task_ids().items())
-        scheduler.wait_well()
+        scheduler.wait_well(120)
         found = shell("cat data/starts; find /tmp /var/tmp -maxdepth 1 -name lost -o -name kept")
         assert found == ["start", "start", "/var/tmp/kept"]
         assert holdfast(scheduler.url, "exec", "boxed-0", "--", "sh", "-c", "echo a") == "a\n"
+        starts = holdfast(scheduler.url, "exec", "mounted-0", "--", "cat", "/var/db/starts")
+        assert starts.split() == ["start", "start"]

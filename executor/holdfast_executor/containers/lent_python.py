@@ -8,7 +8,7 @@ import os
 import sys
 from collections.abc import Iterator
 
-from holdfast_executor.contract.mounts import LENT, is_within
+from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON, is_within
 from holdfast_executor.operator_api import Message
 
 AGENT_PATHS = "/etc/holdfast-agent-paths.json"
@@ -37,7 +37,11 @@ def lend() -> tuple[list[Message], list[str]]:
         if os.path.isabs(path) and not path.startswith(f"{modules}/"):
             files[name] = path
         if name.startswith("lib/ld-"):
-            command[:0] = [f"{LENT}/{name}", "--library-path", f"{LENT}/lib"]
+            files[LENT_LOADER] = files.pop(name)
+    if os.path.exists(prepared := os.path.join(sys.base_prefix, LENT_PYTHON)):
+        files["bin/python"] = prepared
+    elif LENT_LOADER in files:
+        command[:0] = [f"{LENT}/{LENT_LOADER}", "--library-path", f"{LENT}/lib"]
     volumes = [
         {
             "mode": "RO",

@@ -12,6 +12,8 @@ FILES = ".mounted"
 
 LENT = "/.holdfast"
 """The folder of a container with what the executor lends to it."""
+LENT_LOADER, LENT_PYTHON = "lib/ld.so", "bin/python-for-images"
+"""The runtime of Python has that copy of its program, which starts with that loader in LENT."""
 
 ENV_MOUNTS = "HOLDFAST_MOUNTS"
 """In the container of a backup: the mounts that its commands get, as JSON."""

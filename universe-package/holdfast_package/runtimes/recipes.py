@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON
 from holdfast_package import tools
 
 PYTHON = "3.12"
@@ -56,6 +57,16 @@ def _python(folder: Path) -> None:
         tools.run("compileall", *options, str(folder / "lib"), python=(str(real), "-IB"))
 
 
+def _executors_python(folder: Path) -> None:
+    """Add the program for images. Started by CentOS 7's loader as an argument, Python crashes."""
+    _python(folder)
+    (real,) = folder.glob("bin/python3.*")
+    usual = b"/lib64/ld-linux-x86-64.so.2"
+    lent = f"{LENT}/{LENT_LOADER}".encode().ljust(len(usual), b"\0")
+    (folder / LENT_PYTHON).write_bytes(real.read_bytes().replace(usual, lent, 1))
+    (folder / LENT_PYTHON).chmod(0o755)
+
+
 def _patroni(folder: Path) -> None:
     _python(folder / "python")
     start = 'exec "${0%/*}/../python/bin/python3" -I'
@@ -86,7 +97,11 @@ def _script(path: Path, text: str) -> None:
 
 RECIPES = {
     "python": Recipe(
-        [PYTHON], ["python {}.*", "libstdcxx"], _PYTHON_FILES, finish=_python, server=False
+        [PYTHON],
+        ["python {}.*", "libstdcxx"],
+        _PYTHON_FILES,
+        finish=_executors_python,
+        server=False,
     ),
     "restic": Recipe(["0"], ["restic {}.*"], ["bin/restic"], server=False),
     "rsync": Recipe(["3"], ["rsync {}.*"], ["bin/rsync"], server=False),
