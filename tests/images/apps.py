@@ -118,8 +118,9 @@ class Service:
         host, _, port = endpoint["address"][0].partition(":")
         return host, int(port)
 
-    def former_log(self):
-        return self.type("logs", self.instance, "--previous")
+    def log(self, *options):
+        """Return far more than the last lines: each refused client adds some."""
+        return self.type("logs", self.instance, "--lines=10000", *options)
 
 
 @contextmanager

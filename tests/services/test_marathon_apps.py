@@ -46,7 +46,7 @@ def test_mariadb(site):
     ask("CREATE TABLE orders AS SELECT 7 AS number")
 
     restart(service)
-    assert "mariadbd: Shutdown complete" in service.former_log()
+    assert "mariadbd: Shutdown complete" in service.log("--previous")
     assert ask("SELECT number, @@max_connections FROM orders") == ((7, 42),)
     assert owner_of(service, "shop/orders.ibd") == 999
 
@@ -61,7 +61,7 @@ def test_redis(site, build, user):
         client.set("order", "7")
 
     restart(service)
-    assert "Redis is now ready to exit" in service.former_log()
+    assert "Redis is now ready to exit" in service.log("--previous")
     with Redis(*service.address()) as client:
         assert client.get("order") == b"7"
     assert owner_of(service, "dump.rdb") == user

@@ -89,12 +89,12 @@ def test_no_acknowledged_row_is_lost(site, version, data, is_encrypted):
     sync_access_rules(service)
     with site.without_registry(), losing_nothing(service, rows):
         cut_power(site.cluster, first)
-    assert "automatic recovery in progress" in service.type("logs")
+    assert "automatic recovery in progress" in service.log()
 
     with losing_nothing(service, rows):
         service.watch("volumes", "grow", "postgres-0", "768", "--yes")
     assert service.volume()["size"] == 768
-    assert "received fast shutdown request" in service.former_log(), "STOPSIGNAL is SIGINT"
+    assert "received fast shutdown request" in service.log("--previous"), "STOPSIGNAL is SIGINT"
 
     with losing_nothing(service, rows):
         service.watch("pod", "move", "postgres-0")

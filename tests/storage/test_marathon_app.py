@@ -46,7 +46,7 @@ def test_postgres_outlives_its_agent_with_all_acknowledged_rows(tmp_path):
 
         second, _ = service.address()
         assert writes[0].host == first.ip != second == writes[-1].host
-        assert "automatic recovery in progress" in service.type("logs")
+        assert "automatic recovery in progress" in service.log()
         with closing(PostgresList(second)) as table:
             assert history.lost(writes, table.read()) == []
         assert history.overlaps(writes) == []
