@@ -74,7 +74,7 @@ def read_secrets(section: Section) -> tuple[SecretSpec, ...]:
         key = env_key(secret)
         file = secret.words("file") if secret.has("file") else None
         if key is None and file is None and path.strip():
-            file = path.lstrip("/")  # the error below is enough; it is no path of an image
+            file = None if path.startswith("/") else path  # such a path gets only the error below
             _check_path(
                 secret,
                 "secret",
