@@ -31,6 +31,8 @@ NOT_MESSAGES = {
     "_FAILED": "the text of the fetcher of Mesos",
     "_NO_REASON": "the output of Mesos and of the executor",
     "_OF_SHELLS": "the text of shells",
+    "_NO_MANIFEST": "the text of a Mesos agent",
+    "SLEEP": "the shell command of a paused task",
     "_OF_SERVICES": "the output of the start command and of services",
     "Failed to ": "the text of a Mesos agent",
     "_NAME": "the pattern for names of variables",
