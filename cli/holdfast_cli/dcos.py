@@ -16,16 +16,17 @@ from urllib.parse import quote
 
 import click
 
-from holdfast_cli import cosmos, dcos_cluster, dcos_commons
-from holdfast_cli.connection import DEFAULT_URL, Access, Connection, open_session, sendable
-from holdfast_cli.cosmos import Cosmos
+from holdfast_cli import dcos_commons
+from holdfast_cli.client.connection import DEFAULT_URL, Access, Connection, open_session, sendable
+from holdfast_cli.client.exchanges import show_exchanges
+from holdfast_cli.dcos_plugin import cosmos, dcos_cluster
+from holdfast_cli.dcos_plugin.cosmos import Cosmos
+from holdfast_cli.display.terminal import accept_all_characters
 from holdfast_cli.earlier_releases.names import use_exact_keys
 from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure, Unreachable
-from holdfast_cli.exchanges import show_exchanges
 from holdfast_cli.main import DOCTOR, PLAYGROUND
 from holdfast_cli.main import main as holdfast
-from holdfast_cli.terminal import accept_all_characters
 
 INFO = "Operate a stateful service run by Holdfast"
 COMPLETE = "--complete"

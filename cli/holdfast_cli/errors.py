@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from holdfast_cli.terminal import for_terminal
+from holdfast_cli.display.terminal import for_terminal
 
 EXIT_TROUBLE = 6
 EXIT_INVALID = 9

@@ -3,49 +3,53 @@
 import click
 
 from holdfast.inputs.arguments import given_twice
-from holdfast_cli.access import access
-from holdfast_cli.agents import agents
-from holdfast_cli.backup import backup
-from holdfast_cli.certificates import certificates
-from holdfast_cli.completion import completion
-from holdfast_cli.compliance import compliance
-from holdfast_cli.conditions import conditions_command
-from holdfast_cli.connect import connect
-from holdfast_cli.connection import DEFAULT_URL
+from holdfast_cli.admin.access import access
+from holdfast_cli.admin.certificates import certificates
+from holdfast_cli.admin.compliance import compliance
+from holdfast_cli.admin.debug import config, debug, former, state
+from holdfast_cli.admin.dns import dns
+from holdfast_cli.admin.many import service
+from holdfast_cli.admin.notify import notify
+from holdfast_cli.admin.uninstall import uninstall
+from holdfast_cli.admin.version import ARGUMENTS, print_versions, version
+from holdfast_cli.client.connection import DEFAULT_URL
+from holdfast_cli.client.exchanges import show_exchanges
+from holdfast_cli.data.backup import backup
+from holdfast_cli.data.orphans import orphans
+from holdfast_cli.data.restore import restore
+from holdfast_cli.data.storage import storage
+from holdfast_cli.data.volumes import volumes
 from holdfast_cli.dcos_commons import our_name
-from holdfast_cli.debug import config, debug, former, state
-from holdfast_cli.dns import dns
-from holdfast_cli.drills.commands import drill
-from holdfast_cli.events import decisions, events
-from holdfast_cli.exchanges import show_exchanges
-from holdfast_cli.exec import exec_
-from holdfast_cli.importing import import_
-from holdfast_cli.logs import logs
-from holdfast_cli.maintenance import maintenance
-from holdfast_cli.many import service
-from holdfast_cli.move import move
-from holdfast_cli.notify import notify
+from holdfast_cli.display.conditions import conditions_command
+from holdfast_cli.display.terminal import (
+    accept_all_characters,
+    accept_closed_input,
+    full_disk_explained,
+)
+from holdfast_cli.observe.agents import agents
+from holdfast_cli.observe.connect import connect
+from holdfast_cli.observe.events import decisions, events
+from holdfast_cli.observe.exec import exec_
+from holdfast_cli.observe.logs import logs
+from holdfast_cli.observe.service import describe, endpoints, health
+from holdfast_cli.observe.status import status
+from holdfast_cli.observe.top import top
+from holdfast_cli.operate.drills.commands import drill
+from holdfast_cli.operate.maintenance import maintenance
+from holdfast_cli.operate.move import move
+from holdfast_cli.operate.pausing import debug_pod, pause, resume
+from holdfast_cli.operate.plans import plan
+from holdfast_cli.operate.pods import explain, pod
+from holdfast_cli.operate.rebalance import rebalance
+from holdfast_cli.operate.recover import recover
+from holdfast_cli.operate.switchover import switchover
+from holdfast_cli.operate.update import update
 from holdfast_cli.options import connection_of
-from holdfast_cli.orphans import orphans
-from holdfast_cli.pausing import debug_pod, pause, resume
-from holdfast_cli.plans import plan
-from holdfast_cli.pods import explain, pod
-from holdfast_cli.rebalance import rebalance
-from holdfast_cli.recover import recover
-from holdfast_cli.restore import restore
-from holdfast_cli.run import playground_module, run
-from holdfast_cli.service import describe, endpoints, health
-from holdfast_cli.settings import settings
-from holdfast_cli.status import status
-from holdfast_cli.storage import storage
-from holdfast_cli.switchover import switchover
-from holdfast_cli.terminal import accept_all_characters, accept_closed_input, full_disk_explained
-from holdfast_cli.top import top
-from holdfast_cli.uninstall import uninstall
-from holdfast_cli.update import update
-from holdfast_cli.validate import validate
-from holdfast_cli.version import ARGUMENTS, print_versions, version
-from holdfast_cli.volumes import volumes
+from holdfast_cli.start.completion import completion
+from holdfast_cli.start.importing import import_
+from holdfast_cli.start.run import playground_module, run
+from holdfast_cli.start.settings import settings
+from holdfast_cli.start.validate import validate
 
 PLAYGROUND, DOCTOR = "playground", "doctor"
 

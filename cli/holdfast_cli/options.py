@@ -6,7 +6,7 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from holdfast_cli.connection import DEFAULT_URL, Access, Connection, access_for
+from holdfast_cli.client.connection import DEFAULT_URL, Access, Connection, access_for
 from holdfast_cli.earlier_releases.schedulers import AnyRelease
 
 

@@ -15,7 +15,7 @@ from holdfast.engine.disruption_url import said_by_url
 from holdfast.http_session import BadAnswer, ask, is_loopback, open_session, proxies_for, trusted
 from holdfast.mesos.access import Access
 from holdfast.service.disruption_model import DisruptionCheck
-from holdfast_cli.connection import Connection
+from holdfast_cli.client.connection import Connection
 from holdfast_cli.errors import Unreachable
 
 

@@ -8,7 +8,7 @@ import click
 
 from holdfast.conda.cache import FetchError
 from holdfast.conda.packages import renew_lock
-from holdfast_cli import dcos_package
+from holdfast_cli.start import dcos_package
 from holdfast_package import artifacts, credentials, package, render, server, upgrade
 from holdfast_package.runtimes import lock
 from holdfast_package.runtimes.recipes import RECIPES

@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from holdfast_cli import output
-from holdfast_cli.dcos_package import (
+from holdfast_cli.dcos_plugin.package_options import with_bare_numbers
+from holdfast_cli.display import output
+from holdfast_cli.start.dcos_package import (
     PackageError,
     default_options,
     fill_in,
@@ -17,7 +18,6 @@ from holdfast_cli.dcos_package import (
     read_options,
     wrong_options,
 )
-from holdfast_cli.package_options import with_bare_numbers
 
 Places = Mapping[tuple[str, ...], str]
 """The start of a message about an option, by its path."""

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from holdfast_cli.dcos_package import PackageError, default_options, merged, read_object
+from holdfast_cli.start.dcos_package import PackageError, default_options, merged, read_object
 from holdfast_package import render
 
 Json = dict[str, Any]

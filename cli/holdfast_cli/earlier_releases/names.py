@@ -10,11 +10,12 @@ from typing import Any
 
 import click
 
-from holdfast_cli import definition, watched
-from holdfast_cli.connection import Connection, Reply, reply_of
+from holdfast_cli.client.connection import Connection, Reply, reply_of
+from holdfast_cli.display import watched
+from holdfast_cli.display.watch import Watched
 from holdfast_cli.earlier_releases.schedulers import TooOld
 from holdfast_cli.errors import NotFound, Refused
-from holdfast_cli.watch import Watched
+from holdfast_cli.start import definition
 
 _EXACT = f"{__name__}.exact_keys"
 

@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from holdfast_cli.connection import Connection, Reply, reply_of
+from holdfast_cli.client.connection import Connection, Reply, reply_of
 from holdfast_cli.errors import Trouble
 
 _ADDED = re.compile(

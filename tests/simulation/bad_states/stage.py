@@ -35,7 +35,9 @@ from holdfast.secrets.delivery import Delivery, RepositoryAccess
 from holdfast.secrets.keyring import Keyring
 from holdfast.secrets.store import SecretStore
 from holdfast.service.load import loads
-from holdfast_cli import move, polling, watch
+from holdfast_cli.client import polling
+from holdfast_cli.display import watch
+from holdfast_cli.operate import move
 from tests.simulation.clock import START
 from tests.simulation.lost_records import state
 from tests.simulation.part import Part

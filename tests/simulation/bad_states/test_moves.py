@@ -7,7 +7,7 @@ import requests
 
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.records.moves import MovePhase
-from holdfast_cli import polling
+from holdfast_cli.client import polling
 from tests.simulation.bad_states.of_moves import crash_on_target, host_of, install
 from tests.simulation.parts.moves.transfer import Defect, Moment
 

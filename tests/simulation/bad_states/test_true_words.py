@@ -20,7 +20,7 @@ from holdfast.notify import words
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import Subject, SubjectKind
-from holdfast_cli import status
+from holdfast_cli.observe import status
 from tests.simulation.bad_states import of_data
 from tests.simulation.bad_states.of_instances import READINESS_CHECK, WITH_ROLE
 from tests.simulation.bad_states.stage import NAME

@@ -32,7 +32,7 @@ from holdfast.api.auth.passwords import PasswordChecks
 from holdfast.api.page import CallerBody
 from holdfast.api.server.server import AddressError, ApiServer
 from holdfast.engine.event_log import Kind
-from holdfast_cli.connection import authorization
+from holdfast_cli.client.connection import authorization
 from holdfast_cli.main import main
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, client_of, serving

@@ -10,7 +10,7 @@ from holdfast.core import orders as od
 from holdfast.core.shortage import Shortage, Version
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
-from holdfast_cli.connection import READ_SECONDS
+from holdfast_cli.client.connection import READ_SECONDS
 from tests.unit.api.pictures import Source, answered
 from tests.unit.api.serving import single_app
 from tests.unit.core.backups.saved import listed, saved

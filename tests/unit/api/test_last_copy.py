@@ -19,7 +19,7 @@ from holdfast.core.records.replicated import FOUND, Left, Replicas, ReplicatedVo
 from holdfast.core.view import Link, Upkeep
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.core.volumes.quarantined import Quarantined
-from holdfast_cli import move_words
+from holdfast_cli.display import move_words
 from tests.unit.api.pictures import NOW, SERVICE, all_well, reservation
 
 BACKUP = BackupSource("data", "0123abcd")

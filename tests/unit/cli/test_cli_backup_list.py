@@ -11,7 +11,7 @@ from holdfast.backup import restic
 from holdfast.backup.password import Change, Progress, State
 from holdfast.core import orders as od
 from holdfast.core.records.catalog import Found, Unread
-from holdfast_cli import backup_password
+from holdfast_cli.data import backup_password
 from holdfast_cli.errors import NotFound
 from tests.cluster.running_service import wait_until
 from tests.unit.api.many import ManySource

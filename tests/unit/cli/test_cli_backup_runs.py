@@ -10,7 +10,7 @@ from holdfast.agent.backup.rules.caveats import Caveat, Noticed
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import events as ev
 from holdfast.core import orders as od
-from holdfast_cli import watch
+from holdfast_cli.display import watch
 from holdfast_executor.contract.progress import Progress
 from tests.unit.api.serving import client_of
 from tests.unit.core.backups.tasks import (

@@ -4,7 +4,7 @@ import json
 from dataclasses import replace
 
 from holdfast.core import orders as od
-from holdfast_cli import certificates
+from holdfast_cli.admin import certificates
 from tests.unit.api.pictures import NOW, Source, with_certificates
 from tests.unit.cli.conftest import Run
 

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler
 
 import pytest
 
-from holdfast_cli import clock
+from holdfast_cli.client import clock
 from tests.web_server import answering
 
 

@@ -8,8 +8,8 @@ import pytest
 from holdfast.core.roles.status import RoleStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.extra_model import ClientSpec, EndpointSpec, RoleCheck
-from holdfast_cli import remote
 from holdfast_cli.errors import Refused
+from holdfast_cli.observe import remote
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import SERVICE, Source, all_well, framework, pod, task
 from tests.unit.api.serving import multi_app, serving, single_app

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.ready_made import names
 from holdfast_cli import dcos
-from holdfast_cli.dcos_cluster import settings
+from holdfast_cli.dcos_plugin.dcos_cluster import settings
 from holdfast_cli.errors import Failure
 from tests.unit.cli.dcos_plugin import plugin
 from tests.web_server import answering

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from dnslib import EDNS0, RCODE, DNSRecord
 
-from holdfast_cli.dns_answers import (
+from holdfast_cli.admin.dns_answers import (
     MOST_UDP_BYTES,
     PLAIN_UDP_BYTES,
     Known,
@@ -24,7 +24,7 @@ from holdfast_cli.dns_answers import (
     fitting,
     respond,
 )
-from holdfast_cli.dns_log import QUIET_SECONDS, BadRequests
+from holdfast_cli.admin.dns_log import QUIET_SECONDS, BadRequests
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, serving
 

@@ -10,8 +10,8 @@ from contextlib import ExitStack, contextmanager
 import pytest
 from dnslib import CLASS, EDNS0, OPCODE, QTYPE, DNSError, DNSRecord
 
-from holdfast_cli.dns_answers import Known, respond
-from holdfast_cli.dns_server import MOST_CONNECTIONS
+from holdfast_cli.admin.dns_answers import Known, respond
+from holdfast_cli.admin.dns_server import MOST_CONNECTIONS
 from tests.cluster.running_service import wait_until
 from tests.unit.cli.test_cli_dns import code, data, documented, free_port, server
 from tests.web_server import answering

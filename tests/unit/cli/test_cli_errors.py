@@ -9,7 +9,7 @@ from concurrent.futures import Future
 import pytest
 from click.testing import Result
 
-from holdfast_cli import connection
+from holdfast_cli.client import connection
 from tests.unit.api.pictures import Source, answered
 from tests.web_server import WebServer, answering
 

@@ -14,14 +14,14 @@ from click.testing import Result
 
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.engine.event_log import Kind
-from holdfast_cli.connection import Connection
+from holdfast_cli.client.connection import Connection
 from holdfast_cli.errors import Unknown
 from tests.unit.api.pictures import NOW, Source
 from tests.unit.api.serving import app_of, serving
 
 Run = Callable[..., Result]
 FOLLOWED = (
-    "import sys; from holdfast_cli import events; events.AGAIN_SECONDS = 0.02;"
+    "import sys; from holdfast_cli.observe import events; events.AGAIN_SECONDS = 0.02;"
     "from holdfast_cli.main import main; main(sys.argv[1:])"
 )
 

@@ -7,11 +7,11 @@ import threading
 import pytest
 
 from holdfast.mesos.sandbox import Cursor, Output
-from holdfast_cli import log_follower
-from holdfast_cli.connection import reply_of
+from holdfast_cli.client.connection import reply_of
 from holdfast_cli.errors import NotFound, Trouble, Unknown, Unreachable
-from holdfast_cli.log_printer import Printer
-from holdfast_cli.log_stream import Part, Stream
+from holdfast_cli.observe import log_follower
+from holdfast_cli.observe.log_printer import Printer
+from holdfast_cli.observe.log_stream import Part, Stream
 from tests.unit.api.agents import ToldAgents
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import serving, single_app

@@ -20,7 +20,8 @@ from holdfast.mesos.room import Room
 from holdfast.service.instance_names import executor_id
 from holdfast.service.model import VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import as_replicated
-from holdfast_cli import move_watch, move_words
+from holdfast_cli.display import move_words
+from holdfast_cli.operate import move_watch
 from holdfast_executor.contract.progress import Progress
 from tests.unit.api.agents import ListedAgents
 from tests.unit.api.many import ManySource

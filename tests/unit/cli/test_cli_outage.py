@@ -11,9 +11,11 @@ import requests
 from dnslib import DNSRecord
 
 from holdfast import http_session
-from holdfast_cli import dns, events, status, top, watch
-from holdfast_cli.connection import Connection
+from holdfast_cli.admin import dns
+from holdfast_cli.client.connection import Connection
+from holdfast_cli.display import watch
 from holdfast_cli.errors import Unreachable
+from holdfast_cli.observe import events, status, top
 from tests.unit.cli.test_cli_dns import BODY, DOMAIN, data
 from tests.web_server import answering
 

@@ -3,8 +3,8 @@
 import pytest
 from fastapi import FastAPI
 
-from holdfast_cli.connection import Connection
-from holdfast_cli.watched import work_of
+from holdfast_cli.client.connection import Connection
+from holdfast_cli.display.watched import work_of
 from tests.unit.api.serving import serving
 from tests.unit.api.test_api_own_endpoints import NEW, with_endpoints
 

@@ -199,7 +199,9 @@ def test_a_growth_is_not_complete_until_the_file_system_is_measured_larger(run, 
 )
 def test_the_growth_of_local_instances_is_watched_too(run, source, monkeypatch, name, plans):
     followed = []
-    monkeypatch.setattr("holdfast_cli.watched.follow", lambda it, *_, **__: followed.append(it))
+    monkeypatch.setattr(
+        "holdfast_cli.display.watched.follow", lambda it, *_, **__: followed.append(it)
+    )
     source.view = replace(WELL, pods={**WELL.pods, "etcd-1": all_well().pods["etcd-1"]})
     source.reply = answered(200)
     assert run("volumes", "grow", name, "1050", "--watch").exit_code == 0
@@ -208,8 +210,10 @@ def test_the_growth_of_local_instances_is_watched_too(run, source, monkeypatch, 
 
 def test_both_watches_of_a_growth_share_its_timeout(run, source, monkeypatch):
     given = []
-    monkeypatch.setattr("holdfast_cli.watched.follow", lambda _, left, *a, **k: given.append(left))
-    monkeypatch.setattr("holdfast_cli.volumes.monotonic", lambda: 40.0 * len(given))
+    monkeypatch.setattr(
+        "holdfast_cli.display.watched.follow", lambda _, left, *a, **k: given.append(left)
+    )
+    monkeypatch.setattr("holdfast_cli.data.volumes.monotonic", lambda: 40.0 * len(given))
     source.view = replace(WELL, pods={**WELL.pods, "etcd-1": all_well().pods["etcd-1"]})
     source.reply = answered(200)
     assert run("volumes", "grow", "etcd", "1050", "--watch", "--timeout", "60").exit_code == 0
@@ -341,7 +345,7 @@ def test_the_list_shows_the_fault_of_a_volume_in_a_healthy_storage(run, source):
 def test_only_a_person_is_asked_before_a_growth_beyond_the_pool(
     run, source, monkeypatch, terminal, arguments, asks
 ):
-    monkeypatch.setattr("holdfast_cli.output.is_at_terminal", lambda: terminal)
+    monkeypatch.setattr("holdfast_cli.display.output.is_at_terminal", lambda: terminal)
     sent = []
     source.reply = lambda command: sent.append(command) or answered(200)(command)
     result = run("volumes", "grow", "etcd-0", *arguments.split(), typed="n\n")

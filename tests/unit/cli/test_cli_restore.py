@@ -9,10 +9,13 @@ from click.testing import CliRunner
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core import orders as od
 from holdfast.mesos.messages import TaskState
-from holdfast_cli import many, restore, status, watch, watched
-from holdfast_cli.connection import Reply
+from holdfast_cli.admin import many
+from holdfast_cli.client.connection import Reply
+from holdfast_cli.data import restore
+from holdfast_cli.display import watch, watched
+from holdfast_cli.display.watch import Watched
 from holdfast_cli.main import main
-from holdfast_cli.watch import Watched
+from holdfast_cli.observe import status
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import client_of
 from tests.unit.core.backups.saved import restore_backup, saved

@@ -9,7 +9,7 @@ from holdfast import ready_made
 from holdfast.secrets.keyring import MIN_SECRET_BYTES
 from holdfast.service.load import load
 from holdfast_cli.main import main
-from holdfast_cli.run import _make_secrets, _with_drills
+from holdfast_cli.start.run import _make_secrets, _with_drills
 from tests import collecting
 from tests.unit.api.many import ManySource
 from tests.unit.api.serving import multi_app, serving

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from holdfast.service.image_pins import CheckedImages
 from holdfast.service.model import ImageConfig, ImagePin
-from holdfast_cli import watched
+from holdfast_cli.display import watched
 from holdfast_cli.main import main
 from tests.unit.api.many import ManySource
 from tests.unit.api.serving import multi_app, serving
@@ -35,7 +35,7 @@ def holdfast(scheduler, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(watched, "follow", lambda *_, **__: None)
     for name in ("_show_connection", "_show_next_steps"):
-        monkeypatch.setattr(f"holdfast_cli.run.{name}", lambda *_, **__: None)
+        monkeypatch.setattr(f"holdfast_cli.start.run.{name}", lambda *_, **__: None)
 
     def type_(words, code=0, **variables):
         given.clear()

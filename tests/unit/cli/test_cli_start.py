@@ -35,7 +35,7 @@ def test_help_loads_neither_requests_nor_rich_nor_the_playground(arguments: list
 
 
 ASKS = """
-from holdfast_cli import output
+from holdfast_cli.display import output
 from holdfast_cli.main import main
 main.command("ask")(lambda: output.may_ask(True) or output.confirm("", "Go on?", "--yes"))
 main(["ask"])

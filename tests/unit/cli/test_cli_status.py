@@ -14,7 +14,8 @@ from holdfast.core.records.plan import Status
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, Goal, TaskSpec
-from holdfast_cli import conditions, status
+from holdfast_cli.display import conditions
+from holdfast_cli.observe import status
 from tests.unit.api.pictures import NOW, SERVICE, all_well, plan, pod, task, well
 from tests.unit.api.serving import app_of, serving
 

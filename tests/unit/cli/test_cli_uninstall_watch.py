@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.records.uninstall import Forgotten, Left, Uninstalling
-from holdfast_cli import uninstall_watch, watch
+from holdfast_cli.admin import uninstall_watch
+from holdfast_cli.display import watch
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import NOW, SERVICE, Source, all_well, framework
 from tests.unit.api.serving import multi_app, serving, single_app

@@ -11,7 +11,7 @@ from fastapi.responses import JSONResponse
 
 from holdfast import __version__
 from holdfast.daemon.main import main as scheduler
-from holdfast_cli import version
+from holdfast_cli.admin import version
 from holdfast_cli.main import main
 from tests.older_executors import as_of
 from tests.unit.api.serving import serving

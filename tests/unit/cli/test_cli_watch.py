@@ -17,12 +17,13 @@ from holdfast.core.records.plan import Phase, Plan, Status
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Strategy
-from holdfast_cli import update, watch
-from holdfast_cli.connection import Connection, Reply
+from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli.display import watch
+from holdfast_cli.display.trees import tree
+from holdfast_cli.display.watch import Plan as ShownPlan
+from holdfast_cli.display.watch import Watched
 from holdfast_cli.errors import NotFound, Trouble, Unreachable
-from holdfast_cli.trees import tree
-from holdfast_cli.watch import Plan as ShownPlan
-from holdfast_cli.watch import Watched
+from holdfast_cli.operate import update
 from tests.unit.api.pictures import (
     NOW,
     Source,

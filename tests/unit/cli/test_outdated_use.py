@@ -9,7 +9,7 @@ from immutables import Map
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.evidence.volumes import Measured
 from holdfast.mesos.messages import TaskState
-from holdfast_cli import clock
+from holdfast_cli.client import clock
 from holdfast_cli.main import main
 from tests.unit.api.agents import ListedAgents, listed
 from tests.unit.api.pictures import Source, all_well, pod, task

@@ -1,7 +1,7 @@
 import pytest
 from rich.console import Console
 
-from holdfast_cli import output
+from holdfast_cli.display import output
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.records.encryption import Encryption
 from holdfast.service.load import Definition
 from holdfast.service.places import nowhere
-from holdfast_cli.drills.junit import as_junit as drills_as_junit
+from holdfast_cli.operate.drills.junit import as_junit as drills_as_junit
 from tests.unit.api.pictures import NOW
 from tests.unit.cli.drills.test_reports import mixed
 from tests.unit.compliance.samples import POLICY, SVC_YML, waiver

@@ -10,7 +10,7 @@ from holdfast.inputs.env_file import read_env_file
 from holdfast.inputs.problems import InputError
 from holdfast.notify.routes import BadRoutes, read_routes
 from holdfast.service.load import ServiceError, load
-from holdfast_cli.dcos_package import PackageError, read_options
+from holdfast_cli.start.dcos_package import PackageError, read_options
 
 REFUSALS = (
     BadRepositories,

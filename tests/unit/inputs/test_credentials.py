@@ -23,7 +23,7 @@ from holdfast.secrets.settings import SecretSettings
 from holdfast.secrets.store import SecretStore
 from holdfast.state.memory import MemoryStore
 from holdfast.zookeeper.settings import ZkSettings, ZkSettingsError
-from holdfast_cli.connection import Access
+from holdfast_cli.client.connection import Access
 from holdfast_cli.main import main
 from holdfast_cli.options import connection_of
 from tests.unit.inputs.kinds import DIGEST, KINDS

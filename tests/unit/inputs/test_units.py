@@ -6,9 +6,9 @@ import pytest
 from holdfast.daemon.main import main as scheduler
 from holdfast.daemon.settings import read_settings
 from holdfast.inputs.units import CPUS, MEGABYTES, SECONDS
-from holdfast_cli.dcos_package import wrong_options
-from holdfast_cli.package_options import with_bare_numbers
-from holdfast_cli.volumes import grow_volume
+from holdfast_cli.data.volumes import grow_volume
+from holdfast_cli.dcos_plugin.package_options import with_bare_numbers
+from holdfast_cli.start.dcos_package import wrong_options
 
 
 @pytest.mark.parametrize(

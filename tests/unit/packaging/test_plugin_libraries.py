@@ -16,7 +16,7 @@ before = set(sys.modules)
 import holdfast.daemon.settings, holdfast.service.load
 import holdfast.service.policy.read
 import holdfast.compliance.definition, holdfast.compliance.inspec, holdfast.compliance.junit
-import holdfast_cli.dcos, holdfast_cli.dcos_settings, holdfast_cli.definition
+import holdfast_cli.dcos, holdfast_cli.start.dcos_settings, holdfast_cli.start.definition
 print(*{name.partition(".")[0] for name in set(sys.modules) - before})
 """
 

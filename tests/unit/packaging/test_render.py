@@ -14,7 +14,7 @@ from referencing.jsonschema import DRAFT4
 
 from holdfast import __version__, ready_made
 from holdfast.service.load import load
-from holdfast_cli.dcos_package import PackageError
+from holdfast_cli.start.dcos_package import PackageError
 from holdfast_package import package, render
 from holdfast_package.artifacts import Artifact
 from tests import collecting

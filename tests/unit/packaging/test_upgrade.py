@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.releases import FEATURES
-from holdfast_cli.dcos_package import PackageError
+from holdfast_cli.start.dcos_package import PackageError
 from holdfast_package import package, render, upgrade
 from holdfast_package.artifacts import Artifact
 from tests.releases.table import RELEASES

@@ -8,7 +8,7 @@ from holdfast.core.conditions.plans import of_plans
 from holdfast.core.orders import Verb
 from holdfast.core.records.lost_definition import UNCONFIRMED
 from holdfast.rebuild.decisions import LOST
-from holdfast_cli import status as cli_status
+from holdfast_cli.observe import status as cli_status
 from tests.releases.written_keys import DEFAULT, kept
 from tests.sampling import sample
 from tests.unit.core.world import ENDS

@@ -7,7 +7,7 @@ import pytest
 
 from holdfast import ready_made
 from holdfast.service.load import ServiceError, load, read_file
-from holdfast_cli.definition import is_valid, problems_of
+from holdfast_cli.start.definition import is_valid, problems_of
 from tests.sampling import sample
 from tests.unit.service.definitions import SERVICES, definition, model, only, pod_of, task_of
 

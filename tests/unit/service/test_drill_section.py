@@ -13,7 +13,7 @@ from holdfast.service.hosted import Hosted
 from holdfast.service.load import ServiceError, load
 from holdfast.service.model import DrillSchedule, Fault, Hits, ProbeFile
 from holdfast.service.update_preview import NOTHING, preview_update
-from holdfast_cli.definition import _templates
+from holdfast_cli.start.definition import _templates
 from tests.unit.service.definitions import model, only
 
 TASK = {"goal": "RUNNING", "cmd": "run", "cpus": 1, "memory": 32}

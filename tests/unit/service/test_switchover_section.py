@@ -7,7 +7,7 @@ from holdfast.service.encode import from_json, to_json
 from holdfast.service.extra_model import SwitchoverSpec
 from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
-from holdfast_cli.definition import _templates
+from holdfast_cli.start.definition import _templates
 
 SVC_YML = """\
 name: data

@@ -18,10 +18,10 @@ from holdfast.api.routes.drill_bodies import DrillRunBody
 from holdfast.api.routes.drills import DrillsBody
 from holdfast.core import orders as od
 from holdfast.service.model import DrillSchedule, EndpointSpec
-from holdfast_cli import polling
-from holdfast_cli.drills import client
+from holdfast_cli.client import polling
 from holdfast_cli.errors import Unreachable
 from holdfast_cli.main import main
+from holdfast_cli.operate.drills import client
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import Source, framework
 from tests.unit.api.serving import app_of, multi_app, serving
@@ -189,7 +189,9 @@ def test_a_signal_stops_the_drill_and_the_report_is_written(drill, source, monke
 
 def test_the_timeout_stops_the_drill(drill, source, monkeypatch):
     source.endings = [running]
-    monkeypatch.setattr("holdfast_cli.drills.series.monotonic", lambda: 1e12 * len(source.begun))
+    monkeypatch.setattr(
+        "holdfast_cli.operate.drills.series.monotonic", lambda: 1e12 * len(source.begun)
+    )
     done = drill("run kill-task --really --timeout 1h")
     assert (done.exit_code, source.commands[1:]) == (10, [od.StopDrill("")])
 

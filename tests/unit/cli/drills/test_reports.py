@@ -8,11 +8,11 @@ import pytest
 from axe_core_python.selenium import Axe
 
 from holdfast.core.records.drills import Happening, Moment, Writes
-from holdfast_cli.drills import words
-from holdfast_cli.drills.junit import as_junit
-from holdfast_cli.drills.page import as_page
-from holdfast_cli.drills.plot import plot, rates
-from holdfast_cli.drills.report import by_drill, report_of
+from holdfast_cli.operate.drills import words
+from holdfast_cli.operate.drills.junit import as_junit
+from holdfast_cli.operate.drills.page import as_page
+from holdfast_cli.operate.drills.plot import plot, rates
+from holdfast_cli.operate.drills.report import by_drill, report_of
 from tests.chromium import Page, driving
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import serving, single_app

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from holdfast_cli.marathon import download
+from holdfast_cli.start.marathon import download
 from tests.web_server import answering
 
 APP = b'{"app": {"id": "/db", "cmd": "db"}}'

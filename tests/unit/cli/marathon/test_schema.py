@@ -14,7 +14,7 @@ import yaml
 from holdfast.inputs.json_document import JsonDocument
 from holdfast.inputs.problems import Report, Stopped
 from holdfast.service.writer import svc_yml_text
-from holdfast_cli.marathon.service import translate
+from holdfast_cli.start.marathon.service import translate
 
 HERE = Path(__file__).parent
 

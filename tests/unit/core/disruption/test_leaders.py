@@ -23,7 +23,7 @@ from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
 from holdfast.service.load import loads
 from holdfast.state.format import OldestReader
-from holdfast_cli import polling
+from holdfast_cli.client import polling
 from holdfast_cli.main import main
 from tests.commands import command_for, status_of
 from tests.old_labels import old_labels

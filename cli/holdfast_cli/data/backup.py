@@ -1,0 +1,92 @@
+"""`holdfast backup`: makes and verifies backups."""
+
+import click
+
+from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli.data.backup_list import (
+    delete_backup,
+    list_backups,
+    listed_backup,
+    own_id,
+    show_backup,
+)
+from holdfast_cli.data.backup_password import change_password
+from holdfast_cli.data.backup_runs import list_runs, watch_runs
+from holdfast_cli.data.restore import show_times
+from holdfast_cli.display import watched
+from holdfast_cli.display.watch import Watched
+from holdfast_cli.errors import Failure, Refused, Trouble
+from holdfast_cli.operate.plans import order
+
+
+@click.group(
+    commands=[list_backups, list_runs, show_backup, show_times, delete_backup, change_password]
+)
+def backup() -> None:
+    """Make, list, verify and delete backups."""
+
+
+def _plan(api: Connection, name: str | None) -> Watched:
+    return watch_runs(api, [f"backup-{name or _only_name(api)}"])
+
+
+def _only_name(api: Connection) -> str:
+    """Return the backup that svc.yml defines. Raises UsageError if it has several."""
+    names = _names(api)
+    if len(names) > 1:
+        raise click.UsageError(f"Name one of the backups in svc.yml: {', '.join(names)}")
+    return names[0]
+
+
+@backup.command("now")
+@click.argument("name", required=False)
+@click.pass_obj
+@watched.orders(_plan)
+def back_up(api: Connection, name: str | None) -> Reply:
+    """Make the backup NAME from svc.yml now: of all its pod instances, one after the other.
+
+    You can leave out NAME if svc.yml has only one backup. --watch prints the ids, and fails unless
+    every instance has a backup that began after this command.
+    """
+    return order(api, f"backup-{name or _only_name(api)}", "start")
+
+
+def _trial(api: Connection, id: str | None) -> Watched:
+    """Watch all restores on trial. It is an error if one fails."""
+    names = [listed_backup(api, id)["name"]] if id else _names(api)
+    return watch_runs(api, [f"verify-{name}" for name in names], id)
+
+
+def _names(api: Connection) -> list[str]:
+    """Return the backups that svc.yml defines."""
+    plans = api.get("plans").data
+    names = [name.removeprefix("backup-") for name in plans if name.startswith("backup-")]
+    found = [name for name in names if f"verify-{name}" in plans]
+    if not found:
+        raise Failure("svc.yml defines no `backups`. A ready-made service needs BACKUP_REPOSITORY.")
+    return found
+
+
+@backup.command("verify")
+@click.argument("id", metavar="[BACKUP]", required=False, callback=own_id)
+@click.pass_obj
+@watched.orders(_trial)
+def verify(api: Connection, id: str | None) -> Reply:
+    """Restore BACKUP on trial, or the last backup of each instance.
+
+    It is restored on the agent into folders that are removed afterwards, and checked by the command
+    `verify` of svc.yml. It cannot reach the running service.
+    """
+    if id is not None:
+        return api.post("backups", id, "verify")
+    started, refused = [], []
+    for name in _names(api):
+        try:
+            started.append(order(api, f"verify-{name}", "start"))
+        except Refused as refusal:
+            refused.append(refusal.message)
+    if not started:
+        raise Refused("\n".join(refused))
+    if refused:
+        raise Trouble("\n".join((*(each.data["message"] for each in started), *refused)))
+    return started[-1]

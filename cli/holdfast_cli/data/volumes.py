@@ -1,0 +1,487 @@
+"""`holdfast volumes`: shows, grows, restores and destroys local and replicated volumes."""
+
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from holdfast.inputs.arguments import Amount
+from holdfast.inputs.units import MEGABYTES
+from holdfast_cli.client import clock
+from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli.data import growth_watch, snapshots
+from holdfast_cli.data.orphans import refuse_others
+from holdfast_cli.display import output, replicated, watched
+from holdfast_cli.display.output import Shown
+from holdfast_cli.display.watch import Watched
+from holdfast_cli.errors import Refused
+from holdfast_cli.observe.top import FULL, short_inodes
+from holdfast_cli.start.completion import completes, completes_snapshot
+
+if TYPE_CHECKING:
+    from rich.text import Text
+
+LITTLE = 0.05
+"""Up to this part a file system has so little left that its free space is red."""
+
+
+def _instance(api: Connection, id: str, **_options: object) -> Watched:
+    """Return the pod instance of the volume."""
+    return watched.instance(api, snapshots.volume_and_snapshot(api, id)[0]["pod"] or id)
+
+
+@click.group()
+def volumes() -> None:
+    """Show, grow, snapshot, restore and destroy volumes."""
+
+
+volumes.add_command(snapshots.take_snapshot)
+volumes.add_command(snapshots.list_snapshots)
+
+
+@volumes.command("list")
+@click.pass_obj
+@output.reads
+def list_volumes(api: Connection) -> Shown:
+    """List all volumes with their pod instance and agent, and how full they are.
+
+    USED is measured once a minute while the instance runs, DISK FREE is of its whole file system.
+    Replicated volumes have a table of their own. HOLDER has one attached, by its claim. COPIES is
+    the number that the worst part of its storage has.
+    """
+    return api.get("volumes"), _table
+
+
+def _table(found: list[dict[str, Any]]) -> None:
+    if not found:
+        click.echo("There are no volumes.")
+        return
+    local = [each for each in found if "replicated" not in each]
+    others = [each for each in found if "replicated" in each]
+    if local:
+        _local_table(local)
+    if local and others:
+        click.echo()
+    if others:
+        _replicated_table(others)
+
+
+def _replicated_table(found: list[dict[str, Any]]) -> None:
+    encrypts = any("encryption" in volume for volume in found)
+
+    def row(volume: dict[str, Any]) -> "tuple[str | Text, ...]":
+        storage = volume["replicated"]["storage"]
+        is_there = volume["state"] not in ("missing", "creating")
+        fault, health = volume["replicated"].get("fault"), storage["health"]
+        if fault and (fault == "damaged" or health in ("healthy", "degraded", "unsafe")):
+            health = fault
+        return (
+            *(volume["id"], output.status(volume["state"]), volume["pod"], _path(volume)),
+            *(storage["name"], output.megabytes(volume["size"]), _used(volume)),
+            volume["replicated"]["holder"] or "-",
+            replicated.copies(storage) if is_there else "-",
+            (is_there and replicated.zones(storage)) or "-",
+            output.status(health) if is_there else "-",
+            *([_encryption(volume)] if encrypts else []),
+            _reason(volume),
+        )
+
+    headings = ("id", "state", "pod", "path", "storage", "size", "used", "holder", "copies")
+    more = ("zones", "health", *(["encryption"] if encrypts else []), "reason")
+    output.show_table((*headings, *more), map(row, found))
+
+
+def _local_table(found: list[dict[str, Any]]) -> None:
+    encrypts = any("encryption" in volume for volume in found)
+    headings = ("id", "state", "pod", "agent", "path", "size", "used", "disk free")
+    output.show_table(
+        (*headings, *(["encryption"] if encrypts else []), "age", "reason"),
+        (
+            (
+                volume["id"],
+                output.status(volume["state"]),
+                volume["pod"] or "-",
+                volume["agent"],
+                _path(volume),
+                output.megabytes(volume["size"]),
+                _used(volume),
+                _free(volume.get("disk")),
+                *([_encryption(volume)] if encrypts else []),
+                output.age(volume["age"]),
+                _reason(volume),
+            )
+            for volume in found
+        ),
+    )
+
+
+def _path(volume: dict[str, Any]) -> str:
+    return ", ".join(volume.get("mounts", ())) or volume["path"] or "-"
+
+
+def _reason(volume: dict[str, Any]) -> str:
+    return ". ".join(filter(None, (volume["reason"], volume.get("last_copy"))))
+
+
+def _encryption(volume: dict[str, Any]) -> str:
+    its = volume.get("encryption", {"state": "-" if "owner" in volume else "plain"})
+    return f"{its['state']}, NO KEY" if "key_missing" in its else str(its["state"])
+
+
+def _used(volume: dict[str, Any]) -> "Text":
+    """Return how much of its size is used, in red if that is nearly all."""
+    from rich.text import Text
+
+    if (fault := volume.get("measured", {}).get("fault")) not in (None, "no-space"):
+        return Text(fault, "red")
+    if volume.get("used") is None:
+        return Text("-")
+    share, disk = volume["used"] / volume["size"], volume.get("disk")
+    if "replicated" in volume and disk and disk["size"]:  # the log of XFS takes a part of the size
+        share = max(share, 1 - disk["free"] / disk["size"])
+    age = output.outdated(volume.get("used_as_of"), clock.now())
+    return Text(f"{volume['used']:.0f} MB ({share:.0%}){age}", "red" if share >= FULL else "")
+
+
+def _free(disk: dict[str, Any] | None) -> "Text":
+    """Return what is free on the file system, in red if that is hardly anything."""
+    from rich.text import Text
+
+    if disk is None:
+        return Text("-")
+    share = disk["free"] / disk["size"] if disk["size"] else 0.0
+    free = Text(f"{disk['free']:.0f} MB ({share:.0%})", "red" if share <= LITTLE else "")
+    return free.append_text(short_inodes(disk.get("inodes")))
+
+
+@volumes.command("destroy")
+@click.argument("id", shell_complete=completes_snapshot)
+@click.option("--yes-destroy", metavar="ID", help="Do not ask. Repeat ID to confirm, for scripts.")
+@click.option(
+    "--owner",
+    metavar="OWNER",
+    help="Owner of a foreign volume, which this service did not create.",
+)
+@click.option("--shred", is_flag=True, help="Destroy the key of an encrypted volume at once.")
+@click.pass_obj
+@output.orders
+def destroy_volume(
+    api: Connection, id: str, yes_destroy: str | None, owner: str | None, shred: bool
+) -> Reply:
+    """Destroy the volume ID with all data on it. This cannot be undone.
+
+    A volume in use is refused. A foreign volume, which this service did not create, needs --owner.
+    A replicated volume takes its snapshots along. ID@SNAPSHOT destroys only that snapshot.
+
+    --shred needs no agent, so it makes the data on a lost machine unreadable, also after
+    `holdfast volumes forget`.
+    """
+    if yes_destroy is not None and yes_destroy != id:
+        raise click.UsageError(
+            f"--yes-destroy names {yes_destroy!r}, but the command is for {id!r};"
+            " nothing was changed"
+        )
+    if shred:
+        return _shred(api, id, yes_destroy is not None, owner)
+    volume, snapshot = snapshots.volume_and_snapshot(api, id)
+    if snapshot is not None:
+        if yes_destroy is None:
+            text = f"{snapshots.description(snapshot)} The volume itself is not changed."
+            question = "To destroy the snapshot, type its id"
+            output.confirm_by_name(text, question, "id", id, f"--yes-destroy {id}")
+        return api.delete("volumes", id)
+    if "replicated" in volume and volume["state"] in ("in-use", "creating"):
+        raise Refused(
+            f"{volume['pod']} uses volume {id}. Nothing was changed. To release it first, type"
+            f" `holdfast pod replace {volume['pod']}`, which starts it EMPTY."
+        )
+    if volume["state"] == "in-use":
+        raise Refused(
+            f"{volume['pod']} uses volume {id}. Nothing was changed. To release it first, type"
+            f" `holdfast pod move {volume['pod']}`, or `holdfast pod replace {volume['pod']}` to"
+            " start it EMPTY."
+        )
+    if volume["state"] == "move-target" and "last_copy" not in volume:
+        raise Refused(
+            f"Volume {id} is the target of a move of {volume['pod']}. Nothing was changed. To"
+            f" remove it, type `holdfast pod move {volume['pod']} --cancel`."
+        )
+    refuse_others(id, volume.get("owner"), owner, "claim" if "replicated" in volume else "labels")
+    if yes_destroy is None:
+        question = "To destroy it with all data, type its id"
+        text = _description(volume)
+        if count := volume.get("replicated", {}).get("snapshots"):
+            text += f"\nIts snapshots are destroyed with it: {count}."
+        output.confirm_by_name(text + _warnings(volume), question, "id", id, f"--yes-destroy {id}")
+    elif "last_copy" in volume:
+        output.warn(f"volume {id}: {volume['last_copy']}")
+    return api.delete("volumes", id, query={"owner": owner} if owner else None)
+
+
+def _warnings(volume: dict[str, Any]) -> str:
+    """Return lines on what is lost with the volume."""
+    text = f"\n{volume['last_copy']}." if "last_copy" in volume else ""
+    if not (together := volume.get("together")):
+        return text
+    return (
+        f"{text}\n{', '.join(sorted(together))} return to their former data only together."
+        " Without this volume, that may be impossible for ALL."
+    )
+
+
+def _shred(api: Connection, id: str, confirmed: bool, owner: str | None) -> Reply:
+    """A forgotten volume is not listed, but the scheduler may still have its key."""
+    if owner is not None:
+        raise click.UsageError("--shred is for volumes of this service, so not with --owner")
+    if not confirmed:
+        listed = [each for each in api.get("volumes").data if each["id"] == id]
+        text = "".join(_description(each) + _warnings(each) for each in listed)
+        text = text or f"Volume {id} is not listed. It may have been forgotten with its machine."
+        question = "To destroy its key, and with it all data, type its id"
+        output.confirm_by_name(text, question, "id", id, f"--yes-destroy {id}")
+    return api.post("volumes", id, "shred")
+
+
+@volumes.command("restore")
+@click.argument("id", shell_complete=completes_snapshot)
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--force", is_flag=True, help="Ignore max-unavailable and the disruption check.")
+@click.pass_obj
+@watched.orders(_instance)
+def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
+    """Give the retired volume ID back to its pod instance.
+
+    The instance's present volume is retired instead. You can restore it in the same way. Instances
+    that left their data together, because a backup was restored to all, return together.
+
+    With ID@SNAPSHOT the instance gets a new replicated volume with the data of that snapshot.
+    """
+    volume, snapshot = snapshots.volume_and_snapshot(api, id)
+    is_partial = volume.get("half_restored") or volume.get("half_copy")  # that is refused
+    returns = ("retired", "foreign") if "replicated" in volume else ("retired",)
+    if volume["state"] in returns and "encryption" not in volume:
+        used = (v for v in api.get("volumes").data if v["state"] == "in-use" and "encryption" in v)
+        if any((v["pod"], v["path"]) == (volume["pod"], volume["path"]) for v in used):
+            output.warn(f"volume {volume['id']} is NOT encrypted, unlike the one that it replaces")
+    if snapshot is not None and not yes:
+        text = (
+            f"{snapshots.description(snapshot)}\n{volume['pod']} stops, if it runs, and starts on a"
+            f" copy of it, without what was written since.{_what_is_kept(api, volume, snapshot)}"
+        )
+        output.confirm(text, "Return to it?", "--yes")
+    elif not yes and volume["state"] in returns and not is_partial:
+        output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
+    elif "gives_up" in volume:
+        output.warn(_lost_writes(volume))
+    if yes and (stays := (snapshot or volume).get("stays")):
+        output.warn(f"NOT returned, and still in use with the present data: {', '.join(stays)}")
+    return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
+
+
+def _lost_writes(volume: dict[str, Any]) -> str:
+    first, where = "", f"--to {volume['agent']}"
+    if "replicated" in volume:
+        first, where = "change svc.yml and ", f"--storage {volume['replicated']['storage']['name']}"
+    return (
+        f"{volume['gives_up']}. If you want the present data there, and not this volume's,"
+        f" {first}type `holdfast pod move {volume['pod']} {where}` instead. A voter, as of etcd or"
+        " ZooKeeper, must not forget what it has confirmed."
+    )
+
+
+def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
+    pod = volume["pod"]
+    if together := volume.get("together"):
+        return (
+            f"{_description(volume)}\n{', '.join(sorted(together))} left their data at once, and"
+            " return only together: ALL stop, and start on their former volumes.\nTheir present"
+            " volumes are kept as retired ones, which you can restore in the same way."
+        )
+    text = f"{_description(volume)}\n{pod} stops, if it runs, and starts on this volume."
+    text += _what_is_kept(api, volume)
+    if volume["state"] == "foreign":
+        text += "\nIf another installation still uses this volume, it is cut off from it."
+    return f"{text}\n{_lost_writes(volume)}" if "gives_up" in volume else text
+
+
+def _what_is_kept(
+    api: Connection, volume: dict[str, Any], snapshot: dict[str, Any] | None = None
+) -> str:
+    """Return lines on the volumes that its instance has now; "" without any."""
+    listed = api.get("volumes").data
+    present = [v for v in listed if (v["pod"], v["state"]) == (volume["pod"], "in-use")]
+    if any(one.get("half_restored") for one in present):
+        return "\nIts present volumes are half restored. They are kept until you destroy them."
+    stays = volume.get("stays", ())
+    if snapshot is not None:  # a scheduler of 0.11.0 does not tell, and returns only one
+        others = [v["id"] for v in present if "replicated" in v and v["path"] != volume["path"]]
+        stays = snapshot.get("stays", others)
+    kept = ", ".join(f"{v['id']} {replicated.place(v)}" for v in present if v["id"] not in stays)
+    told = kept and (
+        f"\nNewer data is on {kept}. It is kept as a retired volume, which you can restore in the"
+        " same way."
+    )
+    return told + "".join(
+        f"\nIts volume {v['path']} ({v['id']}) is NOT returned. It stays in use with its present"
+        " data, which may not fit."
+        for v in present
+        if v["id"] in stays
+    )
+
+
+@volumes.command("grow")
+@click.argument("name", shell_complete=completes("volumes"))
+@click.argument("size", type=Amount(MEGABYTES, 1), metavar="SIZE")
+@click.option("--path", help="Path of the volume, if NAME has several.")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
+@click.pass_obj
+def grow_volume(
+    api: Connection,
+    name: str,
+    size: int,
+    path: str | None,
+    yes: bool,
+    watch: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
+    """Make the volume of NAME larger, to SIZE (MB, or as in 10GB), with its data.
+
+    NAME is a volume, a pod instance, or a pod type for all its instances. They restart one after
+    the other, those that are down first. To cancel this for those that still wait for room, give
+    their present SIZE.
+
+    Replicated volumes grow without a restart, and never shrink. On a terminal it asks first if
+    their storage has less than SIZE free. --watch waits until their file systems are measured to be
+    larger.
+    """
+    watched.check(watch, timeout)
+    asks = not (yes or as_json) and output.is_at_terminal()
+    named = growth_watch.in_use(api, name, path) if watch or asks else []
+    before = growth_watch.replicated(named)
+    if asks and (lack := _lack_of_room(before, size)):
+        output.may_ask(True)
+        output.confirm(lack, f"Grow to {size} MB?", "--yes")
+    watched.show_answer(api.post("volumes", name, "grow", query=_size(size, path)), as_json, watch)
+    if not watch:
+        return
+    restarts = not before or before != named
+    if before:
+        began = monotonic()
+        watched.follow(growth_watch.growth(api, before, size), timeout, as_json, ordered=True)
+        if timeout is not None:
+            timeout = max(round(timeout - (monotonic() - began), 1), 0.0)
+    if restarts:
+        watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
+
+
+def _lack_of_room(found: list[growth_watch.Volume], size: int) -> str:
+    """Return a warning if a storage has less free than its volumes are to have; else ""."""
+    storages = [each["replicated"]["storage"] for each in found if each["size"] < size]
+    for storage in storages:
+        wanted, free = size * storages.count(storage), storage["free_mb"]
+        if free is not None and wanted > free:
+            return (
+                f"Storage {storage['name']} has only {free} MB free, and you ask for {wanted} MB."
+                " Once it is full, writes to all its volumes hang.\nThis cannot be undone: a"
+                " replicated volume never shrinks."
+            )
+    return ""
+
+
+@volumes.command("shrink")
+@click.argument("name", shell_complete=completes("volumes"))
+@click.argument("size", type=Amount(MEGABYTES, 1), metavar="SIZE")
+@click.option("--path", help="Path of the volume, if NAME has several.")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.pass_obj
+@watched.orders(lambda api, *_arguments, **_options: watched.plan(api, watched.RECOVERY))
+def shrink_volume(api: Connection, name: str, size: int, path: str | None, yes: bool) -> Reply:
+    """Make the volume of NAME smaller, to SIZE (MB, or as in 10GB), with its data.
+
+    Refused if the data does not fit well, and for a replicated volume. NAME is as in
+    `holdfast volumes grow`.
+    """
+    if not yes:
+        if growth_watch.replicated(growth_watch.in_use(api, name, path)):
+            raise Refused(f"A replicated volume cannot shrink. Nothing was changed of {name}.")
+        explanation = (
+            f"The volume of {name} keeps its data and gets {size} MB. Each instance restarts for"
+            " that, one after the other."
+        )
+        output.confirm(explanation, "Shrink it?", "--yes")
+    return api.post("volumes", name, "shrink", query=_size(size, path))
+
+
+def _size(size: int, path: str | None) -> dict[str, str]:
+    return {"size": str(size), **({"path": path} if path else {})}
+
+
+@volumes.command("forget")
+@click.argument("name")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.pass_obj
+@output.orders
+def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
+    """Forget volumes and reservations on a machine that never returns. Destroys nothing.
+
+    NAME is a volume, a reservation, or the pod instance that had it. If it is a quarantined volume,
+    its pod instance starts without it. A replicated volume stays in its storage, also after an
+    uninstall.
+    """
+    if not yes:
+        left = [one for one in api.get("retired").data if name in _names_of(one)]
+        listed = api.get("volumes").data
+        if len(left) == 1:  # of several, the scheduler forgets none, and names them
+            lost = max((_warnings(v) for v in listed if v["id"] in left[0]["volumes"]), default="")
+            output.confirm(f"{_left(left[0])}{lost}\n{_IF_IT_RETURNS}", f"Forget {name}?", "--yes")
+        for volume in listed if not left else ():
+            if volume["id"] == name and volume["state"] == "quarantined":
+                told = (
+                    f"{_description(volume)} {volume['pod']} starts without it: on the volume that"
+                    f" the records name or, if there is none, on an EMPTY one.{_warnings(volume)}"
+                )
+                output.confirm(told, f"Start {volume['pod']} without {name}?", "--yes")
+            elif (
+                volume["id"] == name and volume["state"] in _IF_FORGOTTEN and "replicated" in volume
+            ):
+                told = f"{_description(volume)}\n{_IF_FORGOTTEN[volume['state']]}"
+                output.confirm(told, f"Forget {name}?", "--yes")
+    return api.post("retired", name, "forget")
+
+
+_STAYS = "It stays in its storage and takes room there, also after an uninstall."
+_IF_FORGOTTEN = {
+    "retired": _STAYS,
+    "to-be-destroyed": f"A destruction that has begun cannot be undone. Else: {_STAYS}",
+    "foreign": f"{_STAYS} An instance that waits only because of it starts EMPTY.",
+    "missing": "What is left of it is not destroyed. This is refused while an instance has it.",
+}
+"""What it means for a replicated volume in each state."""
+
+_IF_IT_RETURNS = (
+    "Do this only if the machine never returns. If it does return, its volumes are quarantined:"
+    " kept, not destroyed."
+)
+
+
+def _left(one: dict[str, Any]) -> str:
+    kept = ", ".join(one["volumes"]) or "no volumes"
+    return f"{one['pod']} left {kept} on agent {one['agent']} ({one['reason']})."
+
+
+def _names_of(left: dict[str, Any]) -> list[str]:
+    return [left["reservation"], left["pod"], *left["volumes"]]
+
+
+def _description(volume: dict[str, Any]) -> str:
+    what = f"Volume {volume['id']}, {output.megabytes(volume['size'])} {replicated.place(volume)}"
+    if volume["pod"]:
+        what += f", once of {volume['pod']}"
+    text = f"{what}: {volume['state']}"
+    if volume["age"] is not None:
+        text += f" for {output.age(volume['age'])}"
+    return text + (f" ({volume['reason']})." if volume["reason"] else ".")

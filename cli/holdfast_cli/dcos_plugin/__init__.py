@@ -1,0 +1,1 @@
+"""What `dcos holdfast` needs of DC/OS."""

@@ -1,0 +1,1 @@
+"""Commands that show a service or open a connection to its tasks."""

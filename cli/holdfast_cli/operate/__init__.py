@@ -1,0 +1,1 @@
+"""Commands that change, move and repair instances."""

@@ -1,0 +1,438 @@
+"""`holdfast pod` and `holdfast explain`: show and control pod instances."""
+
+from collections.abc import Sequence
+from typing import Any
+
+import click
+
+from holdfast_cli.client.connection import Connection, Query, Reply, reply_of
+from holdfast_cli.display import causes, conditions, output, paging, watched
+from holdfast_cli.display.output import Shown
+from holdfast_cli.display.watch import Watched
+from holdfast_cli.earlier_releases.names import has_exact_keys, pod_status
+from holdfast_cli.errors import ManyServices
+from holdfast_cli.start.completion import completes_instance
+
+
+@click.group()
+def pod() -> None:
+    """Show and control pod instances."""
+
+
+@pod.command("list")
+@click.option("--all", "every", is_flag=True, help="Include those that were never launched.")
+@click.pass_obj
+@output.reads
+def list_pods(api: Connection, every: bool) -> Shown:
+    """List the pod instances that were launched."""
+    query = {"all": "true"} if every else None
+    return api.get("pod", query=query), lambda names: click.echo("\n".join(names))
+
+
+@pod.command("status")
+@click.argument("pod", required=False, shell_complete=completes_instance)
+@output.json_option
+@click.option("--full", is_flag=True, help="With --json: also instances that were never launched.")
+@click.pass_obj
+@output.of_each_service
+def show_pods(api: Connection, pod: str | None, as_json: bool, full: bool) -> None:
+    """Show where each pod instance runs, the status of its tasks, and why it does not run.
+
+    --json alone lists the launched instances, as dcos-commons does.
+    """
+    if full and not as_json:
+        raise click.UsageError("--full is for --json")
+    one = () if pod is None else (pod,)
+    if as_json and not full:
+        output.show_json(pod_status(api, *one))
+        return
+    reply = api.get("instances", *one)
+    if as_json:
+        output.show_json(reply)
+    elif pod is not None:
+        _show_one(reply.data)
+    else:
+        _show_all(reply.data)
+
+
+def _show_all(body: dict[str, Any]) -> None:
+    if body.get("uninstalling"):
+        click.echo(
+            f"{body['service']} is being uninstalled, or is gone."
+            " `holdfast plan show deploy` shows how far it is."
+        )
+        return
+    if "disaster" in body:
+        click.echo(
+            f"DISASTER: {body['disaster']}. Automatic replacement is off. Type `holdfast recover`"
+        )
+        click.echo()
+    instances = [instance for group in body["pods"] for instance in group["instances"]]
+    output.show_table(
+        ("pod", "state", "tasks", "agent", "zone", "reason"),
+        (
+            (
+                instance["name"],
+                output.status(_state(instance)),
+                ", ".join(_task(instance, task) for task in instance["tasks"]),
+                instance["agent"] or "-",
+                instance["zone"] or "-",
+                "; ".join(filter(None, (causes.in_one_line(instance), instance.get("move")))),
+            )
+            for instance in instances
+        ),
+    )
+    # One that is down and waits where it is has its reason in the table above.
+    decided = [
+        instance["decision"]
+        for instance in instances
+        if "decision" in instance
+        and (instance["state"], instance["decision"]["choice"]) != ("down", "wait in place")
+    ]
+    if decided:
+        click.echo()
+        _show_decisions(decided)
+
+
+def _show_decisions(decisions: list[dict[str, Any]]) -> None:
+    """Show what the scheduler will do about failed instances, and when."""
+    output.show_table(
+        ("failed", "decision", "at", "reason"),
+        (
+            (
+                each["pod"],
+                each["choice"],
+                output.moment(each["deadline"]) if "deadline" in each else "-",
+                each["reason"],
+            )
+            for each in decisions
+        ),
+    )
+
+
+def _state(instance: dict[str, Any]) -> str:
+    """Return the state, or `finished`, `paused` or `stopped` where it is meant not to serve."""
+    ended = all(task.get("status") == "FINISHED" for task in instance["tasks"])
+    state: str = instance["state"]
+    if state in ("starting", "down"):
+        servers = [
+            task
+            for task in instance["tasks"]
+            if task.get("status", "FINISHED") != "FINISHED"
+            and not task["name"].startswith(f"{instance['name']}-backup-")
+        ]
+        if any(task["status"] == "PAUSED" for task in servers):
+            return "paused"
+        if servers and all("stopped" in task for task in servers):
+            return "stopped"
+    return "finished" if state == "running" and ended and instance["tasks"] else state
+
+
+def _task(instance: dict[str, Any], task: dict[str, Any]) -> str:
+    short = task["name"].removeprefix(f"{instance['name']}-")
+    return f"{short} {_task_status(task)}"
+
+
+def _task_status(task: dict[str, Any]) -> str:
+    status: str = task.get("status", "not launched")
+    if "stopped" in task and status in ("KILLED", "FAILED"):
+        return "stopped"
+    return f"{status}, not ready" if status == "RUNNING" and not task["ready"] else status
+
+
+def _show_one(instance: dict[str, Any]) -> None:
+    output.show_table(
+        ("pod", "state", "agent", "zone", "reason"),
+        [
+            (
+                instance["name"],
+                output.status(_state(instance)),
+                instance["agent"] or "-",
+                instance["zone"] or "-",
+                instance["reason"] or "",
+            )
+        ],
+    )
+    causes.show(instance)
+    if "move" in instance:
+        click.echo(f"\n{instance['move']}")
+    click.echo()
+    output.show_table(
+        ("task", "status", "id", "message"),
+        (
+            (
+                task["name"],
+                output.status(_task_status(task)),
+                task["id"] or "-",
+                task.get("stopped") or task.get("message", ""),
+            )
+            for task in instance["tasks"]
+        ),
+    )
+    if "decision" in instance:
+        click.echo()
+        _show_decisions([instance["decision"]])
+    if instance["volumes"]:
+        click.echo()
+        more = ("storage",) if "storage" in instance["volumes"][0] else ()
+        output.show_table(
+            ("volume", "path", "size", *more),
+            (
+                (each["id"], each["path"], output.megabytes(each["size"]), *map(each.get, more))
+                for each in instance["volumes"]
+            ),
+        )
+
+
+@pod.command("info")
+@click.argument("pod", shell_complete=completes_instance)
+@click.pass_obj
+@output.reads
+def show_info(api: Connection, pod: str) -> Shown:
+    """Print the last launch and status of each task of POD, as Mesos has them, in JSON."""
+    return api.get("pod", pod, "info"), output.show_document
+
+
+_force = click.option(
+    "--force", is_flag=True, help="Ignore max-unavailable and the disruption check."
+)
+
+
+_stopped = click.option(
+    "--yes-stopped",
+    metavar="POD",
+    help="Repeat POD to confirm that unreachable tasks no longer write to its external volumes.",
+)
+
+
+def _query(force: bool, empty: str | None = None, stopped: str | None = None) -> Query | None:
+    given = {"force": "true" if force else None, "empty": empty, "stopped": stopped}
+    return {key: value for key, value in given.items() if value} or None
+
+
+def _check_name(option: str, named: str | None, pod: str) -> None:
+    if named not in (None, pod):
+        raise click.UsageError(
+            f"{option} names {named!r}, but the command is for {pod!r}; nothing was changed"
+        )
+
+
+def order(
+    api: Connection,
+    pod: str,
+    action: str,
+    query: Query | None = None,
+    body: Sequence[str] | None = None,
+) -> Reply:
+    """Send a command for a pod instance.
+
+    With `--json`, stderr gets the message for people. `dcos holdfast` leaves it out of the JSON,
+    which then is that of dcos-commons.
+    """
+    reply = api.post("pod", pod, action, query={**(query or {}), "message": "true"}, body=body)
+    if output.is_for_people():
+        return reply
+    click.echo(reply.data["message"], err=True)
+    if not has_exact_keys():
+        return reply
+    return reply_of({key: value for key, value in reply.data.items() if key != "message"})
+
+
+def _instance(api: Connection, pod: str, **_options: object) -> Watched:
+    return watched.instance(api, pod)
+
+
+@pod.command("restart")
+@click.argument("pod", shell_complete=completes_instance)
+@_stopped
+@_force
+@click.pass_obj
+@watched.orders(_instance)
+def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool) -> Reply:
+    """Stop the tasks of POD and start them again on the same agent and volumes."""
+    _check_name("--yes-stopped", yes_stopped, pod)
+    return order(api, pod, "restart", _query(force, stopped=yes_stopped))
+
+
+@pod.command("failover")
+@click.argument("pod", shell_complete=completes_instance)
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Also if Mesos says that POD runs, or its storage does not answer.",
+)
+@click.pass_obj
+@watched.orders(_instance)
+def fail_over_pod(api: Connection, pod: str, force: bool) -> Reply:
+    """Start POD on another agent with its replicated volumes. Its own agent need not answer.
+
+    The former agent is cut off from the volumes first. What POD has written without a sync is lost,
+    as in a power cut. While its agent runs, `holdfast pod move` stops it cleanly instead.
+    """
+    return order(api, pod, "failover", _query(force))
+
+
+@pod.command("replace")
+@click.argument("pod", shell_complete=completes_instance)
+@click.option(
+    "--yes",
+    is_flag=True,
+    help="Do not ask. If the only copy of the data is unreachable, wait ten minutes for it first.",
+)
+@click.option(
+    "--yes-empty",
+    metavar="POD",
+    help="Neither ask nor wait. Repeat POD to confirm, for scripts.",
+)
+@_stopped
+@_force
+@click.pass_obj
+@watched.orders(_instance)
+def replace_pod(
+    api: Connection,
+    pod: str,
+    yes: bool,
+    yes_empty: str | None,
+    yes_stopped: str | None,
+    force: bool,
+) -> Reply:
+    """Start POD with EMPTY volumes on any agent where it fits. Its present volumes are kept.
+
+    Use it when the agent of POD will not come back. `holdfast volumes restore` undoes it.
+    While its agent runs, `holdfast pod move` takes the data along. With replicated volumes,
+    `holdfast pod failover` keeps the data also without the agent.
+    """
+    _check_name("--yes-empty", yes_empty, pod)
+    _check_name("--yes-stopped", yes_stopped, pod)
+    if not yes and yes_empty is None and yes_stopped is None:
+        loss = api.get("pod", pod, "replace").data
+        option = confirming_option(loss)
+        output.needs_person(f"{option} {pod}" if option else "--yes")
+        if not (type_name(loss) if option else _agrees(loss)):
+            output.leave()
+        yes_empty = pod if option == "--yes-empty" else None
+        yes_stopped = pod if option == "--yes-stopped" else None
+    return order(api, pod, "replace", _query(force, yes_empty, yes_stopped))
+
+
+def confirming_option(loss: dict[str, Any]) -> str | None:
+    """Return the option that must name the instance to replace it; None if none must."""
+    if loss.get("only_copy"):
+        return "--yes-empty"
+    return "--yes-stopped" if loss.get("may_still_write") else None
+
+
+def _agrees(loss: dict[str, Any]) -> bool:
+    click.echo(loss["message"])
+    return click.confirm(f"Replace {loss['pod']}?")
+
+
+def type_name(loss: dict[str, Any]) -> bool:
+    """Return whether the user types the name of the instance whose data is at risk."""
+    pod = loss["pod"]
+    otherwise = "leave it as it is" if loss["away"] is None else "wait for its agent"
+    if loss.get("replicated"):
+        otherwise = "keep its data"
+    question = f"Type {pod} to start it EMPTY, or press Enter to {otherwise}"
+    if loss.get("may_still_write"):
+        empty = " and to start it EMPTY" if loss["only_copy"] else ""
+        question = (
+            f"Type {pod} to confirm that this task has stopped{empty}, or press Enter to wait"
+        )
+    click.echo(loss["message"])
+    typed: str = click.prompt(question, default="", show_default=False)
+    return typed.strip() == str(pod)
+
+
+EXPLAINED, AGENTS_OF_EACH, AGENTS_OF_ONE = 20, 20, 100
+
+
+@click.command()
+@click.argument("pod", required=False, shell_complete=completes_instance)
+@click.option("--all", "whole", is_flag=True, help="List all instances, or all agents for POD.")
+@paging.options
+@click.pass_obj
+@output.reads
+def explain(
+    api: Connection, pod: str | None, whole: bool, limit: int | None, offset: int, match: str
+) -> Shown:
+    """Show why POD, or any pod instance, does not run or failed lately.
+
+    An instance without a place has the first failing rule on each agent. It lists 20 instances
+    with 20 agents each, or 100 agents for POD, and counts the rest. --json alone has all.
+    """
+    as_json = click.get_current_context().params["as_json"]
+    if pod is not None:
+        if limit is not None or offset or match:
+            raise click.UsageError("give either POD, or --limit, --offset and --match")
+        query = {} if whole or as_json else {"agents": str(AGENTS_OF_ONE)}
+        return api.get("explain", pod, query=query), _explain_instance
+    query = paging.chosen(None if whole or as_json else EXPLAINED, limit, offset, match).query
+    if query or not as_json:
+        query["agents"] = str(AGENTS_OF_EACH)
+    try:
+        return api.get("explain", query=query), _explain_all
+    except ManyServices as many:
+        if not (whole or as_json) and len(many.services) > EXPLAINED:
+            many.services = _unwell_services(api) or many.services
+        raise
+
+
+def _unwell_services(api: Connection) -> list[str]:
+    """Return the worst of many services, and tell of the others. Exit if all are healthy. A
+    scheduler before 0.16.0 counts none, and then there are none."""
+    from holdfast.service.instance_names import service_key
+
+    body = conditions.ask(api, "status", {"services": str(EXPLAINED)}).data
+    if "verdicts" not in body:
+        return []
+    count = sum(body["verdicts"].values())
+    unwell = [each["service"] for each in body["services"] if each["verdict"] != "healthy"]
+    rest = "`holdfast explain --all` explains each."
+    if not unwell:
+        click.echo(f"All {count} services are healthy. {rest}")
+        raise click.exceptions.Exit
+    verdicts = ", ".join(f"{number} {word}" for word, number in body["verdicts"].items())
+    click.echo(f"{count - len(unwell)} of {count} services are left out. In all: {verdicts}.")
+    click.echo(f"{rest}\n")
+    return [service_key(name) for name in unwell]
+
+
+def _explain_all(body: dict[str, Any]) -> None:
+    waits = any(explanation["reason"] for explanation in body["pods"])
+    if not waits and not body.get("left_out"):
+        click.echo("No pod instance waits for anything.")
+    for explanation in body["pods"]:
+        _explain_one(explanation)
+    if body.get("left_out"):  # before 0.16.0 a scheduler lists all
+        click.echo(f"and {body['left_out']} more: `holdfast explain --all` lists all")
+    if waits and "conditions" not in body:  # before 0.5.0; since then each says what to type
+        click.echo("\n`holdfast recover` shows what you can do.")
+    _show_conditions(body, body["pods"])
+
+
+def _explain_instance(body: dict[str, Any]) -> None:
+    _explain_one(body)
+    _show_conditions(body, [body])
+
+
+def _show_conditions(body: dict[str, Any], explained: list[dict[str, Any]]) -> None:
+    typed = {"holdfast explain", *(f"holdfast explain {each['name']}" for each in explained)}
+    conditions.show(conditions.without_advice(body, typed))
+
+
+def _explain_one(explanation: dict[str, Any]) -> None:
+    cause = explanation.get("cause")
+    well = "it is well, and failed lately" if cause and cause["over"] else "it waits for nothing"
+    click.echo(f"{explanation['name']}: {explanation['reason'] or well}")
+    causes.show(explanation)
+    for advice in (*explanation.get("copies", ()), *explanation.get("advice", ())):
+        click.echo(f"  {advice}")
+    if explanation["agents"]:
+        output.show_table(("agent", "first failing rule"), sorted(explanation["agents"].items()))
+        if by_rule := explanation.get("agents_by_rule"):
+            more = sum(by_rule.values()) - len(explanation["agents"])
+            click.echo(f"and {more} more: `holdfast explain {explanation['name']} --all` lists all")
+            rules = ", ".join(f"{rule} ({number})" for rule, number in by_rule.items())
+            click.echo(f"All agents by the first rule that they fail: {rules}")
+        click.echo()
