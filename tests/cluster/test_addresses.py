@@ -1,6 +1,5 @@
 """Addresses other than host:port on a real cluster: an IPv6 --host, a path in ZooKeeper."""
 
-import socket
 from pathlib import Path
 
 import pytest
@@ -10,13 +9,7 @@ from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from tests.cluster.running_service import Scheduler, wait_until
 from tests.cluster.small_service import small_service
-
-
-def free_port() -> int:
-    """A port of ::1, which clusters do not have to themselves, unlike their IPv4 addresses."""
-    with socket.socket(socket.AF_INET6) as probe:
-        probe.bind(("::1", 0))
-        return int(probe.getsockname()[1])
+from tests.ports import free_port
 
 
 @pytest.mark.slow
@@ -27,7 +20,7 @@ def test_agents_fetch_from_an_ipv6_address_and_records_are_below_the_path(
     svc_yml = tmp_path / "svc.yml"
     svc_yml.write_text(small_service())
     zookeeper = f"{cluster.zookeeper_address}/team/a"
-    service = Scheduler(cluster, svc_yml, tmp_path, port=free_port(), zookeeper=zookeeper)
+    service = Scheduler(cluster, svc_yml, tmp_path, port=free_port("::1"), zookeeper=zookeeper)
     service.host, service.url = "::1", f"http://[::1]:{service.port}"
     with service.start():
         wait_until("it is deployed", service.is_well)

@@ -5,7 +5,6 @@ There is a real ZooKeeper, but no Mesos. So a test chooses the moment at which a
 
 import os
 import signal
-import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -21,17 +20,13 @@ from holdfast.service.load import load
 from holdfast_executor.contract import mustache
 from holdfast_playground import zookeeper
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 from tests.services.harness import SERVICES, Writes
 
 NAME, PASSWORD = "ledger", "it's # first"
 SECONDS = 240.0
 PORTS = ("POSTGRES_PORT", "PATRONI_PORT", "WATCH_PORT", "PGBOUNCER_PORT")
 KEY = "-nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1"
-
-
-def free_port() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return str(free.getsockname()[1])
 
 
 class Member:
@@ -159,7 +154,7 @@ class Members:
     def __init__(self, folder: Path, store: str, zones: str) -> None:
         self.folder, self.authority = folder, folder / "ca.crt"
         self.settings = {
-            **{port: free_port() for port in PORTS},
+            **{port: str(free_port()) for port in PORTS},
             **{"FRAMEWORK_NAME": NAME, "FRAMEWORK_ZOOKEEPER": store},
             **{"NODE_MEM": "256", "NODE_DISK": "512", "MAX_CONNECTIONS": "30"},
         }
@@ -235,7 +230,7 @@ def running(zones: str = "abc") -> Iterator[Members]:
     """Yield three members in these zones. None is started yet."""
     with tempfile.TemporaryDirectory(prefix="holdfast-") as name:
         os.chmod(name, 0o711)  # PostgreSQL has another user than the tests
-        folder, port = Path(name), free_port()
+        folder, port = Path(name), str(free_port())
         command = zookeeper.command("127.0.0.1", folder / "zookeeper", {"clientPort": port})
         members = Members(folder, f"127.0.0.1:{port}", zones)
         with subprocess.Popen(command, stderr=subprocess.DEVNULL) as store:

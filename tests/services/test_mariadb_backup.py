@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -13,6 +12,7 @@ import pytest
 
 from holdfast_executor.output import telling_line
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 from tests.services.harness import SERVICES, needs
 from tests.unit.services.test_backup_settings import nightly
 
@@ -20,11 +20,6 @@ pytestmark = [pytest.mark.slow, needs("mariadb-backup")]
 GALERA = "/usr/lib/galera/libgalera_smm.so"
 AS_ROOT = ["--user=root"] if os.geteuid() == 0 else []
 TABLES = {"plain": "", "pages": "page_compressed=1", "zipped": "row_format=compressed"}
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
 
 
 class Server:

@@ -2,17 +2,16 @@
 
 import json
 import os
-import random
 import socket
 import subprocess
 import sys
 import time
-from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 from tests.services.nats_software import program
 
 pytestmark = pytest.mark.slow
@@ -30,14 +29,6 @@ for number in range(400):
 """
 
 
-def free_ports():
-    """Yield ports below those that the kernel gives to connections, which could take them."""
-    for port in random.sample(range(20000, 30000), 100):
-        with suppress(OSError):
-            socket.create_server(("127.0.0.1", port)).close()
-            yield str(port)
-
-
 class Nats:
     def __init__(self, folder):
         self.folder = folder
@@ -46,7 +37,7 @@ class Nats:
             "PYTHONPATH": f"{SERVICES / 'nats'}:{SERVICES / 'shared'}",
             **{"POD_INSTANCE": "nats-0", "POD_INSTANCE_INDEX": "0", "FRAMEWORK_NAME": "nats"},
             **{"MESOS_CONTAINER_IP": "127.0.0.1", "BACKUP_NOTES": "notes"},
-            **dict(zip(("LIVE_PORT", "CLIENT_PORT", "ROUTE_PORT"), free_ports(), strict=False)),
+            **{name: str(free_port()) for name in ("LIVE_PORT", "CLIENT_PORT", "ROUTE_PORT")},
         }
 
     def run(self, code, given=b"", folder=None, **more):

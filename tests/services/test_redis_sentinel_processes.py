@@ -3,7 +3,6 @@
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +15,7 @@ from redis import Redis, ResponseError
 from holdfast.service.load import load
 from holdfast_executor.output import LONGEST_LINE
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 from tests.services import looks, redis_software
 
 SERVICES = Path(__file__).parents[2] / "services"
@@ -36,10 +36,7 @@ class Servers:
         self.programs = ["redis"] * 3
         self.settings = ""
         self.running = {0: [], 1: [], 2: []}
-        with socket.socket() as a, socket.socket() as b, socket.socket() as c:
-            for each in (a, b, c):
-                each.bind((HOSTS[0], 0))
-            self.ports = [each.getsockname()[1] for each in (a, b, c)]
+        self.ports = [free_port(HOSTS[0]) for _ in range(3)]
         names = ",".join(f"IP:{host}" for host in HOSTS)
         make = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout key -out crt"
         command = [*make.split(), "-addext", f"subjectAltName={names}"]

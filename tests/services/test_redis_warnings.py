@@ -11,6 +11,7 @@ import pytest
 
 from holdfast.service.load import load
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 from tests.services import harness, looks
 
 pytestmark = [pytest.mark.slow, harness.needs("redis-server")]
@@ -22,8 +23,7 @@ class Server:
     def __init__(self, sandbox):
         self.sandbox, self.service = sandbox, load(harness.SERVICES / "redis/svc.yml", {})
         self.task = self.service.pods[0].tasks[0]
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.address = free.getsockname()
+        self.address = ("127.0.0.1", free_port())
         self.variables = {
             **{"PATH": os.environ["PATH"], "POD_INSTANCE": "redis-0", "MEMORY_MB": "32"},
             **{"MESOS_CONTAINER_IP": self.address[0], "REDIS_PORT": str(self.address[1])},

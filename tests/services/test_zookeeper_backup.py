@@ -9,16 +9,12 @@ import pytest
 from zookeeper_client import ZooKeeper
 
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 from tests.services import zookeeper_software
 from tests.services.harness import needs
 from tests.unit.services.conftest import program  # noqa: F401
 
 pytestmark = [pytest.mark.slow, needs("java")]
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
 
 
 @pytest.fixture

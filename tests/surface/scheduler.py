@@ -2,7 +2,6 @@
 
 import getpass
 import os
-import socket
 import subprocess
 import sys
 import time
@@ -12,6 +11,7 @@ from pathlib import Path
 
 import requests
 
+from tests.ports import free_port
 from tests.surface.mesos import Mesos, mesos
 from tests.surface.zookeeper import zookeeper
 
@@ -56,11 +56,6 @@ class Scheduler:
             return done == complete if complete else body.get("status") == "COMPLETE"
 
         self.wait_until(f"{plan} is complete", is_done)
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return probe.getsockname()[1]
 
 
 @contextmanager

@@ -17,10 +17,10 @@ from holdfast.service.extra_model import RoleCheck
 from holdfast.service.model import PodSpec
 from tests.cluster.running_service import wait_until
 from tests.cluster.test_endpoints import documented, process
+from tests.ports import free_port
 from tests.unit.api.pictures import SERVICE, Source, pod, task, well
 from tests.unit.api.serving import app_of, client_of, serving
 from tests.unit.api.test_api_endpoints import PRIMARY, client, servers
-from tests.unit.cli.test_cli_dns import free_port
 
 FAILED = pod(0, task(TaskState.FAILED))
 

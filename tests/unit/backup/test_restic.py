@@ -23,6 +23,7 @@ from holdfast.agent.backup.restic_urls import SHARED, URL, urls_of
 from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Mode
+from tests.ports import free_port
 from tests.restics import installed, restic  # noqa: F401
 from tests.unit.backup.archive import (
     FOLDER,
@@ -86,8 +87,7 @@ def serving(handler):
 
 @contextmanager
 def rclone_serving(kind, folder, *options):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = free.getsockname()
+    address = ("127.0.0.1", free_port())
 
     def answers():
         with socket.socket() as probe:

@@ -25,6 +25,7 @@ from holdfast_cli.admin.dns_answers import (
     respond,
 )
 from holdfast_cli.admin.dns_log import QUIET_SECONDS, BadRequests
+from tests.ports import free_port
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, serving
 
@@ -169,12 +170,6 @@ def test_the_program_logs_one_line_for_many_bad_requests():
             assert code(DNSRecord.parse(reply)) == "REFUSED"
     (line,) = log
     assert line.startswith("Could not answer a request from 127.0.0.1")
-
-
-def free_port() -> int:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return int(free.getsockname()[1])
 
 
 @contextmanager

@@ -13,7 +13,8 @@ from dnslib import CLASS, EDNS0, OPCODE, QTYPE, DNSError, DNSRecord
 from holdfast_cli.admin.dns_answers import Known, respond
 from holdfast_cli.admin.dns_server import MOST_CONNECTIONS
 from tests.cluster.running_service import wait_until
-from tests.unit.cli.test_cli_dns import code, data, documented, free_port, server
+from tests.ports import free_port
+from tests.unit.cli.test_cli_dns import code, data, documented, server
 from tests.web_server import answering
 
 DOMAIN = "redis.autoip.dcos.thisdcos.directory"

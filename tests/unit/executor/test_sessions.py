@@ -4,7 +4,6 @@ import fcntl
 import os
 import pty
 import select
-import socket
 import struct
 import subprocess
 import sys
@@ -22,6 +21,7 @@ from holdfast.api.server.sessions import Executors
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast_executor.contract.launch import TaskLaunch
 from tests import collecting
+from tests.ports import free_port
 from tests.unit.api.pictures import Source, pod, task, well
 from tests.unit.api.serving import serving, single_app
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
@@ -40,8 +40,7 @@ def holdfast(agent: FakeAgent, executor: RunningExecutor) -> Iterator[Holdfast]:
         agent.send({"type": "MESSAGE", "message": {"data": message["message"]["data"]}})
         return SENT
 
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     launched = {"executor_id": {"value": "executor-1"}}
     instance = replace(pod(0, task(id="t1")), executor=launched)
     source = Source(replace(well(), pods={"etcd-0": instance}))

@@ -1,7 +1,6 @@
 """The checker's client for Redis, against a real one."""
 
 import shutil
-import socket
 import subprocess
 from contextlib import closing
 
@@ -10,14 +9,14 @@ import pytest
 from holdfast_playground.checker.redis import RedisStore
 from holdfast_playground.checker.store import Found, Moment, Unanswered
 from tests.cluster.running_service import wait_until
+from tests.ports import free_port
 
 HOST = "127.0.0.1"
 
 
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 def test_writes_have_positions_and_a_server_that_has_ended_gives_no_answer(tmp_path):
-    with socket.create_server((HOST, 0)) as probe:
-        port = probe.getsockname()[1]
+    port = free_port(HOST)
     log = tmp_path / "log"
     log.touch()
     command = ["redis-server", "--bind", HOST, "--port", str(port), "--logfile", log]
