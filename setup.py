@@ -44,6 +44,7 @@ setup(
         "holdfast.api.page": ["files/*"],
         "holdfast.ready_made": ["services/*/*"],
         "holdfast.runtimes": ["start.sh"],
+        "holdfast_cli.help": ["examples.txt"],
         "": ["*.lock.json"],
     },
     install_requires=tested(

@@ -2,16 +2,16 @@
 
 import inspect
 from collections.abc import Iterator
-from pathlib import Path
 
 import click
 
 from docs_site.markdown import table
 from holdfast.daemon.main import main as scheduler
+from holdfast_cli.help.pages import EXAMPLES
 from holdfast_cli.main import main
 
 ROOT = click.Context(main, info_name="holdfast", **main.context_settings)
-EXAMPLES = Path(__file__).with_name("examples.txt").read_text().splitlines()
+
 
 COMMON = {
     "Print the API's JSON, for programs.",

@@ -25,8 +25,10 @@ from holdfast_cli.display.terminal import accept_all_characters
 from holdfast_cli.earlier_releases.names import use_exact_keys
 from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure, Unreachable
+from holdfast_cli.help.pages import complete_help
 from holdfast_cli.main import DOCTOR, PLAYGROUND
 from holdfast_cli.main import main as holdfast
+from holdfast_cli.root import Root
 
 INFO = "Operate a stateful service run by Holdfast"
 COMPLETE = "--complete"
@@ -89,10 +91,11 @@ def command(noun: str, environment: Mapping[str, str]) -> click.Group:
     """Return the commands of `holdfast` for the named service on the attached cluster."""
 
     @click.group(
+        cls=Root,
         commands=_commands(),
         context_settings=holdfast.context_settings,
-        help=f"{INFO}.",
-        epilog=holdfast.help.rpartition("\n\n")[2] if holdfast.help else None,
+        help=f"{INFO}. Type `dcos {noun}` for `holdfast` in the examples.",
+        epilog=holdfast.epilog,
     )
     @click.option(
         "--name",
@@ -126,7 +129,10 @@ def _commands() -> dict[str, click.Command]:
     """Return those of `holdfast`, with those of Cosmos in place of `describe` and `update`."""
     left_out = (PLAYGROUND, DOCTOR, "completion")  # `dcos` completes by itself
     ours = {key: one for key, one in holdfast.commands.items() if key not in left_out}
-    return {**ours, "describe": cosmos.describe, "update": cosmos.update}
+    of_cosmos = {"describe": cosmos.describe, "update": cosmos.update}
+    for name, one in of_cosmos.items():
+        complete_help(one, f"dcos holdfast {name}")
+    return {**ours, **of_cosmos}
 
 
 def _service_variable(noun: str) -> str:

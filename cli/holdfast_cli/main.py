@@ -26,6 +26,8 @@ from holdfast_cli.display.terminal import (
     accept_closed_input,
     full_disk_explained,
 )
+from holdfast_cli.help.overview import EXIT_CODES
+from holdfast_cli.help.pages import complete_help
 from holdfast_cli.observe.agents import agents
 from holdfast_cli.observe.connect import connect
 from holdfast_cli.observe.events import decisions, events
@@ -45,6 +47,7 @@ from holdfast_cli.operate.recover import recover
 from holdfast_cli.operate.switchover import switchover
 from holdfast_cli.operate.update import update
 from holdfast_cli.options import connection_of
+from holdfast_cli.root import Root
 from holdfast_cli.start.completion import completion
 from holdfast_cli.start.importing import import_
 from holdfast_cli.start.run import playground_module, run
@@ -54,7 +57,7 @@ from holdfast_cli.start.validate import validate
 PLAYGROUND, DOCTOR = "playground", "doctor"
 
 
-class _Root(click.Group):
+class _Root(Root):
     """Loads the playground and the doctor only when they are called, not for help."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -75,16 +78,16 @@ class _Root(click.Group):
             from holdfast.doctor.command import doctor
 
             command = doctor
-        return name, _playground() if name == PLAYGROUND else command, rest
-
-
-def _playground() -> click.Command:
-    command: click.Command = playground_module("commands").playground
-    return command
+        elif name == PLAYGROUND:
+            command = playground_module("commands").playground
+        if command and name in (DOCTOR, PLAYGROUND):
+            complete_help(command, f"holdfast {name}")
+        return name, command, rest
 
 
 @click.group(
     cls=_Root,
+    epilog=EXIT_CODES,
     context_settings={"help_option_names": ["-h", "--help"], "token_normalize_func": our_name},
 )
 @click.option(
@@ -130,14 +133,7 @@ def _playground() -> click.Command:
 )
 @click.pass_context
 def main(context: click.Context, /, verbose: bool, **_connection: str | None) -> None:
-    """Operate a stateful service on Apache Mesos.
-
-    Most commands that query the scheduler take --json. Exit codes: 0 done, 1 not done, 2 wrong
-    usage, 3 scheduler unreachable, 4 not found, 5 refused, 6 the scheduler, the service or a plan
-    has a problem, 7 credentials missing or wrong, 8 not permitted, 9 invalid definition, 10 timed
-    out, 11 the service serves but needs attention, 12 a rule of compliance fails, 13 one is
-    unknown.
-    """
+    """Run stateful services on Apache Mesos. Each command's --help has examples."""
     accept_all_characters()
     accept_closed_input()
     if verbose:
@@ -167,6 +163,7 @@ main.add_command(click.Command(DOCTOR, help="Check a cluster before its first se
 main.add_command(
     click.Group(PLAYGROUND, help="Run a real Mesos cluster and ZooKeeper on this machine.")
 )
+complete_help(main, "holdfast")
 
 if __name__ == "__main__":
     main()

@@ -31,11 +31,6 @@ def connect(context: click.Context, name: str | None, instance: str | None) -> N
     machine. NAME is one of the `clients` in svc.yml; the default is the first. At a scheduler of
     many services, NAME is the service. The client gets ARGS and the standard input, and the exit
     code is its own.
-
-    \b
-    holdfast connect
-    holdfast connect -- -c 'select 1'
-    holdfast connect < dump.sql
     """
     from holdfast_cli.observe.remote import run
 

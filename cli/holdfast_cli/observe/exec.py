@@ -33,10 +33,6 @@ def exec_(context: click.Context, pod: str, task: str | None, stdin: bool, tty: 
 
     Without TASK it is the first one of POD that runs, or is paused. The command ends with the task,
     and when this one is interrupted. The exit code is that of COMMAND.
-
-    \b
-    holdfast exec db-0 -- df -h data
-    holdfast exec db-0 -it -- bash
     """
     api, command = context.find_object(Connection), context.meta[COMMAND]
     assert api is not None

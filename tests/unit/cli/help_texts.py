@@ -5,8 +5,7 @@ from pathlib import Path
 
 import click
 
-from holdfast.doctor.command import doctor
-from holdfast_cli.main import DOCTOR, PLAYGROUND, main
+from holdfast_cli.main import PLAYGROUND, main
 
 GOLDEN = Path(__file__).with_name("help.txt")
 
@@ -25,7 +24,7 @@ def _texts(command: click.Command, parent: click.Context | None, name: str) -> I
     if isinstance(command, click.Group):
         for below, one in command.commands.items():
             if below != PLAYGROUND and not one.hidden:
-                yield from _texts(doctor if below == DOCTOR else one, context, below)
+                yield from _texts(command.resolve_command(context, [below])[1], context, below)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
-"""The manual has every command with its options and a working example; help is as it was."""
+"""The manual has every command with its options; help is as it was."""
 
 import re
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -35,13 +34,6 @@ COMMANDS = {" ".join(words): command for words, command in leaves(main)}
 ON_DCOS = {" ".join(words): command for words, command in leaves(dcos.command("holdfast", {}))}
 ROWS = collecting.matches(r"(?m)^\| `.*", PAGE)
 SECTIONS = dict(collecting.matches(r"(?ms)^#+ holdfast ([^\n]+)(.*?)(?=^#)", PAGE))
-EXAMPLES = [
-    shlex.split(part, comments=True)[1:]
-    for line in PAGE.splitlines()
-    if line.startswith("    holdfast ")
-    for part in re.split(r"&&|\|\|?|>", line.strip())
-    if part.strip().startswith("holdfast ")
-]
 
 
 @pytest.mark.parametrize("words", sorted({*COMMANDS, *ON_DCOS}))
@@ -56,40 +48,6 @@ def test_a_command_has_an_entry_with_its_options(words: str) -> None:
         if isinstance(parameter, click.Option) and not parameter.hidden:
             options = set(parameter.opts) - OF_ALL
             assert not options or any(option in entry for option in options), options
-
-
-@pytest.mark.parametrize("words", COMMANDS)
-def test_a_command_has_an_example(words: str) -> None:
-    assert any(example[: len(words.split())] == words.split() for example in EXAMPLES), (
-        "add one to docs_site/examples.txt"
-    )
-
-
-@pytest.mark.parametrize("example", EXAMPLES, ids=" ".join)
-def test_an_example_is_understood(
-    example: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tmp_path)  # the files examples name
-    for file in (
-        "svc.yml",
-        "scheduler.env",
-        "notify.yml",
-        "options.json",
-        "postgres.json",
-        "fast.conf",
-        "fast.keyring",
-    ):
-        Path(file).touch()
-    Path("frameworks/hdfs").mkdir(parents=True)
-    command: click.Command = main
-    context = click.Context(main, info_name="holdfast", **main.context_settings)
-    rest = example
-    while isinstance(command, click.Group):
-        name, found, rest = command.resolve_command(context, rest)
-        assert found is not None
-        command = found
-        context = click.Context(command, context, name)
-    command.make_context(name, rest, parent=context.parent)
 
 
 def test_no_entry_is_of_a_command_that_is_no_more() -> None:

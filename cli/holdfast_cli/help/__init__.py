@@ -1,0 +1,1 @@
+"""The help: groups of commands, summaries and examples."""
