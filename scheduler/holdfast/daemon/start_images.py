@@ -54,5 +54,6 @@ def for_installation(
     for text in images.unchecked.values():
         log.warning(text)
     for type_, pin in images.pins.items():
-        log.info(f"the image of {type_} is pinned", digest=pin.digest)
+        if pin.digest:
+            log.info(f"the image of {type_} is pinned", digest=pin.digest)
     return replace(start, images=replace(images, refused={}))

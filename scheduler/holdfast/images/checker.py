@@ -9,7 +9,7 @@ from functools import cache, partial
 from holdfast.images.agents import AgentSource
 from holdfast.images.errors import Denied, ImageRefused, StillScanning, Unpinnable, Unreachable
 from holdfast.images.names import ImageName, parse_name
-from holdfast.images.registry import Repository
+from holdfast.images.registry import DOCKER_MANIFEST, Repository
 from holdfast.images.resolve import resolve
 from holdfast.images.scans import Scans
 from holdfast.secrets.store import SecretStore, Unavailable
@@ -32,13 +32,18 @@ def _on_other_hosts(definition: ServiceSpec, policy: SitePolicy) -> dict[str, st
     return {each.pod: str(each) for each in found if each.rule is Rule.IMAGE_HOSTS}
 
 
-def _replaces_checked(pod: PodSpec, earlier: Sequence[ServiceSpec]) -> bool:
-    """Return whether the pod's image was checked before. No unchecked image may stop such a pod.
+def _is_plain(pod: PodSpec) -> bool:
+    """Return whether Mesos starts the pod's tasks by itself, without the image's config.
 
-    Pins of releases before 0.17.0 have no config. Those releases accepted any next image.
+    Releases before 0.17.0 had only such pods, and left their images to the agents.
     """
+    return not (pod.mounts_into_image or any(task.runs_image or task.user for task in pod.tasks))
+
+
+def _replaces_checked(pod: PodSpec, earlier: Sequence[ServiceSpec]) -> bool:
+    """Return whether the pod has relied on its pin. No unchecked image may stop such a pod."""
     formers = (each for spec in earlier for each in spec.pods if each.type == pod.type)
-    return any(each.pin and (each.pin.config or each.pin.source) for each in formers)
+    return any(each.pin and (each.pin.source or not _is_plain(each)) for each in formers)
 
 
 def _as_agents_read(image: str, agents: AgentSource) -> ImageName | None:
@@ -49,6 +54,12 @@ def _as_agents_read(image: str, agents: AgentSource) -> ImageName | None:
     if agents.why_not:
         raise Unpinnable(_NO_REGISTRY.format(agents.why_not))
     return None
+
+
+def _picks_entry(name: ImageName, rules: ImageRules, until: float, login: str) -> bool:
+    """Return whether the registry picks from a list for Mesos, which cannot read lists."""
+    found = Repository(name, rules, until, login, accept=DOCKER_MANIFEST).manifest(name.version)
+    return found is not None and found.media_type == DOCKER_MANIFEST
 
 
 def _agents_may_pull(error: ImageRefused, agents: AgentSource) -> bool:
@@ -97,7 +108,7 @@ class ImageChecker:
         deadline = None if scan_seconds is None else time.monotonic() + scan_seconds
         kept = {} if pull else kept_pins(definition, earlier)
         # One name has one digest in a definition, also if a pod is added after the tag has moved.
-        known = {p.image: pin for p in definition.pods if (pin := kept.get(p.type)) is not None}
+        known = {p.image: pin for p in definition.pods if (pin := kept.get(p.type)) and pin.digest}
         pins: dict[str, ImagePin] = {}
         refused: dict[str, str] = {}
         unchecked: dict[str, str] = {}
@@ -112,14 +123,19 @@ class ImageChecker:
             elif (name := _as_agents_read(image, agents())) is None:
                 return None
             login = self._login(pod)
+            until = (time.monotonic() if is_required else began) + REGISTRY_SECONDS
             if (image, login) not in resolved:
-                until = (time.monotonic() if is_required else began) + REGISTRY_SECONDS
                 pin = self._pin(name, login, known.get(image), rules, until)
                 if rules.scanner:
                     self._scans.require(rules.scanner, name.at(pin.digest), deadline)
                     pin = replace(pin, scanned_by=rules.scanner.id)
                 resolved[image, login] = known[image] = pin
-            return resolved[image, login]
+            pin = resolved[image, login]
+            if pull or rules.pin or pin.source or not _is_plain(pod):
+                return pin
+            if pin.index and not _picks_entry(name, rules, until, login or ""):
+                return pin
+            return pin.config and ImagePin("", config=pin.config)
 
         for pod in definition.pods:
             if (image := pod.image) is None or rules.exempts(image):

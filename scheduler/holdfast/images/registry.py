@@ -78,11 +78,16 @@ class Repository:
     """All methods raise ImageRefused. None goes on after `deadline`, by the monotonic clock."""
 
     def __init__(
-        self, name: ImageName, rules: ImageRules, deadline: float, secret: str = ""
+        self,
+        name: ImageName,
+        rules: ImageRules,
+        deadline: float,
+        secret: str = "",
+        accept: str = _ACCEPT,
     ) -> None:
         self.name, self._rules, self._deadline = name, rules, deadline
         self.url = f"{name.registry}/v2/{name.repository}"
-        self._secret, self._authorization = secret, ""
+        self._secret, self._authorization, self._accept = secret, "", accept
 
     def manifest(self, version: str) -> Manifest | None:
         """Return the manifest with that tag or digest; None if the repository has none."""
@@ -225,7 +230,10 @@ class Repository:
         seconds = min(REQUEST_SECONDS, self._deadline - time.monotonic())
         if seconds <= 0:
             raise requests.Timeout
-        headers = {"Accept": _ACCEPT, **({"Authorization": authorization} if authorization else {})}
+        headers = {
+            "Accept": self._accept,
+            **({"Authorization": authorization} if authorization else {}),
+        }
         with open_session(self._rules.ca_file or True, proxies_for(url)) as session:
             get = partial(ask, session, method, url, seconds, MAX_BYTES, headers=headers)
             return within(seconds, get)

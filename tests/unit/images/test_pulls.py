@@ -14,8 +14,8 @@ from holdfast.images.contents import config_of
 from holdfast.images.names import parse_name
 from holdfast.images.registry import OCI_INDEX, OCI_MANIFEST
 from holdfast.secrets.store import SecretStore
-from holdfast.service.image_pins import CheckedImages
-from holdfast.service.model import ImageConfig, ImagePin, NetworkSpec, SecretSpec
+from holdfast.service.image_pins import CheckedImages, with_pins
+from holdfast.service.model import ImageConfig, ImagePin, MountSpec, NetworkSpec, SecretSpec
 from holdfast.service.policy.images import ImageRules
 from holdfast.service.policy.model import NO_POLICY
 from holdfast_executor.contract.pull import ENV_LOGIN
@@ -31,6 +31,7 @@ pytestmark = pytest.mark.slow
 
 DIGEST = digest_of(b"")
 LOGIN = (SecretSpec("image-pull-secret", "login", ENV_LOGIN, None),)
+MOUNTED = {"mounts": (MountSpec("data", "/data"),)}
 
 
 @pytest.fixture(scope="module")
@@ -81,11 +82,29 @@ def test_no_registry_is_asked_for_a_folder_or_for_an_image_that_runs():
 def test_an_unchecked_image_never_replaces_a_checked_one():
     with answering() as server:
         server.status = 503
-        for of_earlier_release in (None, ImagePin(DIGEST)):
-            earlier = with_images("app:0", pin=of_earlier_release)
-            assert "HTTP 503" in check(server.url, earlier=[earlier]).unchecked["p0"]
-        checked = with_images("other:0", pin=ImagePin(DIGEST, config=ImageConfig()))
-        assert "HTTP 503" in check(server.url, earlier=[checked]).refused["p0"]
+        read = ImagePin(DIGEST, config=ImageConfig())
+        for pin in (None, ImagePin(DIGEST), replace(read, digest=""), read):
+            plain = with_images("app:0", pin=pin)
+            assert "HTTP 503" in check(server.url, earlier=[plain]).unchecked["p0"]
+        mounted = replace(plain, pods=(replace(plain.pods[0], **MOUNTED),))
+        translated = with_images("other:0", pin=replace(read, source=server.url))
+        for checked in (mounted, translated):
+            assert "HTTP 503" in check(server.url, earlier=[checked]).refused["p0"]
+
+
+def test_a_definition_of_an_earlier_release_runs_by_its_tag(public):
+    def pulled(image, **keys):
+        (pod,) = with_pins(with_images(image), check(public.url, image, **keys).pins).pods
+        assert pod.pin.config is not None
+        return pod.image_reference
+
+    digest = public.push("plain:1", "one")
+    listed = public.push_list("plain:list", {"amd64": digest})
+    for image in ("plain:1", "plain:list"):
+        assert pulled(image) == image
+        assert pulled(image, pod=MOUNTED) == pulled(image, pin=True) == f"plain@{digest}"
+    assert pulled(f"plain@{listed}") == f"plain@{digest}"  # Mesos would get the list itself
+    assert "has no image" in check(public.url, "plain:2").refused["p0"]
 
 
 def test_an_oci_image_is_not_left_to_the_agents_if_its_registry_fails_halfway(public):

@@ -44,7 +44,7 @@ class ImageBody(TypedDict):
 def image_bodies(spec: ServiceSpec) -> Iterator[ImageBody]:
     """Yield the images that are pinned."""
     for pod in spec.pods:
-        if pod.image is not None and pod.pin is not None:
+        if pod.image and pod.pin and pod.pin.digest:
             yield {
                 "pod": pod.type,
                 "image": pod.image,

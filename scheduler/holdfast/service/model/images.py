@@ -30,6 +30,8 @@ class ImagePin:
 
     If Mesos cannot pull that manifest, the executor serves it a translation. Then `source` is the
     URL of the repository, and `blobs` has the digests of the config and of the layers.
+
+    Without a `digest`, agents pull by name, and the pin only tells the image's `config`.
     """
 
     digest: str
@@ -42,7 +44,7 @@ class ImagePin:
 
     def reference(self, image: str) -> str:
         """Return the name under which agents pull exactly this manifest."""
-        if image.endswith(f"@{self.digest}"):
+        if not self.digest or image.endswith(f"@{self.digest}"):
             return image
         folder, slash, last = image.partition("@")[0].rpartition("/")
         return f"{folder}{slash}{last.partition(':')[0]}@{self.digest}"
