@@ -233,6 +233,7 @@ DECLARED: Mapping[str, Feature] = {
             "ImageConfig.stop_signal",
             "ImageConfig.volumes",
             "ImageConfig.preload",
+            "ImageConfig.data_paths",
             "PodSpec.mounts",
             "PodSpec.remount",
             "PodSpec.scratch",

@@ -12,6 +12,7 @@ from holdfast.images.registry import OCI_MANIFEST, Manifest, Repository, json_ob
 from holdfast.printable import printable
 from holdfast.service.model import ImageConfig, ImagePin
 from holdfast.service.policy.images import ImageRules
+from holdfast_executor.contract.mounts import clean, is_within
 
 MOST_LAYERS = 128
 ASKED_AT_ONCE = 8
@@ -67,14 +68,20 @@ def config_of(document: Mapping[str, Any]) -> ImageConfig | None:
     """Return how the image asks to be run; None if that is unknown, or too long to store."""
     told = _object(document.get("config"))
     variables = dict(each.partition("=")[::2] for each in _texts(told.get("Env")))
+    volumes = tuple(sorted(_object(told.get("Volumes"))))
     config = ImageConfig(
         entrypoint=_texts(told.get("Entrypoint")),
         cmd=_texts(told.get("Cmd")),
         user=str(told.get("User") or ""),
         workdir=str(told.get("WorkingDir") or ""),
         stop_signal=str(told.get("StopSignal") or ""),
-        volumes=tuple(sorted(_object(told.get("Volumes")))),
+        volumes=volumes,
         preload=variables.get("LD_PRELOAD", ""),
+        data_paths=tuple(
+            f"{name}={path}"
+            for name, path in variables.items()
+            if any(is_within(path, clean(each)) for each in volumes)
+        ),
     )
     shown = repr(config)
     has_surrogate = "\\ud" in shown  # JSON allows half of a character, but UTF-8 does not

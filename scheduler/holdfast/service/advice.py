@@ -4,6 +4,7 @@ Used by `holdfast validate`. These are warnings: no definition is refused for th
 """
 
 import posixpath
+import re
 from collections.abc import Callable, Iterator
 from itertools import chain
 
@@ -179,8 +180,10 @@ def _not_mounted(at: Path, pod: PodSpec) -> Remarks:
     mounted = {mount.source.partition("/")[0] for mount in pod.mounts}
     texts = [text for t in tasks for text in (t.command_line, *(c.content for c in t.configs))]
     texts += (text for task in tasks for text in (*task.env.values(), *task.derived_env.values()))
+    in_sandbox = (text for text in texts if re.search("MESOS_SANDBOX|/mesos/sandbox", text))
+    named = {word for text in in_sandbox for word in re.findall(r"[\w.-]+", text)}
     for path in pod.volume_paths:
-        if path not in mounted and not any("sandbox" in text.lower() for text in texts):
+        if path not in mounted and path not in named:
             yield (
                 (*at, "image"),
                 f"the volume {path} is not mounted in the image, so the server's data is LOST at"

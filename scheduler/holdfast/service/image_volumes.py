@@ -7,32 +7,51 @@ from collections.abc import Iterator
 
 from holdfast.inputs.problems import Kind, Problem
 from holdfast.printable import printable
-from holdfast.service.model import AccessMode, PodSpec, ServiceSpec
+from holdfast.service.model import AccessMode, ImageConfig, PodSpec, ServiceSpec
+from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.mounts import clean, is_within
 
 _MOST_NAMED = 10
-_REMEDY = "Give a volume that `path`. If the files may be lost, list the path in `scratch`"
+_REMEDY = "Give a volume that `path`. If it holds nothing of value, list the path in `scratch`"
 
 
 def uncovered(pod: PodSpec) -> list[str]:
-    """Return the `VOLUME`s that lose their files, and are not declared as scratch.
+    """Return the `VOLUME`s that lose their files, and are not declared as scratch."""
+    return sorted(path for path in _declared(pod) if not _is_kept(pod, path))
 
-    The innermost mount at or above the path decides. A read-only one has no files to lose.
-    """
+
+def losing(pod: PodSpec) -> list[str]:
+    """Return the uncovered `VOLUME`s that the server is expected to write to."""
+    return [path for path in uncovered(pod) if not _moved_by(pod, path)]
+
+
+def _is_kept(pod: PodSpec, path: str) -> bool:
+    """The innermost mount at or above the path decides. A read-only one has no files to lose."""
     keeps = {mount.target: mount.mode is AccessMode.RO for mount in pod.all_mounts}
     keeps |= dict.fromkeys(pod.data_mounts, True)
+    keeps |= {f"{SANDBOX_IN_CONTAINER}/{volume}": True for volume in pod.volume_paths}
+    above = [target for target in keeps if is_within(path, target)]
+    return bool(above) and keeps[max(above, key=len)]
 
-    def is_kept(path: str) -> bool:
-        above = [target for target in keeps if is_within(path, target)]
-        return bool(above) and keeps[max(above, key=len)]
 
-    return sorted(path for path in _declared(pod) if not is_kept(path))
+def _moved_by(pod: PodSpec, volume: str) -> list[str]:
+    """Return the image's variables for a `VOLUME`, if every task points them all to a volume."""
+    own = (each.partition("=") for each in _config(pod).data_paths)
+    names = [name for name, _, path in own if is_within(path, volume)]
+    paths = (task.env.get(name, "") for task in pod.tasks if not task.backup for name in names)
+    return names if all(p.startswith("/") and _is_kept(pod, clean(p)) for p in paths) else []
 
 
 def why_lost(pod: PodSpec) -> str:
     """Return a sentence that names the uncovered `VOLUME`s; "" if there are none."""
-    if not (paths := uncovered(pod)):
+    if not (bare := uncovered(pod)):
         return ""
+    if not (paths := losing(pod)):
+        names = _named([name for path in bare for name in _moved_by(pod, path)])
+        return (
+            f"no volume is mounted at {_named(bare)} (VOLUME of {pod.image}), but {names} points"
+            " to a volume. If the server keeps nothing else there, list that path in `scratch`"
+        )
     text = f"{pod.image} keeps data in {_named(paths)} (VOLUME), but no volume is mounted there"
     below = [target for target in pod.data_mounts if any(is_within(target, p) for p in paths)]
     return f"{text}; {_named(below)} is only a part of it" if below else text
@@ -42,7 +61,7 @@ def volume_warnings(service: ServiceSpec) -> Iterator[Problem]:
     """Warn of uncovered `VOLUME`s, and of images whose `VOLUME`s are not known."""
     for pod in service.pods:
         if uncovered(pod):
-            yield _loss(pod)
+            yield _loss(pod) if losing(pod) else _warning(pod, why_lost(pod))
         elif relies_on_image(pod) and not (pod.pin and pod.pin.config):
             yield _warning(
                 pod,
@@ -58,8 +77,8 @@ def moved_volumes(old: ServiceSpec, new: ServiceSpec) -> Iterator[Problem]:
         was = before.get(pod.type, pod)
         gone = _declared(was) - _declared(pod) - {*uncovered(was), *pod.scratch}
         added = _declared(pod) - _declared(was) - set(was.scratch)
-        lost_before = uncovered(was) if relies_on_image(was) else ()
-        if set(uncovered(pod)).difference(lost_before):
+        lost_before = losing(was) if relies_on_image(was) else ()
+        if set(losing(pod)).difference(lost_before):
             yield _loss(pod)
         elif gone and added:
             yield _warning(
@@ -70,9 +89,12 @@ def moved_volumes(old: ServiceSpec, new: ServiceSpec) -> Iterator[Problem]:
             )
 
 
+def _config(pod: PodSpec) -> ImageConfig:
+    return (pod.pin and pod.pin.config) or ImageConfig()
+
+
 def _declared(pod: PodSpec) -> set[str]:
-    paths = pod.pin.config.volumes if pod.pin and pod.pin.config else ()
-    return set(map(clean, paths)) - set(pod.scratch)
+    return set(map(clean, _config(pod).volumes)) - set(pod.scratch)
 
 
 def relies_on_image(pod: PodSpec) -> bool:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from holdfast.images.contents import config_of
 from holdfast.service.hosted import Hosted
 from holdfast.service.image_pins import with_pins, without_pins
 from holdfast.service.image_volumes import uncovered, volume_warnings
@@ -71,4 +72,32 @@ def test_scratch_is_an_absolute_path():
 def test_removing_the_cmd_that_names_the_volume_needs_consent():
     old, new = service(at("data") + ", cmd: run", "/db"), service(at("data"), "/db")
     (warning,) = update_warnings(old, new, deployed=True)
+    assert "That data is LOST" in warning.message
+
+
+def postgres(env, *own):
+    told = {"Volumes": {"/pg/": {}}, "Env": ["LOGS=/var/log", "PGDATA=/pg/18", *own]}
+    pin = ImagePin("sha256:4f", config=config_of({"config": told}))
+    return with_pins(service(f"{at('/srv')}, env: {{{env}}}"), {"db": pin})
+
+
+@pytest.mark.parametrize(
+    ("env", "own", "is_lost"),
+    [
+        ("PGDATA: /srv/pg", (), False),
+        ("PGDATA: /mnt/mesos/sandbox/srv", (), False),
+        ("PGDATA: /srv/../tmp", (), True),
+        ("PGDATA: srv", (), True),
+        ("LOGS: /srv", (), True),
+        ("PGDATA: /srv", ("WAL=/pg/wal",), True),
+    ],
+)
+def test_data_that_the_images_variables_move_to_a_volume_is_not_called_lost(env, own, is_lost):
+    (warning,) = volume_warnings(postgres(env, *own))
+    assert "/pg (VOLUME" in warning.message
+    assert ("LOST" in warning.message) == is_lost
+
+
+def test_removing_the_variable_that_names_the_volume_needs_consent():
+    (warning,) = update_warnings(postgres("PGDATA: /srv"), postgres(""), deployed=True)
     assert "That data is LOST" in warning.message

@@ -127,6 +127,10 @@ def test_an_external_volume_of_a_cmd_is_treated_as_in_earlier_releases():
         ("mounts: {/db: date}", True),
         ("mounts: {/db: data/db}", False),
         ("args: [--dir, /mnt/mesos/sandbox/data]", False),
+        ("derived-env: {DIR: /mnt/mesos/sandbox/data/db}", False),
+        ("args: [sh, -c, 'cd $MESOS_SANDBOX; run --dir=data']", False),
+        ("args: [--no-sandbox, data]", True),
+        ("args: [--log, /mnt/mesos/sandbox/data.log]", True),
         ("cmd: run", False),
     ],
 )

@@ -11,7 +11,7 @@ from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
-from holdfast.service.image_volumes import relies_on_image, why_lost
+from holdfast.service.image_volumes import losing, relies_on_image, why_lost
 from holdfast.service.model import PodSpec
 from holdfast.service.policy.checks import Check
 from holdfast.service.policy.images import image_faults
@@ -43,13 +43,17 @@ def of_image_volumes(view: View) -> Iterator[Condition]:
         pods = [pod for n in range(spec.count) if (pod := view.pods.get(f"{spec.type}-{n}"))]
         running = [(pod, task) for pod in pods for task in pod.tasks if task.running]
         launched = {task.config_id: view.launched_as(pod, task) for pod, task in running}
-        why = {id_: why_lost(replace(its, scratch=spec.scratch)) for id_, its in launched.items()}
-        if losing := {pod.name: task for pod, task in running if why[task.config_id]}:
-            first = min(losing.values(), key=lambda task: task.launched)
+        launched = {id_: replace(its, scratch=spec.scratch) for id_, its in launched.items()}
+        why = {id_: why_lost(its) for id_, its in launched.items()}
+        lost = {id_: why[id_] for id_, its in launched.items() if losing(its)}
+        if outside := {p.name: task for p, task in running if (lost or why).get(task.config_id)}:
+            first = min(outside.values(), key=lambda task: task.launched)
             code, subject = Code.DATA_OUTSIDE_VOLUME, Subject(About.POD, spec.type)
-            text = why[first.config_id]
-            yield affecting(view, code, subject, first.launched, text, "", instances=losing)
-        elif idle := {pod.name: at for pod in pods if (at := _unused_since(view, pod, spec))}:
+            text, severity = why[first.config_id], code.severity if lost else INFO
+            yield affecting(view, code, subject, first.launched, text, "", severity, outside)
+        if not lost and (
+            idle := {p.name: at for p in pods if (at := _unused_since(view, p, spec))}
+        ):
             paths = ", ".join(spec.data_mounts or spec.volume_paths)
             text = (
                 f"{min(idle)} runs, but has written no file to {paths}. Check where {spec.image}"

@@ -8,7 +8,8 @@ class ImageConfig:
     """How an image asks to be run, in its own spelling. What it does not say is empty.
 
     `user` is NAME, UID, NAME:GROUP or UID:GID. `stop_signal` is such as SIGINT, INT or 2.
-    `preload` is its variable LD_PRELOAD.
+    `preload` is its variable LD_PRELOAD. `data_paths` has its variables that point into one of the
+    `volumes`, such as PGDATA, as NAME=PATH.
     """
 
     entrypoint: tuple[str, ...] = ()
@@ -18,6 +19,7 @@ class ImageConfig:
     stop_signal: str = ""
     volumes: tuple[str, ...] = ()
     preload: str = ""
+    data_paths: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
