@@ -132,7 +132,7 @@ def running_site(folder, spec):
     (folder / "archive.env").write_text("RESTIC_PASSWORD=a-password\n")
     archive = {"url": f"{folder}/archive", "env-file": "archive.env", "services": ["*"]}
     (folder / "repositories.yml").write_text(json.dumps({"repositories": {"archive": archive}}))
-    with Registry(folder / "registry") as registry:
+    with Registry(folder / "registry", address="127.0.0.2") as registry:  # for bridged pods, too
         settings = cni_network(folder / "network", "mesos-bridge")
         settings["MESOS_DOCKER_REGISTRY"] = registry.url
         spec = replace(spec, launcher="linux", agent_settings=(settings,))

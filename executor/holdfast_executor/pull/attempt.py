@@ -137,8 +137,6 @@ class Attempt:
             listener.close()
             if cause and self._problem:
                 self._problem = f"{cause}; {self._problem}"
-            elif cause:
-                executor.log(f"{cause}; the agent has downloaded blobs itself, unverified")
             self._finish(self._problem)
 
         archive = [int(os.path.basename(p)) for p in sys.path if p.startswith("/proc/self/fd/")]

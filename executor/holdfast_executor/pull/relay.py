@@ -16,7 +16,7 @@ from http.server import BaseHTTPRequestHandler
 from holdfast_executor.contract.pull import DOCKER_MANIFEST, RELAYED, Pull
 from holdfast_executor.downloads.proof import Unusable
 from holdfast_executor.downloads.source import SILENT_SECONDS, host_of, in_words
-from holdfast_executor.pull.source import Source, Unreached
+from holdfast_executor.pull.source import Source
 
 PIECE_BYTES = 1 << 16
 _CONFIG = "application/vnd.docker.container.image.v1+json"
@@ -39,7 +39,7 @@ class Relay:
 
     def __init__(self, image: Pull, digest: str) -> None:
         self.blobs, self.digest, self.source = image.blobs, digest, Source(image.source)
-        self.failure = self.unreached = ""
+        self.failure = ""
 
     def serve(self, listener: socket.socket) -> str:
         """Serve until the listener is shut down. Return why a blob was not relayed, or ""."""
@@ -47,7 +47,7 @@ class Relay:
             try:
                 client, _ = listener.accept()
             except OSError:
-                return self.failure or self.unreached
+                return self.failure
             threading.Thread(target=_Handler, args=(client, self), daemon=True).start()
 
 
@@ -77,10 +77,6 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             with relay.source.open(digest, self.headers.get("Authorization", "")) as answer:
                 self._send_verified(answer, digest)
-        except Unreached as error:
-            # The agent may have a route, a proxy or a certificate authority that the pod lacks.
-            relay.unreached = str(error)
-            self._begin(307, {"Location": error.url, "Content-Length": "0"})
         except (Unusable, OSError, HTTPException, ValueError) as error:
             why = error if isinstance(error, Unusable) else in_words(error)
             relay.failure = relay.failure or f"blob {digest[:19]}: {why}"

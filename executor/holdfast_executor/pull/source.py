@@ -17,14 +17,6 @@ from holdfast_executor.downloads.proof import MB, Unusable
 from holdfast_executor.downloads.source import MOST_REDIRECTS, SILENT_SECONDS, host_of, in_words
 
 
-class Unreached(Unusable):
-    """The server of `url` gave no answer."""
-
-    def __init__(self, url: str, error: Exception) -> None:
-        super().__init__(f"the pod cannot reach {host_of(url)}: {in_words(error)}")
-        self.url = url
-
-
 class Source:
     """The repository at `url`. Several threads may use it."""
 
@@ -57,8 +49,6 @@ class Source:
             with _successful(self._follow(url, login)) as answer:
                 told = json.loads(answer.read(MB))
             token = told.get("token") or told.get("access_token")
-        except Unreached as error:  # its URL is not that of a blob
-            raise Unusable(str(error)) from None
         except (AttributeError, RecursionError, ValueError):
             token = None
         if not isinstance(token, str) or not re.fullmatch("[!-~]+", token):
@@ -75,7 +65,10 @@ class Source:
                 request = urllib.request.Request(url, headers=headers)
                 answer: HTTPResponse = self._opener.open(request, timeout=SILENT_SECONDS)
             except (OSError, HTTPException) as error:
-                raise Unreached(url, error) from None
+                raise Unusable(
+                    f"the pod cannot reach {host_of(url)}: {in_words(error)}. Check its network,"
+                    " and the executor's https_proxy and SSL_CERT_FILE"
+                ) from None
             if not (300 <= answer.status < 400 and "Location" in answer.headers):
                 return answer
             answer.close()

@@ -72,15 +72,15 @@ def test_a_blob_behind_a_token_and_a_redirect_is_verified(key):
     assert store.asked[0].headers["User-Agent"] == "holdfast"
 
 
-def test_a_store_cannot_ask_for_the_login_and_one_out_of_reach_is_left_to_the_agent():
+def test_a_store_cannot_ask_for_the_login_and_one_out_of_reach_is_not_left_to_the_agent():
     with answering() as registry:
         with answering() as store:
             registry.status, registry.headers = 307, {"Location": f"{store.url}/blob"}
             store.status, store.headers = 401, {"WWW-Authenticate": f'Bearer realm="{store.url}"'}
             assert pull(registry)[0] is None
         assert len(store.asked) == 1
-        location, told = pull(registry)
-    assert location.decode() == f"{store.url}/blob"
+        body, told = pull(registry)
+    assert body is None  # the agent would not verify it
     assert "the pod cannot reach" in told
 
 
