@@ -247,6 +247,14 @@ def test_a_clone_for_another_user_gets_the_files_of_the_former_one(pool, agents,
     there.unmount(clone)
     again = replace(next_launch(clone), owner="nobody")
     assert found(there.mount(again)) == ids(former, former, former, former, third)
+    there.unmount(again)
+
+    # Root takes the top folder once. After that, its tasks decide who owns it.
+    of_root = replace(next_launch(again), owner="root")
+    assert found(top := there.mount(of_root))[0] == (0, 0)
+    os.chown(top, 999, 998)
+    there.unmount(of_root)
+    assert found(there.mount(next_launch(of_root)))[0] == (999, 998)
 
 
 SLOW_HAND_OVER = """\

@@ -21,8 +21,7 @@ def give_to_image(folder: int, covered: str) -> None:
     """Let the users of the image into an open folder. Raises OSError.
 
     A folder of root gets the owner of the `covered` folder. If that is root, or another image has
-    given it to its user, an entry point may still give a subfolder to any user. A replicated volume
-    goes back to root when it is mounted, so this is needed each time.
+    given it to its user, an entry point may still give a subfolder to any user.
     """
     own = os.fstat(folder)
     if os.geteuid() != 0:

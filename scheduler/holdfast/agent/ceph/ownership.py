@@ -58,7 +58,9 @@ def hand_over(top: Path, user: pwd.struct_passwd, encrypted: bool = False) -> No
                 os.setxattr(handle, _BEGUN, " ".join(f"{u}:{g}" for u, g in begun).encode())
                 os.fsync(handle)
                 _give_files(top, users, {facts.st_gid, *(gid for _, gid in begun)}, user)
-            if (facts.st_uid, facts.st_gid) != (user.pw_uid, user.pw_gid):
+            # A task of root may have given the top folder to the user of its server.
+            stays = user.pw_uid == 0 and not users
+            if not stays and (facts.st_uid, facts.st_gid) != (user.pw_uid, user.pw_gid):
                 os.fchown(handle, user.pw_uid, user.pw_gid)
             if is_new:
                 fcntl.ioctl(handle, _SETFSLABEL, label_of(user).encode().ljust(_LABEL_BYTES, b"\0"))
