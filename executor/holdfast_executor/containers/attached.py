@@ -12,13 +12,13 @@ import os
 from holdfast_executor.connection import Connection
 from holdfast_executor.containers.check import command_info
 from holdfast_executor.containers.nested import session_refusal, wait_for_debug
+from holdfast_executor.containers.session_output import SessionOutput
 from holdfast_executor.operator_api import Message, OperatorApi, call_of, record
 from holdfast_executor.runner import Exit, Operator, OperatorCommand, Terminal
-from holdfast_executor.stream import RecordParser, StreamError, message_in
+from holdfast_executor.stream import StreamError
 
 MOST_UNSENT = 256 * 1024
 """Bytes of input that wait for the agent, until the operator waits too."""
-STREAMS = {"STDOUT": 1, "STDERR": 2}
 
 
 class AttachedContainer:
@@ -30,7 +30,7 @@ class AttachedContainer:
         self._api = api
         self._id: Message = {"value": f"operator-{os.urandom(8).hex()}", "parent": parent}
         self._operator = operator
-        self._records = RecordParser()
+        self._records = SessionOutput(operator.output, command.terminal is not None)
         self._refusal = b""
         self._input: Connection | None = None
         self._waiting = bytearray()
@@ -82,10 +82,7 @@ class AttachedContainer:
             self._input.write(_input("CONTAINER_ID", container_id=self._id) + self._waiting)
             self._waiting.clear()
         try:
-            for found in self._records.feed(body):
-                data = message_in(found).get("data", {})
-                stream = STREAMS.get(data.get("type", ""), 1)
-                self._operator.output(stream, base64.b64decode(data.get("data", "")))
+            self._records.feed(body)
         except (StreamError, ValueError) as error:
             self._operator.output(2, f"its output cannot be read: {error}\n".encode())
             self.kill()
@@ -102,6 +99,7 @@ class AttachedContainer:
             self.kill()
 
     def _on_end(self, status: int | None, error: str | None) -> None:
+        self._records.flush()
         self._close_input()
         if status == 200:
             self._wait()

@@ -7,7 +7,6 @@ it. If the agent refuses or does not answer, there is no result: the task has no
 
 from __future__ import annotations
 
-import base64
 import os
 from typing import Callable, Mapping
 
@@ -15,9 +14,10 @@ from holdfast_executor.check_output import CheckOutput
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.connection import Post
 from holdfast_executor.containers.nested import session_refusal, wait_for_debug
+from holdfast_executor.containers.session_output import SessionOutput
 from holdfast_executor.operator_api import AGENT_BUSY, Message, OperatorApi, call_of
 from holdfast_executor.runner import CheckResult, Exit, Refusal
-from holdfast_executor.stream import RecordParser, StreamError, message_in
+from holdfast_executor.stream import StreamError
 
 Done = Callable[["CheckResult | Refusal | None"], None]
 
@@ -37,15 +37,12 @@ class ContainerCheck:
         self._command = command_info(check.command, environment, check.arguments)
         self._id: Message = {}
         self._session: Post | None = None
-        self._records = RecordParser()
-        self._output = CheckOutput()
-        self._refusal = b""
         self._on_done: Done = lambda result: None
 
     def start(self, on_done: Done) -> None:
         self._on_done = on_done
         self._id = {"value": f"check-{os.urandom(8).hex()}", "parent": self._parent}
-        self._records = RecordParser()
+        self._records = SessionOutput(lambda stream, data: self._output.add(data, str(stream)))
         self._output = CheckOutput()
         self._refusal = b""
         call = call_of(
@@ -65,13 +62,12 @@ class ContainerCheck:
             self._refusal = (self._refusal + body)[:300]
             return
         try:
-            for record in self._records.feed(body):
-                data = message_in(record).get("data", {})
-                self._output.add(base64.b64decode(data.get("data", "")), data.get("type", ""))
+            self._records.feed(body)
         except (StreamError, ValueError) as error:
             self._output.add(f"\ncannot read its output: {error}\n".encode())
 
     def _on_end(self, status: int | None, error: str | None) -> None:
+        self._records.flush()
         self._session = None
         if status == 200:
             self._wait()

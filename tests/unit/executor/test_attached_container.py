@@ -1,11 +1,14 @@
 """An operator's command in a container whose agent keeps input from executors."""
 
+import base64
 from collections.abc import Callable
 from typing import Any, cast
 
+import pytest
+
 from holdfast_executor.containers.attached import AttachedContainer
-from holdfast_executor.operator_api import OperatorApi
-from holdfast_executor.runner import Exit, OperatorCommand
+from holdfast_executor.operator_api import OperatorApi, record
+from holdfast_executor.runner import Exit, OperatorCommand, Terminal
 
 
 class Agent:
@@ -54,3 +57,26 @@ def test_he_is_told_which_permission_is_missing() -> None:
     agent.refuse(b"HTTP/1.1 403 Forbidden\r\n\r\n")
     assert b"attach_containers_input" in operator.read
     assert agent.ended
+
+
+NOTICE = b"Overwriting environment variable 'PGDATA'\r\n"
+
+
+@pytest.mark.parametrize("piece", [1, 1000])
+@pytest.mark.parametrize(
+    ("stream", "terminal", "sent", "shown"),
+    [
+        ("STDERR", None, NOTICE * 2 + b"own\n" + NOTICE, b"own\n" + NOTICE),
+        ("STDERR", None, b"Over", b"Over"),
+        ("STDOUT", None, NOTICE, NOTICE),
+        ("STDOUT", Terminal(24, 80), NOTICE + b"$ ", b"$ "),
+    ],
+)
+def test_only_the_notices_of_mesos_are_left_out(piece, stream, terminal, sent, shown):
+    operator = Operator()
+    attached = AttachedContainer(Agent(), {}, OperatorCommand(["sh"], {}, terminal), operator)
+    for at in range(0, len(sent), piece):
+        data = {"type": stream, "data": base64.b64encode(sent[at : at + piece]).decode()}
+        attached._on_body(200, record({"type": "DATA", "data": data}))
+    attached._on_end(200, None)
+    assert operator.read == shown
