@@ -3,31 +3,24 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from functools import partial
 
+from holdfast_executor.containers.surroundings import Surroundings
 from holdfast_executor.contract.causes import NOT_STARTED, Causes
 from holdfast_executor.linux.mounted_folder import drop_lost_and_found
-from holdfast_executor.operator_api import Message, OperatorApi
+from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import StartingTask, Step
-from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.child_call import call_in_child
 
 
 class Mounts(Step):
-    """Prepares one task at a time: tasks share volumes. `executor` returns the parent's id."""
+    """Prepares one task at a time: tasks share volumes."""
 
     waits_for = "its image"
 
-    def __init__(
-        self,
-        reactor: Reactor,
-        api: OperatorApi,
-        executor: Callable[[], Message | None],
-        groups: dict[int, str],
-    ) -> None:
+    def __init__(self, executor: Surroundings) -> None:
         super().__init__()
-        self._reactor, self._api, self._executor, self._groups = reactor, api, executor, groups
+        self._executor = executor
         self._is_busy = False
 
     def prepare(self, task: StartingTask) -> None:
@@ -47,13 +40,13 @@ class Mounts(Step):
         if self._is_busy or not self.waiting:
             return
         self._is_busy = True
-        task, mark = self.waiting[0], os.urandom(8).hex()
+        executor, task, mark = self._executor, self.waiting[0], os.urandom(8).hex()
         container = task.plan.launch.container
         assert container is not None
 
         def read() -> None:
             work = partial(image_view.volumes_or_problem, task.plan, mark)
-            if not call_in_child(self._reactor, self._groups, work, done):
+            if not call_in_child(executor.reactor, executor.groups, work, done):
                 done(None)
 
         def done(result: list[Message] | str | None) -> None:
@@ -68,10 +61,8 @@ class Mounts(Step):
                 task.fail(f"command could not start: {why}", Causes((NOT_STARTED,)))
             self._next()
 
-        id_, launch = (
-            {"value": mark, "parent": self._executor()},
-            image_view.launch_of(container, mark),
-        )
+        id_ = {"value": mark, "parent": executor.parent()}
+        launch = image_view.launch_of(container, mark)
         viewer = NestedContainer(
-            self._reactor, self._api, id_, launch, read, lambda _: None, done, lambda: False
+            executor.reactor, executor.api, id_, launch, read, lambda _: None, done, lambda: False
         )

@@ -6,12 +6,14 @@ import os
 from collections.abc import Callable, Mapping
 
 from holdfast_executor import secret_files, templates
+from holdfast_executor.containers.surroundings import Surroundings
 from holdfast_executor.contract.task_state import state_file
 from holdfast_executor.fetched_files import FetchedFiles
 from holdfast_executor.hook_gate import HookGate
+from holdfast_executor.mounts import Mounts
 from holdfast_executor.output import Sink
 from holdfast_executor.preparation import Failure, StartingTask, Step, TaskPlan
-from holdfast_executor.reactor import Reactor
+from holdfast_executor.pull.step import ImagePull
 from holdfast_executor.safe_files import open_own
 from holdfast_executor.volumes.encryption import Encryption
 from holdfast_executor.volumes.half_copied import HalfCopied
@@ -24,16 +26,14 @@ from holdfast_executor.volumes.vanished import Vanished
 
 
 def preparation_steps(
-    reactor: Reactor,
+    executor: Surroundings,
     environment: Mapping[str, str],
     encryption: Encryption,
     scratch: Scratch,
-    pull: Step,
-    mounts: Step,
     stderr: Sink,
-    log: Callable[[str], None],
 ) -> list[Step]:
     """Return the steps of an executor. They are released in reverse order."""
+    reactor, log = executor.reactor, executor.log
     return [
         Mounted(),
         Subfolders(),
@@ -43,10 +43,10 @@ def preparation_steps(
         Vanished(),
         HalfCopied(),
         HalfRestored(log),
-        pull,
+        ImagePull(executor),
         FetchedFiles(reactor, environment, stderr.write, log),
         TaskFiles(log),
-        mounts,
+        Mounts(executor),
         HookGate(),
         TaskState(log),
     ]

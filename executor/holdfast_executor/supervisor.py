@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Dict
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
+from holdfast_executor.containers.surroundings import Surroundings
 from holdfast_executor.contract import (
     DOWNLOADS_LABEL,
     ENV_CONTAINER,
@@ -29,14 +30,12 @@ from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
 from holdfast_executor.contract.pull import ENV_LOGIN
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import CheckState
-from holdfast_executor.mounts import Mounts
 from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.output import RotatingFile, Sink, sandbox_stream
 from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import dump_no_cores
 from holdfast_executor.process_runner import ProcessRunner
 from holdfast_executor.progress import ProgressReporter
-from holdfast_executor.pull.step import ImagePull
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter
 from holdfast_executor.runner import (
@@ -120,16 +119,11 @@ class Supervisor:
         self._snapshots: SnapshotKeys | None = None
         encryption = Encryption(self._keyring, self._offer_key, self._on_encrypted)
         self._api = OperatorApi(reactor, settings, tls)
-        pull = ImagePull(reactor, self._api, lambda: self._container_id, self._groups, log)
+        surroundings = Surroundings(
+            reactor, self._api, lambda: self._container_id, self._groups, log
+        )
         self._steps = preparation_steps(
-            reactor,
-            own_environment,
-            encryption,
-            scratch.Scratch(self._keyring, log),
-            pull,
-            Mounts(reactor, self._api, lambda: self._container_id, self._groups),
-            stderr,
-            log,
+            surroundings, own_environment, encryption, scratch.Scratch(self._keyring, log), stderr
         )
         self._reporter = Reporter(reactor, self._groups, self._checks, self._link.send_message)
         self._progress = ProgressReporter(reactor, settings.sandbox, self._link.send_message, log)

@@ -251,7 +251,8 @@ def test_a_clone_for_another_user_gets_the_files_of_the_former_one(pool, agents,
 
     # Root takes the top folder once. After that, its tasks decide who owns it.
     of_root = replace(next_launch(again), owner="root")
-    assert found(top := there.mount(of_root))[0] == (0, 0)
+    top = there.mount(of_root)
+    assert found(top)[0] == (0, 0)
     os.chown(top, 999, 998)
     there.unmount(of_root)
     assert found(there.mount(next_launch(of_root)))[0] == (999, 998)

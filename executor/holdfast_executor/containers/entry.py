@@ -7,6 +7,7 @@ import pkgutil
 import re
 import signal
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
 from holdfast_executor.containers import lent_python, stored_config
@@ -14,6 +15,7 @@ from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.encryption import SUBFOLDER, TEMPORARY, disk_path
 from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.mounts import LENT
+from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
 
 STARTER = (pkgutil.get_data("holdfast_executor", "containers/starter.py") or b"").decode()
@@ -25,18 +27,18 @@ _learned: dict[str, Mapping[str, Any]] = {}
 class ImageEntry:
     """The way into the image of one task. Its containers need `volumes` and `variables`."""
 
-    def __init__(self, plan: TaskPlan, entry: Entry, no_cores: bool) -> None:
+    def __init__(self, plan: TaskPlan, entry: Entry, no_cores: bool = False) -> None:
         self._plan = plan
         self._entry = entry
         self._no_cores = no_cores
         self._config = entry.config or {}
-        self.volumes, self._python = lent_python.lend()
+        self._volumes: list[Message] = []
         self.variables = {"LD_PRELOAD": ""}  # a library of the image does not fit the lent Python
         if plan.environment.get("TMPDIR") == f"{SANDBOX_IN_CONTAINER}/{TEMPORARY}":
             # An entry point that drops root can no longer pass through the sandbox.
             path = self.variables["TMPDIR"] = f"{LENT}/tmp"
             source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": TEMPORARY}}
-            self.volumes.append({"mode": "RW", "container_path": path, "source": source})
+            self._volumes.append({"mode": "RW", "container_path": path, "source": source})
 
     def learn(self) -> str:
         """Read the image's config if the launch lacks it. Return why the task cannot do without."""
@@ -55,6 +57,14 @@ class ImageEntry:
                     " scheduler reach the registry, or set the task's `entrypoint` and `user`"
                 )
         return ""
+
+    @cached_property
+    def _lent(self) -> tuple[list[Message], list[str]]:
+        return lent_python.lend()
+
+    @property
+    def volumes(self) -> list[Message]:
+        return self._lent[0] + self._volumes
 
     @property
     def user(self) -> str:
@@ -93,7 +103,7 @@ class ImageEntry:
             preload={**variables, **self._plan.environment}.get("LD_PRELOAD", ""),
             no_cores=self._no_cores,
         )
-        return (*self._python, "-c", f"{STARTER}\nmain(**{order!a})", *words)
+        return (*self._lent[1], "-c", f"{STARTER}\nmain(**{order!a})", *words)
 
 
 def command_of(entry: Entry, config: Mapping[str, Any]) -> list[str]:

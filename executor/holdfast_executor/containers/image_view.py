@@ -12,27 +12,19 @@ import time
 from holdfast_executor import proctree
 from holdfast_executor.containers.check import command_info
 from holdfast_executor.containers.mount_paths import prepared_volumes
+from holdfast_executor.containers.surroundings import small_launch
 from holdfast_executor.contract import ENV_LAUNCH
 from holdfast_executor.linux.processes import read_processes
 from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
 
 START_SECONDS = 60.0
-_RESOURCES = [
-    {"name": name, "type": "SCALAR", "scalar": {"value": amount}}
-    for name, amount in (("cpus", 0.5), ("mem", 64))
-]
 
 
 def launch_of(container: Message, mark: str) -> Message:
     """Return the launch of a container that shows the image of that ContainerInfo."""
     image = {"container_path": "image", "mode": "RO", "image": container["mesos"]["image"]}
-    return {
-        "command": command_info("exec sleep 86400", {ENV_LAUNCH: mark}),
-        "container": {"type": "MESOS", "volumes": [image], "linux_info": {"share_cgroups": False}},
-        "resources": _RESOURCES,
-        "limits": {"cpus": {"value": "Infinity"}},  # cgroups v1 refuses a quota above the pod's
-    }
+    return small_launch(command_info("exec sleep 86400", {ENV_LAUNCH: mark}), volumes=[image])
 
 
 def volumes_or_problem(plan: TaskPlan, mark: str) -> list[Message] | str:

@@ -8,7 +8,7 @@ import os
 import sys
 from collections.abc import Iterator
 
-from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON, is_within
+from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON, behind
 from holdfast_executor.operator_api import Message
 
 AGENT_PATHS = "/etc/holdfast-agent-paths.json"
@@ -42,25 +42,19 @@ def lend() -> tuple[list[Message], list[str]]:
         files["bin/python"] = prepared
     elif LENT_LOADER in files:
         command[:0] = [f"{LENT}/{LENT_LOADER}", "--library-path", f"{LENT}/lib"]
+    folders = {"/": "/"}
+    if os.path.exists(AGENT_PATHS):
+        with open(AGENT_PATHS) as file:
+            folders = json.load(file)
     volumes = [
         {
             "mode": "RO",
             "container_path": f"{LENT}/{name}",
-            "source": {"type": "HOST_PATH", "host_path": {"path": _on_agent(path)}},
+            "source": {"type": "HOST_PATH", "host_path": {"path": behind(path, folders)}},
         }
-        for name, path in files.items()
+        for name, path in zip(files, map(os.path.realpath, files.values()))
     ]
     return volumes, command
-
-
-def _on_agent(path: str) -> str:
-    real = os.path.realpath(path)
-    if not os.path.exists(AGENT_PATHS):
-        return real
-    with open(AGENT_PATHS) as file:
-        folders: dict[str, str] = json.load(file)
-    top = max((each for each in folders if is_within(real, each)), key=len)
-    return os.path.join(folders[top], os.path.relpath(real, top))
 
 
 def _libraries() -> Iterator[str]:

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 
 from holdfast_executor import safe_files
 from holdfast_executor.containers.entry import ImageEntry, real_source
-from holdfast_executor.contract.mounts import FILES, Mount, clean, is_within, why_no_target
+from holdfast_executor.contract.mounts import FILES, Mount, behind, clean, is_within, why_no_target
 from holdfast_executor.linux.mounted_folder import give_to_image
 from holdfast_executor.linux.mounts import read_mounts
 from holdfast_executor.operator_api import Message
@@ -56,8 +56,7 @@ def resolve(path: str, folders: Mapping[str, str]) -> str:
     here, todo, links = "/", path.split("/"), 0
     while todo:
         there = os.path.normpath(os.path.join(here, todo.pop(0)))
-        top = max((each for each in folders if is_within(there, each)), key=len)
-        file = os.path.join(folders[top], os.path.relpath(there, top))
+        file = behind(there, folders)
         if not os.path.islink(file):
             here = there
             continue
@@ -97,7 +96,7 @@ def _drops_root(plan: TaskPlan) -> bool:
     """Return whether the task starts as another user, who gets the folders then."""
     if plan.launch.entry is None:
         return False
-    entry = ImageEntry(plan, plan.launch.entry, no_cores=False)
+    entry = ImageEntry(plan, plan.launch.entry)
     entry.learn()
     return entry.user.partition(":")[0] not in ("", "0", "root")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
@@ -33,6 +34,12 @@ class Mount(NamedTuple):
 def clean(path: str) -> str:
     """Return an absolute path in its shortest form."""
     return os.path.normpath("/" + path.lstrip("/"))
+
+
+def behind(path: str, folders: Mapping[str, str]) -> str:
+    """Return the source of a path. `folders` has the source of each mount point, also of "/"."""
+    top = max((each for each in folders if is_within(path, each)), key=len)
+    return os.path.join(folders[top], os.path.relpath(path, top))
 
 
 def is_within(path: str, folder: str) -> bool:

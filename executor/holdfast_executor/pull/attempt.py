@@ -8,12 +8,11 @@ import os
 import socket
 import sys
 from collections.abc import Callable
-from typing import NamedTuple
 
 from holdfast_executor.containers.nested import NestedContainer
+from holdfast_executor.containers.surroundings import Surroundings, small_launch
 from holdfast_executor.contract.pull import RELAYED, Pull, registry_host
-from holdfast_executor.operator_api import Message, OperatorApi
-from holdfast_executor.reactor import Reactor
+from holdfast_executor.operator_api import Message
 from holdfast_executor.transfer.file_systems import flush
 from holdfast_executor.volumes.child_call import call_in_child
 
@@ -56,33 +55,6 @@ def login_secret(config: str, renamed: dict[str, str]) -> Message:
     return {"type": "VALUE", "value": {"data": data}}
 
 
-def launch_of(docker: Message) -> Message:
-    """Return the launch of a container in which nothing of the image runs."""
-    return {
-        "command": {"shell": False, "value": "/dev/null"},
-        "container": {
-            "type": "MESOS",
-            "mesos": {"image": {"type": "DOCKER", "docker": docker}},
-            "linux_info": {"share_cgroups": False},
-        },
-        "resources": [
-            {"name": name, "type": "SCALAR", "scalar": {"value": amount}}
-            for name, amount in (("cpus", 1), ("mem", 128))
-        ],
-        "limits": {"cpus": {"value": "Infinity"}},  # Linux refuses a quota above that of the pod
-    }
-
-
-class Surroundings(NamedTuple):
-    """The parts of the executor that a pull uses. `parent` is the id of its container."""
-
-    reactor: Reactor
-    api: OperatorApi
-    parent: Message | None
-    groups: dict[int, str]
-    log: Callable[[str], None]
-
-
 class Attempt:
     """`name` is the image's name in the agent's store. `on_end` gets why the pull failed, or ""."""
 
@@ -102,7 +74,9 @@ class Attempt:
         except (OSError, ValueError) as error:
             self._end(str(error))
         else:
-            self._launch(launch_of({"name": self.name, **secret}), tries=3)
+            image = {"type": "DOCKER", "docker": {"name": self.name, **secret}}
+            nothing = {"shell": False, "value": "/dev/null"}  # no program of the image runs
+            self._launch(small_launch(nothing, mesos={"image": image}), tries=3)
 
     def _launch(self, launch: Message, tries: int) -> None:
         def failed(problem: str) -> None:
@@ -114,7 +88,7 @@ class Attempt:
         container: NestedContainer = NestedContainer(
             self._executor.reactor,
             self._executor.api,
-            {"value": f"pull-{os.urandom(8).hex()}", "parent": self._executor.parent},
+            {"value": f"pull-{os.urandom(8).hex()}", "parent": self._executor.parent()},
             launch,
             on_launched=lambda: container.kill(),
             on_exit=lambda exited: self._end("" if container.launched else exited.description),

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
+from holdfast_executor.containers.surroundings import Surroundings
 from holdfast_executor.contract.causes import NOT_STARTED, Causes
-from holdfast_executor.operator_api import Message, OperatorApi
+from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import Failure, StartingTask, Step
-from holdfast_executor.reactor import Reactor
 
 
 class ImagePull(Step):
@@ -15,17 +13,9 @@ class ImagePull(Step):
 
     waits_for = "its image"
 
-    def __init__(
-        self,
-        reactor: Reactor,
-        api: OperatorApi,
-        executor: Callable[[], Message | None],
-        groups: dict[int, str],
-        log: Callable[[str], None],
-    ) -> None:
+    def __init__(self, executor: Surroundings) -> None:
         super().__init__()
-        self._reactor, self._api, self._executor, self._groups = reactor, api, executor, groups
-        self._log = log
+        self._executor = executor
         self._used: dict[StartingTask, tuple[str, str]] = {}
         self._is_pulling = False
 
@@ -44,10 +34,7 @@ class ImagePull(Step):
         self._used.pop(task, None)
 
     def _pull(self, first: StartingTask) -> None:
-        from holdfast_executor.pull.attempt import (  # it would slow every start
-            Attempt,
-            Surroundings,
-        )
+        from holdfast_executor.pull.attempt import Attempt  # it would slow every start
 
         def ended(problem: str) -> None:
             self._is_pulling = False
@@ -63,8 +50,7 @@ class ImagePull(Step):
         image = first.plan.launch.pull
         assert image is not None
         first.report(f"pulling the image {name}")
-        executor = Surroundings(self._reactor, self._api, self._executor(), self._groups, self._log)
-        attempt = Attempt(executor, image, name, ended)
+        attempt = Attempt(self._executor, image, name, ended)
         attempt.start(first.plan.image_login, first.plan.address)
 
     def _proceed(self, task: StartingTask, stored: str) -> None:
