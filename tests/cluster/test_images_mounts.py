@@ -73,7 +73,8 @@ def write_db(cluster, name, uid):
         "var/lib/db": Folder(0o1777, uid),
         "var/lib/db/seed": b"seed\n",
     }
-    config, programs = {"Cmd": ["sh", "/entry.sh"]}, (*PROGRAMS, "chown", "stat", "su", "tar")
+    config = {"Cmd": ["sh", "/entry.sh"], "Env": ["PATH=/bin", "TASK_NAME=replaced-in-silence"]}
+    programs = (*PROGRAMS, "chown", "stat", "su", "tar")
     write_image(cluster.layout.images / f"{name}.tar", files, config, programs)
 
 
@@ -119,6 +120,7 @@ def test_data_at_an_absolute_path_survives_growth_and_restores(
     row = "db-0-server\nsesame\n"
     with start(cluster, tmp_path, SVC_YML.replace("ENCRYPTED", encrypted)) as service:
         assert inside("cat hook 18/docker/rows; ls log") == f"seed\n{row}started\n"
+        assert holdfast(service.url, "exec", "db-0", "--", "sh", "-c", ":", warns=True) == ""
         assert "/var/lib/db" in holdfast(service.url, "volumes", "list")
         holdfast(service.url, "volumes", "grow", "db", "32", "--path", "/var/lib/db", *WATCH)
         assert inside("cat 18/docker/rows") == row * 2

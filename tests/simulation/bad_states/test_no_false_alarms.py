@@ -6,7 +6,11 @@ from holdfast.api.routes.metrics import Metrics
 from holdfast.core.conditions.codes import ERROR, INFO, Code
 from holdfast.mesos.messages import TaskState
 from holdfast.notify.message import Status
+from holdfast.service.image_pins import with_pins
+from holdfast.service.model import ImageConfig, ImagePin
 from tests.simulation.bad_states.of_instances import READINESS_CHECK, WITH_ROLE
+from tests.simulation.bad_states.stage import definition
+from tests.simulation.parts.guardrails.images import WITH_IMAGES
 
 ALL = ("db-0", "db-1", "db-2")
 
@@ -89,3 +93,17 @@ def test_recover_calls_a_paused_instance_paused(stage, operator):
     lines = operator.run("holdfast recover").output.splitlines()
     assert ["pod", "db-1", "paused"] in [line.split()[:3] for line in lines]
     assert "recovery. db-1 is paused" in operator.run("holdfast health --json").output
+
+
+def test_a_volume_of_the_image_is_info_if_its_variable_points_elsewhere(operator, tmp_path):
+    config = ImageConfig(volumes=("/pg",), data_paths=("PGDATA=/pg/18",))
+    pod = {"count": 1, "image": "db:1", "mounts": {"/srv": "data"}}
+    spec = definition(pod=pod, task={"env": {"PGDATA": "/srv/pg"}})
+    with operator.stage(tmp_path) as stage:
+        stage.begin(with_pins(spec, {"db": ImagePin("", config=config)}), 2)
+        for agent in stage.world.agents:
+            agent.features = WITH_IMAGES
+        stage.wait(120.0)
+        (found,) = (each for each in stage.conditions() if each.code is Code.DATA_OUTSIDE_VOLUME)
+        assert found.severity is INFO
+        assert "but PGDATA points to a volume" in found.text

@@ -1,13 +1,14 @@
 """An operator's command in a container whose agent keeps input from executors."""
 
 import base64
+import json
 from collections.abc import Callable
 from typing import Any, cast
 
 import pytest
 
 from holdfast_executor.containers.attached import AttachedContainer
-from holdfast_executor.operator_api import OperatorApi, record
+from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.runner import Exit, OperatorCommand, Terminal
 
 
@@ -77,6 +78,7 @@ def test_only_the_notices_of_mesos_are_left_out(piece, stream, terminal, sent, s
     attached = AttachedContainer(Agent(), {}, OperatorCommand(["sh"], {}, terminal), operator)
     for at in range(0, len(sent), piece):
         data = {"type": stream, "data": base64.b64encode(sent[at : at + piece]).decode()}
-        attached._on_body(200, record({"type": "DATA", "data": data}))
+        record = json.dumps({"type": "DATA", "data": data}).encode()
+        attached._on_body(200, b"%d\n%b" % (len(record), record))
     attached._on_end(200, None)
     assert operator.read == shown

@@ -2,6 +2,9 @@
 
 import pytest
 
+from holdfast.agent.backup.mounts import mounts_of
+from holdfast.core.launch.containers import task_container
+from holdfast.core.launch.mounts import left_to_backup
 from holdfast.service.admission.rules import value_at
 from holdfast.service.advice import advice
 from holdfast.service.changes import refusals
@@ -10,6 +13,7 @@ from holdfast.service.hosted import Hosted
 from holdfast.service.model import AccessMode, MountSpec
 from holdfast.service.problems import ServiceError
 from holdfast.service.volume_kinds import as_replicated
+from holdfast_executor.contract.launch import TaskLaunch
 
 DATA = "volume: {path: data, size: 600}"
 MOUNTED = "volume: {path: data, mount: /db, size: 600}"
@@ -136,3 +140,12 @@ def test_an_external_volume_of_a_cmd_is_treated_as_in_earlier_releases():
 )
 def test_a_volume_that_the_image_cannot_find_gets_a_warning(line, warns):
     assert any("not mounted" in each.message for each in advice(service(DATA, line))) == warns
+
+
+def test_the_container_of_a_backup_has_no_live_external_volume_at_its_path():
+    """Also in a definition of an earlier release, whose test restores could write to it."""
+    (pod,) = service(EXTERNAL % "/a", "cmd: run").pods
+    container = task_container("db", pod, 0, pod.tasks[0])
+    launch = left_to_backup(TaskLaunch("", {}, container=container))
+    (volume,), (mount,) = launch.container["volumes"], mounts_of(launch.environment)
+    assert volume["container_path"] == mount.source != mount.target == "/a"
