@@ -85,12 +85,13 @@ def end_dry_run(explanation: str | Callable[[], str], *names: str) -> None:
     raise click.exceptions.Exit
 
 
-def ask(explanation: str, question: str, name: str, *, by_name: bool = False) -> None:
+def ask(explanation: str, question: str, name: str, *also: str, by_name: bool = False) -> None:
     """Return if --confirm has the `name` or a person agrees, and otherwise end the command.
 
-    With `by_name` the person must type the name, because something is lost for good.
+    `also` are other spellings of the name. With `by_name` the person must type the name, because
+    something is lost for good.
     """
-    check(name)
+    check(name, also=also)
     end_dry_run(explanation, name)
     if given():
         click.echo(explanation, err=True)

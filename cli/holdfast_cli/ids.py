@@ -25,6 +25,10 @@ def expand(given: str, known: Iterable[str]) -> str:
 def _shortens(prefix: str, id_: str) -> bool:
     """Only the generated part of an id can be cut. Otherwise a repeated command for `data-1`,
     which is gone, would destroy `data-10`."""
+    if "@" in prefix:  # a snapshot, as VOLUME@NAME
+        (prefix, name), (id_, _, its_name) = prefix.split("@", 1), id_.partition("@")
+        if name != its_name:
+            return False
     part = _GENERATED.search(id_)
     is_inside = part is not None and part.start() + SHORTEST <= len(prefix) <= part.end()
     return is_inside and id_.startswith(prefix)

@@ -99,7 +99,7 @@ def test_a_sound_store_survives_a_kill_but_not_the_zone_of_its_majority(cluster,
 def test_a_store_that_acknowledges_before_it_writes_loses_writes(cluster, tmp_path):
     with store(cluster, tmp_path, "buffered", **SINGLE, KEEPS="buffered") as service:
         refusal = holdfast(service.url, "drill", "run", "kill-task", "--really", fails=True)
-        assert "--only-copy store-0" in refusal
+        assert "--confirm store-0" in refusal
         report = drill(service, "kill-task", "--only-copy", "store-0", fails=True)
         assert_names_lost_writes(service, report)
 

@@ -88,7 +88,7 @@ def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
         holdfast(scheduler.url, "maintenance", "end", host)
         scheduler.wait_well()
 
-    command = "holdfast pod replace db-0 --yes-stopped db-0"
+    command = "holdfast pod replace db-0 --confirm db-0:stopped"
     with (
         running(tmp_path / "cluster", spec, keep_logs=True) as cluster,
         Scheduler(cluster, tmp_path / "svc.yml", tmp_path).start() as scheduler,
@@ -127,7 +127,7 @@ def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
         assert command in scheduler.get("health")["message"]
         refused = holdfast(scheduler.url, "pod", "replace", "db-0", "--yes", "--force", fails=True)
         assert command in refused
-        assert "--yes-stopped db-0" in holdfast(scheduler.url, "recover", "--yes", fails=True)
+        assert "--confirm db-0:stopped" in holdfast(scheduler.url, "recover", "--yes", fails=True)
 
         cluster.agent_kill(old.number)
         holdfast(scheduler.url, *command.split()[1:])

@@ -84,7 +84,7 @@ class Storage(Cluster):
         """Check that nothing starts, and that the operator is told what to type, everywhere."""
         self.run(LONG)
         assert self.launches(name) == launches
-        command = f"`holdfast pod {verb} {name} --yes-stopped {name}`"
+        command = f"`holdfast pod {verb} {name} --confirm {name}:stopped`"
         code, body = health(self.view)
         everything = FrameworkView("id", True, {"sim": self.view}, {}, frozenset(), None)
         subject = Subject("sim", name)
@@ -263,7 +263,7 @@ def test_a_restore_waits():
     spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))
     cluster = Storage(spec=spec).deployed().cut()
     status, text = cluster.answer(Verb.POD_RESTORE, "1a2b3c4d", found=listed(saved()), force=True)
-    assert (status, "--yes-stopped db-0" in text) == (200, True)
+    assert (status, "--confirm db-0:stopped" in text) == (200, True)
     cluster.waits()
 
 

@@ -166,7 +166,7 @@ def test_an_imported_image_is_the_volume_only_when_it_is_accepted(ceph, pool, ag
     accept = "accept", CLASS, volume.image
     assert "exclusive-lock" in here.call(*accept, "--yes").stderr
     ceph.run(*commands_in(found.flaw)[0])
-    assert "add --yes" in here.call(*accept).stderr
+    assert "add --confirm" in here.call(*accept).stderr
     assert "is now volume data of db-0" in here.call(*accept, "--yes").stdout
     with pytest.raises(OSError, match="Input/output error"):
         write(folder / "log", "too late\n")

@@ -104,7 +104,7 @@ def held(resource_id: str, class_: str = "explained", **more: Any) -> dict[str, 
         "agent": "10.0.0.1",
         "labels": {"service": "db", "resource_id": resource_id},
         "applicable": class_ != "explained",
-        "hint": "`holdfast orphans --apply` with its name",
+        "hint": "`holdfast orphans --free` with its name",
         **more,
     }
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
 
@@ -53,12 +54,16 @@ def _day(seconds: float) -> str:
 @click.option(
     "--force", is_flag=True, help="Continue even if some tasks would no longer trust each other."
 )
+@confirmation.dry_run_option
 @click.pass_obj
 @output.orders
 def rotate(api: Connection, force: bool) -> Reply:
     """Take the next of three steps to a new certificate authority.
 
     Between two steps, restart all instances with certificates. A scheduler with
-    --renew-certificates does that by itself. Until then the next step is refused.
+    --renew-certificates does that automatically. Until then the next step is refused.
     """
+    confirmation.end_dry_run(
+        "The rotation takes its next step. Then all instances with certificates need a restart."
+    )
     return api.post("certificates", "rotate", query={"force": "true"} if force else None)

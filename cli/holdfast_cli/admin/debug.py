@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from holdfast_cli import ids
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
 from holdfast_cli.display.output import Shown
@@ -29,7 +30,7 @@ def debug() -> None:
 
 @debug.group("config", cls=_Underscores)
 def config() -> None:
-    """Show the target configuration and former ones."""
+    """Show the target configuration and previous ones."""
 
 
 @config.command("list")
@@ -50,7 +51,7 @@ _full = click.option("--full", is_flag=True, help="Print only Holdfast's own for
 @output.reads
 def show_configuration(api: Connection, id: str, full: bool) -> Shown:
     """Print the configuration ID in JSON. Values that look secret are hidden."""
-    return _configuration(api, id, full)
+    return _configuration(api, ids.expand(id, api.get("configurations").data), full)
 
 
 @config.command("target")

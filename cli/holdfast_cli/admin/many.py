@@ -5,8 +5,10 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.admin import uninstall_watch
 from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli.data import backup_ids
 from holdfast_cli.data.restore import with_results
 from holdfast_cli.display import output, watched
 from holdfast_cli.display.output import Shown
@@ -92,6 +94,10 @@ def add(
         raise click.UsageError("--time is for --from")
     if source:
         require_later_release(api, "--from")
+        maker, _, id_ = source.rpartition("/")
+        if maker.strip("/") in (each.strip("/") for each in _names(api)):
+            its = api.of_service(definition.in_path(maker))
+            source = f"{maker}/{backup_ids.resolve(its, id_, moment, whole_run=True)}"
     given = definition.given(api, svc_yml, env_file, options)
     name = given.name
     if name in _names(api):
@@ -108,9 +114,8 @@ def add(
 
 @service.command()
 @click.argument("name")
-@click.option(
-    "--yes-uninstall", metavar="NAME", help="Do not ask. Repeat NAME to confirm, for scripts."
-)
+@confirmation.options("the service")
+@click.option("--yes-uninstall", hidden=True)
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
@@ -125,7 +130,6 @@ def remove(
 ) -> None:
     """Uninstall the service NAME: kill its tasks and destroy its volumes with all data."""
     watched.check(watch, timeout)
-    output.may_ask(not as_json)
     body = api.get("multi", definition.in_path(name)).data
     known = body["service"]
     if not (watch and body["uninstall"]):
@@ -135,12 +139,12 @@ def remove(
 
 
 def _remove(api: Connection, known: str, yes_uninstall: str | None) -> Reply:
-    if yes_uninstall is None:
+    if yes_uninstall not in (None, known):
+        raise Refused(f"{yes_uninstall!r} is not the name of {known}. Nothing was changed.")
+    if confirmation.is_needed(yes_uninstall):
         lost = _what_is_lost(known, api.get("service", definition.in_path(known), "volumes").data)
         question = "To uninstall it, type the service's name"
-        output.confirm_by_name(lost, question, "name", known, f"--yes-uninstall {known}")
-    elif yes_uninstall != known:
-        raise Refused(f"{yes_uninstall!r} is not the name of {known}. Nothing was changed.")
+        confirmation.ask(lost, question, known, by_name=True)
     return api.delete("multi", definition.in_path(known))
 
 

@@ -4,6 +4,7 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.admin import uninstall_watch
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output, replicated, watched
@@ -13,11 +14,8 @@ FOLLOW = "To follow it, type `holdfast uninstall --watch`."
 
 
 @click.command()
-@click.option(
-    "--yes-uninstall",
-    metavar="NAME",
-    help="Do not ask. Give the service's name to confirm, for scripts.",
-)
+@confirmation.options("the service")
+@click.option("--yes-uninstall", hidden=True)
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
@@ -31,9 +29,9 @@ def uninstall(
     scheduler says that nothing is left.
     """
     watched.check(watch, timeout)
-    output.may_ask(not as_json)
     body = api.get("uninstall").data
     name = body["service"]
+    confirmation.check(name)
     if body["state"] == "none":
         watched.show_answer(_order(api, name, yes_uninstall), as_json, watch)
     elif not watch:
@@ -47,10 +45,10 @@ def uninstall(
 
 
 def _order(api: Connection, name: str, confirmed: str | None) -> Reply:
-    if confirmed is None:
+    if confirmation.is_needed(confirmed is not None):
         lost = _what_is_lost(name, api.get("pod", "status").data, api.get("volumes").data)
         question = "To uninstall it, type the service's name"
-        output.confirm_by_name(lost, question, "name", name, f"--yes-uninstall {name}")
+        confirmation.ask(lost, question, name, by_name=True)
     return api.post("uninstall", body={"service": name if confirmed is None else confirmed})
 
 
@@ -71,9 +69,9 @@ def _what_is_lost(name: str, pods: dict[str, Any], volumes: list[dict[str, Any]]
         lines.append("Its volumes are destroyed, with all data on them:")
         lines += [f"  {_volume(volume)}" for volume in lost]
     if kept:
-        lines.append("These volumes are kept, because no record of the service has them:")
+        lines.append("These volumes are kept, because they are not in the scheduler state:")
         lines += [f"  {_volume(volume)}" for volume in kept]
-    lines.append("Its reservations, its framework and its records are removed.")
+    lines.append("Its reservations, its framework and its scheduler state are removed.")
     return "\n".join(lines)
 
 

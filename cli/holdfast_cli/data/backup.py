@@ -2,7 +2,9 @@
 
 import click
 
-from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli import confirmation
+from holdfast_cli.client.connection import Connection, Reply, reply_of
+from holdfast_cli.data import backup_ids
 from holdfast_cli.data.backup_list import (
     delete_backup,
     list_backups,
@@ -13,7 +15,7 @@ from holdfast_cli.data.backup_list import (
 from holdfast_cli.data.backup_password import change_password
 from holdfast_cli.data.backup_runs import list_runs, watch_runs
 from holdfast_cli.data.restore import show_times
-from holdfast_cli.display import watched
+from holdfast_cli.display import output, watched
 from holdfast_cli.display.watch import Watched
 from holdfast_cli.errors import Failure, Refused, Trouble
 from holdfast_cli.operate.plans import order
@@ -40,6 +42,7 @@ def _only_name(api: Connection) -> str:
 
 @backup.command("now")
 @click.argument("name", required=False)
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_plan)
 def back_up(api: Connection, name: str | None) -> Reply:
@@ -49,12 +52,6 @@ def back_up(api: Connection, name: str | None) -> Reply:
     every instance has a backup that began after this command.
     """
     return order(api, f"backup-{name or _only_name(api)}", "start")
-
-
-def _trial(api: Connection, id: str | None) -> Watched:
-    """Watch all restores on trial. It is an error if one fails."""
-    names = [listed_backup(api, id)["name"]] if id else _names(api)
-    return watch_runs(api, [f"verify-{name}" for name in names], id)
 
 
 def _names(api: Connection) -> list[str]:
@@ -69,24 +66,40 @@ def _names(api: Connection) -> list[str]:
 
 @backup.command("verify")
 @click.argument("id", metavar="[BACKUP]", required=False, callback=own_id)
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
 @click.pass_obj
-@watched.orders(_trial)
-def verify(api: Connection, id: str | None) -> Reply:
+def verify(
+    api: Connection, id: str | None, watch: bool, timeout: float | None, as_json: bool
+) -> None:
     """Restore BACKUP on trial, or the last backup of each instance.
 
-    It is restored on the agent into folders that are removed afterwards, and checked by the command
+    It is restored on the agent into temporary directories, and checked by the command
     `verify` of svc.yml. It cannot reach the running service.
     """
-    if id is not None:
-        return api.post("backups", id, "verify")
-    started, refused = [], []
+    watched.check(watch, timeout)
+    id = id and backup_ids.resolve(api, id)
+    reply = _verify_all(api) if id is None else api.post("backups", id, "verify")
+    watched.show_answer(reply, as_json, watch)
+    if watch:
+        names = [listed_backup(api, id)["name"]] if id else _names(api)
+        runs = watch_runs(api, [f"verify-{name}" for name in names], id)
+        watched.follow(runs, timeout, as_json, ordered=True)
+
+
+def _verify_all(api: Connection) -> Reply:
+    started, refused = [], {}
     for name in _names(api):
         try:
             started.append(order(api, f"verify-{name}", "start"))
         except Refused as refusal:
-            refused.append(refusal.message)
+            refused[name] = refusal.message
     if not started:
-        raise Refused("\n".join(refused))
+        raise Refused("\n".join(refused.values()))
+    lines = [each.data["message"] for each in started]
+    for name, why in refused.items():
+        lines.append(f"Backup {name} is NOT tested: {why.replace('. Nothing was changed', '')}")
     if refused:
-        raise Trouble("\n".join((*(each.data["message"] for each in started), *refused)))
-    return started[-1]
+        raise Trouble("\n".join(lines))
+    return reply_of({**started[-1].data, "message": "\n".join(lines)})

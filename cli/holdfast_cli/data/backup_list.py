@@ -5,11 +5,13 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client import clock
 from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli.data import backup_ids
 from holdfast_cli.display import output
 from holdfast_cli.display.output import Shown
-from holdfast_cli.errors import EXIT_TROUBLE, Failure, NotFound, Trouble
+from holdfast_cli.errors import EXIT_TROUBLE, NotFound, Trouble
 
 _RESTORABLE = {None: "not tried", True: "yes", False: "NO"}
 _METHODS = {"command": "the output of `command`", "files": "the files of the volumes"}
@@ -81,7 +83,7 @@ def _kept(backups: list[dict[str, Any]]) -> Iterator[str]:
         if each.get("last_of_its_data") and whose in seen:
             yield (
                 f"backup {each['id']} of {each['instance']} has data that no later one is known to"
-                " have, such as that of former volumes. So `keep` does not remove it"
+                " have, such as that of previous volumes. So `keep` does not remove it"
             )
         if each.get("last_of_its_data"):
             seen.add(whose)
@@ -125,7 +127,7 @@ def own_id(_context: click.Context, _parameter: click.Parameter, id: str | None)
 @output.reads
 def show_backup(api: Connection, id: str) -> Shown:
     """Show what BACKUP is, and its size."""
-    return api.get("backups", id), _show
+    return api.get("backups", backup_ids.resolve(api, id)), _show
 
 
 def _show(backup: dict[str, Any]) -> None:
@@ -165,24 +167,30 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 @click.command("delete")
 @click.argument("id", metavar="BACKUP", callback=own_id)
-@click.option("--yes-delete", metavar="BACKUP", help="Do not ask. Repeat the id to confirm.")
-@click.option(
-    "--yes-last",
-    metavar="POD",
-    help="Also delete the last good backup of POD's data. Repeat the pod instance to confirm.",
-)
+@confirmation.options("the id, or the pod instance if this is its last good backup")
+@click.option("--yes-delete", hidden=True)
+@click.option("--yes-last", hidden=True)
 @click.pass_obj
 @output.orders
 def delete_backup(api: Connection, id: str, yes_delete: str | None, yes_last: str | None) -> Reply:
     """Delete BACKUP from its repository. This cannot be undone."""
     if yes_delete not in (None, id):
         raise click.UsageError(f"--yes-delete names {yes_delete!r}; nothing was deleted")
-    if yes_delete is None and yes_last is None:
+    if id.startswith(backup_ids.LATEST):
+        raise NotFound("A backup is deleted only by its id. `holdfast backup list` shows the ids.")
+    id = backup_ids.resolve(api, id)
+    if confirmation.is_needed(yes_delete is not None or yes_last is not None):
         found = listed_backup(api, id)
-        age = output.age(clock.now() - found["at"])
-        text = f"Backup {id} of {found['instance']} from {age} ago will be deleted for good."
-        question = "To delete it, type its id"
-        output.confirm_by_name(text, question, "id", id, f"--yes-delete {id}")
+        pod, age = found["instance"], output.age(clock.now() - found["at"])
+        text = f"Backup {id} of {pod} from {age} ago will be deleted for good."
+        if found.get("last_of_its_data"):
+            text += " No later backup is known to have its data."
+        if pod in confirmation.given():
+            confirmation.check(pod, also=[id[:end] for end in range(1, len(id) + 1)])
+            confirmation.end_dry_run(text, pod)
+            yes_last = pod
+        else:
+            confirmation.ask_for_ids({id: text}, "To delete it, type its id")
     return api.delete("backups", id, query={"last": yes_last} if yes_last else None)
 
 
@@ -199,4 +207,4 @@ def backup_in(body: dict[str, Any], id: str) -> dict[str, Any]:
     unread = " ".join(f"Repository {name}: {why}." for name, why in body["unreadable"].items())
     if unread:
         raise Trouble(f"Backup {id} was not found, but not all backups could be listed. {unread}")
-    raise Failure(f"There is no backup {id}. `holdfast backup list` shows all.")
+    raise NotFound(f"There is no backup {id}. `holdfast backup list` shows all.")

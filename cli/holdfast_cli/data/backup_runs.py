@@ -20,11 +20,16 @@ _GOOD = ("made", "verified")
 @output.reads
 def list_runs(api: Connection) -> Shown:
     """List the last runs of backups and test restores, with the result of each instance."""
-    return api.get("backup-runs"), lambda found: _table(found, watched.work_of(api))
+    return api.get("backup-runs"), lambda found: _table(api, found)
 
 
-def _table(found: dict[str, Any], work: Work) -> None:
+def _table(api: Connection, found: dict[str, Any]) -> None:
+    work = watched.work_of(api)
     progress = {(each["plan"], each["instance"]): each["text"].partition(": ")[2] for each in work}
+    for name in {run["plan"] for run in found["runs"] if run["status"] == "running"}:
+        phases = watched.plan(api, name).read()["phases"]
+        for step in (step for phase in phases for step in phase["steps"]):
+            progress.setdefault((name, watched.pod_of(step)), step["message"])
     if found["runs"]:
         output.show_table(
             ("plan", "run", "began", "by", "pod", "result", "details"),
@@ -52,6 +57,8 @@ def _details(result: Mapping[str, Any], progress: str) -> str:
     if result["result"] == "running":
         limit = f"it must end by {output.moment(result['deadline'])}" if result["deadline"] else ""
         return "; ".join(filter(None, (progress, limit)))
+    if result["result"] == "waiting":
+        return progress or "it waits for its turn"
     message: str = result["message"]
     return message
 
@@ -71,7 +78,10 @@ def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None)
         if numbers[name] is None:
             untested = plan["status"] == watched.COMPLETE and name.startswith("verify-")
             return {**plan, "errors": plan["notes"]} if untested else plan
-        return _as_of_run(plan, api.get("backup-runs", name, str(numbers[name])).data)
+        plan = _as_of_run(plan, api.get("backup-runs", name, str(numbers[name])).data)
+        if plan["status"] == watched.COMPLETE and (waits := _not_back(api, name, plan)):
+            return {**plan, "status": "IN_PROGRESS", "phases": [*plan["phases"], *waits]}
+        return plan
 
     def read() -> Plan:
         found = [read_one(name) for name in plans]
@@ -97,6 +107,22 @@ def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None)
     return replace(
         shown[plans[0]], read=read, hints=hints, work=work, look="`holdfast backup runs`"
     )
+
+
+def _not_back(api: Connection, name: str, plan: Plan) -> list[Plan]:
+    """Return a phase for each instance that this backup has stopped, until it serves again."""
+    pods = api.get("definitions", "target").data["pods"]
+    specs = (task["backup"] for pod in pods for task in pod["tasks"] if task.get("backup"))
+    if not any((f"backup-{s['name']}", s.get("snapshot")) == (name, "stop") for s in specs):
+        return []
+    made = {each["instance"] for each in plan["results"] if each["result"] == "made"}
+    return [
+        watched.waiting(each)
+        for pod in api.get("instances").data["pods"]
+        for each in pod["instances"]
+        if each["name"] in made and each["state"] != watched.SERVES
+        if all(task.get("status") != "PAUSED" for task in each["tasks"])
+    ]
 
 
 def _ordered_run(api: Connection, plan: str, backup: str | None) -> int | None:

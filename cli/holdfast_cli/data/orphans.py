@@ -4,20 +4,18 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation, ids
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.display import output
-from holdfast_cli.errors import Refused
+from holdfast_cli.earlier_releases.names import renamed
+from holdfast_cli.errors import NotFound, Refused
 
 
 @click.command()
-@click.option("--all", "everything", is_flag=True, help="Include what the records explain.")
-@click.option("--apply", "names", multiple=True, metavar="NAME", help="Free NAME; repeatable.")
-@click.option(
-    "--yes-destroy",
-    multiple=True,
-    metavar="NAME",
-    help="Do not ask. Repeat each NAME to confirm, for scripts.",
-)
+@click.option("--all", "everything", is_flag=True, help="Include what is not orphaned.")
+@renamed("--apply", "--free", "names", multiple=True, metavar="NAME", help="Free NAME; repeatable.")
+@confirmation.options("each name of --free")
+@click.option("--yes-destroy", multiple=True, hidden=True)
 @click.option(
     "--owner",
     metavar="OWNER",
@@ -35,10 +33,10 @@ def orphans(
 ) -> None:
     """Show tasks, volumes and reservations in Mesos that no record of the service explains.
 
-    Changes nothing without --apply. To free what another owner created, name the --owner, too.
+    Changes nothing without --free. To free what another owner created, name the --owner, too.
     """
-    if not names and (yes_destroy or owner):
-        raise click.UsageError("--yes-destroy and --owner are for --apply; nothing was changed")
+    if not names and (yes_destroy or owner or confirmation.given()):
+        raise click.UsageError("--confirm and --owner are for --free; nothing was changed")
     if not names:
         reply = api.get("orphans")
         if as_json:
@@ -50,22 +48,16 @@ def orphans(
         raise click.UsageError(
             "--yes-destroy and --apply must have the same names; nothing was changed"
         )
-    if as_json and not yes_destroy:
-        raise click.UsageError(
-            "--json asks nothing: repeat the names with --yes-destroy; nothing was changed"
-        )
     items = {item["name"]: item for item in api.get("orphans").data["items"]}
+    names = tuple(ids.expand(name, items) for name in names)
     for name in names:
         if name in items:
             refuse_others(name, items[name].get("owner"), owner)
-    for name in names if not yes_destroy else ():
-        if name in items:
-            click.echo(_line(items[name]))
-        kind = items[name]["kind"] if name in items else ""
-        question = f"To {_FREES.get(kind, 'free it')}, type its name"
-        if click.prompt(question, default="", show_default=False).strip() != name:
-            click.echo("That is not its name. Nothing was changed.")
-            raise click.exceptions.Exit(1)
+    if confirmation.is_needed(yes_destroy):
+        if unknown := ", ".join(name for name in names if name not in items):
+            raise NotFound(f"There is no orphan {unknown}. `holdfast orphans` lists them.")
+        lines = {name: _line(items[name]) for name in names}
+        confirmation.ask_for_ids(lines, "To free it, type its name")
     body: dict[str, Any] = {"names": list(names), **({"owner": owner} if owner else {})}
     reply = api.post("orphans", "apply", body=body)
     if as_json:
@@ -75,7 +67,7 @@ def orphans(
         click.echo(answer["message"])
 
 
-_FREES = {"task": "kill it and keep its volumes", "volume": "destroy it with all data"}
+_FREES = {"task": "is killed, and keeps its volumes", "volume": "is destroyed with all data"}
 
 
 def refuse_others(name: str, its_owner: str | None, named: str | None, by: str = "labels") -> None:
@@ -93,7 +85,11 @@ def refuse_others(name: str, its_owner: str | None, named: str | None, by: str =
 def _line(item: dict[str, Any]) -> str:
     whose = f" (of {item['owner']})" if "owner" in item else ""
     warning = f"\n{item['last_copy']}." if item.get("last_copy") else ""
-    return f"{item['kind']} {item['name']} on {item['agent']}, {item['class']}{whose}{warning}"
+    what = f"{item['kind']} {item['name']} on {item['agent']}, {item['class']}{whose}"
+    effect = _FREES.get(item["kind"], "is freed")
+    if not item["applicable"]:
+        effect = f"cannot be freed: {item['hint']}"
+    return f"{what}, {effect}.{warning}"
 
 
 def _table(found: dict[str, Any], everything: bool) -> None:
@@ -106,10 +102,10 @@ def _table(found: dict[str, Any], everything: bool) -> None:
             f" {', '.join(found['replicated'])}. `holdfast volumes list` shows them."
         )
     if not shown and "replicated" in found:
-        click.echo("The records explain everything that the master lists.")
+        click.echo("The scheduler state explains everything that the master lists.")
         return
     if not shown:
-        click.echo("Nothing is orphaned: the records explain everything that the master lists.")
+        click.echo("Nothing is orphaned: the scheduler state explains all that the master lists.")
         return
     output.show_table(
         ("name", "kind", "class", "agent", "size", "age", "labels", "what to do"),

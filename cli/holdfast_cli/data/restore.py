@@ -3,13 +3,14 @@
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client import clock
 from holdfast_cli.client.connection import READ_SECONDS, Connection, Reply
+from holdfast_cli.data import backup_ids
 from holdfast_cli.data.backup_list import backup_in, listed_backup, own_id
 from holdfast_cli.display import output, watched
 from holdfast_cli.display.watch import Plan, Watched
@@ -30,16 +31,13 @@ Json = Mapping[str, Any]
     help="Return to this time after the backup, such as 2026-11-24T07:30:00Z (UTC). `latest` is all"
     " that the service has archived.",
 )
-@click.option("--yes", is_flag=True, help="Do not ask.")
-@click.option(
-    "--yes-all",
-    metavar="TYPE",
-    help="Do not ask. Repeat the pod type to confirm that all its instances are restored.",
-)
+@confirmation.options("the pod instance, or the pod type if all its instances are restored")
+@confirmation.yes_option
+@click.option("--yes-all", hidden=True)
 @click.option(
     "--force",
     is_flag=True,
-    help="Skip the checks of the backup and of room, max-unavailable and the disruption check.",
+    help="Skip the checks of the backup and of space, max-unavailable and the disruption check.",
 )
 @watched.watch_option
 @watched.timeout_option
@@ -58,15 +56,18 @@ def restore(
 ) -> None:
     """Restore the data of a pod instance from BACKUP.
 
+    BACKUP is an id, or `latest` for the newest good backup. If each instance has data of its own,
+    name the instance, as in `latest:db-0`.
+
     The backup is checked before anything stops. Instances that hold copies of each other's data are
     restored together. The current volumes are kept; `holdfast volumes restore` returns to them.
     """
     watched.check(watch, timeout)
-    output.may_ask(not as_json)
     if moment == "":
         click.echo("Warning: --time is empty, so the data is that of the backup itself.", err=True)
     in_utc = _in_utc(moment) if moment else None
-    if yes_all is None and not yes:
+    id = backup_ids.resolve(api, id, moment)
+    if confirmation.is_needed(yes or yes_all is not None):
         yes_all = _confirm(api, id, in_utc)
     before = _instances(api) if watch else {}
     given = {"time": moment, "all": yes_all, "force": "true" if force else None}
@@ -101,23 +102,14 @@ def restore(
 @output.orders
 def show_times(api: Connection, id: str) -> Reply:
     """Show to which times BACKUP can be restored. Nothing stops."""
-    return _order(api, id, "times", {})
+    return _order(api, backup_ids.resolve(api, id), "times", {})
 
 
 def _in_utc(moment: str) -> str:
     """Return the time as the scheduler will read it. Raises Refused."""
     if moment == "latest":
         return "the end of its archived log"
-    try:
-        found = datetime.fromisoformat(moment)
-        found = (found if found.tzinfo else found.replace(tzinfo=UTC)).astimezone(UTC)
-    except (ValueError, OverflowError):
-        raise Refused(
-            "Nothing was changed: expected a time such as 2026-11-24T07:30:00Z, or `latest`, found"
-            f" {moment[:40]!r}. Names of zones are ambiguous: write an offset, as in"
-            " 2026-11-24T16:30:00+09:00."
-        ) from None
-    return f"{found.replace(tzinfo=None)} UTC"
+    return f"{backup_ids.parse_time(moment).replace(tzinfo=None)} UTC"
 
 
 def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
@@ -135,8 +127,7 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     saved = {each["path"] for each in manifest.get("volumes", ())}
     if manifest and (added := sorted({each["path"] for each in _volumes(spec)} - saved)):
         data += f" The backup was made WITHOUT the volume {', '.join(added)}."
-    made_by = manifest.get("installation")
-    if made_by and made_by not in api.get("state", "frameworkId").data:
+    if made_by := backup_ids.other_installation(api, found):
         data += f" The backup was made under ANOTHER framework id: {made_by}."
     together = spec.get("min_serving_copies") is not None
     chosen = _chosen(found, listing["backups"], together)
@@ -146,21 +137,14 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     if paths := sorted({path for each in chosen.values() for path in changed.get(each["id"], ())}):
         data += f" Secret {', '.join(paths)} has CHANGED since the backup, so logins may fail."
     if not together:
-        output.confirm(f"{pod} stops, and starts {data}", f"Restore {pod}?", "--yes")
+        confirmation.ask(f"Backup {id}: {pod} stops, and starts {data}", f"Restore {pod}?", pod)
         return None
-    if lacking := _without_backup(found, listing["backups"]):
+    if lacking := backup_ids.without_backup(found, listing["backups"]):
         data += f" That run has NO backup of {', '.join(lacking)}: an OLDER one is taken."
-    text = f"ALL instances of {pod_type} stop, and start {data}"
+    text = f"Backup {id}: ALL instances of {pod_type} stop, and start {data}"
     question = f"Type {pod_type} to restore all of them"
-    output.confirm_by_name(text, question, "type", pod_type, f"--yes-all {pod_type}")
+    confirmation.ask(text, question, pod_type, by_name=True)
     return str(pod_type)
-
-
-def _of_run(found: Json, backups: Sequence[Json]) -> dict[str, Json]:
-    """Return the backups of the same run as that one, by instance. `backups` are newest first."""
-    keys = ("repository", "name", "run")
-    same = (each for each in reversed(backups) if all(each[key] == found[key] for key in keys))
-    return {each["instance"]: each for each in (*same, found)}
 
 
 def _chosen(found: Json, backups: Sequence[Json], together: bool) -> dict[str, Json]:
@@ -169,7 +153,7 @@ def _chosen(found: Json, backups: Sequence[Json], together: bool) -> dict[str, J
         return {found["instance"]: found}
     if (found.get("manifest") or {}).get("for_all"):
         return {f"{found['instance'].rpartition('-')[0]}-0": found}
-    return _of_run(found, backups)
+    return backup_ids.of_run(found, backups)
 
 
 def _doubts_of_volumes(api: Connection, pod: Json, chosen: Mapping[str, Json]) -> str:
@@ -189,17 +173,6 @@ def _doubts_of_volumes(api: Connection, pod: Json, chosen: Mapping[str, Json]) -
     return "".join(doubts)
 
 
-def _without_backup(found: Json, backups: Sequence[Json]) -> list[str]:
-    """Return the instances that need a backup of the same run as that one, and have none."""
-    manifest = found.get("manifest")
-    if not manifest or manifest["for_all"]:
-        return []
-    have = _of_run(found, backups)
-    pod_type = found["instance"].rpartition("-")[0]
-    names = (f"{pod_type}-{index}" for index in range(manifest["count"]))
-    return [name for name in names if name not in have]
-
-
 def _volumes(pod: Json) -> list[Json]:
     parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
     of_all = (*pod.get("shared_volumes", ()), *pod.get("replicated_volumes", ()))
@@ -212,7 +185,7 @@ def _effect(pod: Json, as_of: str) -> str:
         who = "the storage needs" if pod.get("replicated_volumes") else "agents need"
         return (
             f"with data {as_of}, without later writes. The current volumes are kept, so {who}"
-            " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."
+            " the same space again for new ones. Addresses may change: see `holdfast endpoints`."
         )
     return (
         f"after its command `restore` has written the data {as_of}. It has no persistent volume:"
@@ -266,7 +239,7 @@ class _Ours:
                 return ""
             return f"another command restores {name} from backup {' to '.join(source)} instead"
         if volumes & self._former[name]:
-            return f"{name} was NOT restored: another command has returned it to its former volumes"
+            return f"{name} was NOT restored: another command has returned it to its old volumes"
         if volumes and self._filled.get(name) and not volumes & self._filled[name]:
             return f"{name} was NOT restored: another command has given it other volumes"
         launched = (each["name"] for each in instance.get("tasks", ()) if each["id"])

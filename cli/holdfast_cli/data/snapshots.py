@@ -1,5 +1,6 @@
 """`holdfast volumes snapshot` and `snapshots`: take and list snapshots of replicated volumes."""
 
+import re
 from collections.abc import Collection
 from typing import Any
 
@@ -7,6 +8,7 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
+from holdfast_cli import ids
 from holdfast_cli.client import clock
 from holdfast_cli.client.connection import Connection, reply_of
 from holdfast_cli.client.polling import goes_on, polled
@@ -42,7 +44,7 @@ def take_snapshot(
     its volume, so it is no backup.
     """
     query = None if name is None else {"name": name}
-    ordered = api.post("volumes", target, "snapshot", query=query).data
+    ordered = api.post("volumes", full_id(api, target), "snapshot", query=query).data
     with goes_on(_STAYS):
         taken = _wait_for(api, ordered["snapshots"], timeout)
     if as_json:
@@ -56,13 +58,15 @@ def take_snapshot(
         )
 
 
-def _wait_for(api: Connection, ids: Collection[str], seconds: float) -> list[dict[str, Any]]:
+def _wait_for(api: Connection, wanted: Collection[str], seconds: float) -> list[dict[str, Any]]:
     """Return the snapshots once the storage has shown all. Raises TimedOut or Trouble."""
-    waiting = dict.fromkeys(ids, "the scheduler does not answer")
+    waiting = dict.fromkeys(wanted, "the scheduler does not answer")
     for listed in polled(lambda: api.get("volumes", "snapshots").data["snapshots"], seconds):
-        found = {each["id"]: each for each in listed if each["id"] in ids}
+        found = {each["id"]: each for each in listed if each["id"] in wanted}
         # A new scheduler lists no snapshot before the storage has answered it.
-        states = {id_: found.get(id_, {"state": "", "reason": "it is not listed"}) for id_ in ids}
+        states = {
+            id_: found.get(id_, {"state": "", "reason": "it is not listed"}) for id_ in wanted
+        }
         if gone := [id_ for id_, each in states.items() if each["state"] == "to-be-destroyed"]:
             raise Trouble(f"{', '.join(gone)} is being destroyed, by another command.")
         waiting = {id_: each["reason"] for id_, each in states.items() if each["state"] != "taken"}
@@ -81,7 +85,7 @@ def list_snapshots(api: Connection, target: str | None) -> output.Shown:
 
     `holdfast volumes restore` and `holdfast volumes destroy` take their ids.
     """
-    query = None if target is None else {"of": target}
+    query = None if target is None else {"of": full_id(api, target)}
     return api.get("volumes", "snapshots", query=query), _table
 
 
@@ -107,6 +111,18 @@ def _table(body: dict[str, Any]) -> None:
             for each in body["snapshots"]
         ),
     )
+
+
+def full_id(api: Connection, name: str) -> str:
+    """Expand the prefix of a volume's id, also in `ID@NAME`. Leave the name of a pod as it is."""
+    own, at, snapshot = name.partition("@")
+    if not re.fullmatch("[0-9a-f]{4}[0-9a-f-]*", own):
+        return name
+    listed = api.get("volumes").data
+    pods = {each["pod"] for each in listed if each["pod"]}
+    if own in pods or any(own == pod.rpartition("-")[0] for pod in pods):
+        return name
+    return ids.expand(own, (each["id"] for each in listed)) + at + snapshot
 
 
 def volume_and_snapshot(api: Connection, id: str) -> tuple[dict[str, Any], dict[str, Any] | None]:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from holdfast.agent.ceph import names
+from holdfast_cli import confirmation
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused
 
 if TYPE_CHECKING:
@@ -38,7 +39,7 @@ _folder = click.option(
     default="/usr/local/bin",
     show_default=True,
     metavar="FOLDER",
-    help="Folder of dvdcli. It must be in the PATH of the Mesos agent.",
+    help="Directory of dvdcli. It must be in the PATH of the Mesos agent.",
 )
 _agent_pid = click.option(
     "--agent-pid", type=int, help="Process id of the Mesos agent, if it is not `mesos-agent`."
@@ -195,13 +196,16 @@ def check(**options: object) -> None:
 @storage.command()
 @click.argument("name")
 @click.argument("image")
-@click.option("--yes", is_flag=True, help="Give up all that only the former image has.")
+@confirmation.options("IMAGE. You give up all that only the previous image has")
+@confirmation.yes_option
 def accept(name: str, image: str, yes: bool) -> None:
     """Use IMAGE, which was imported under the name of a volume of the class NAME, as that volume.
 
-    Needs root, on an agent. An instance that still runs on the former image is cut off from it.
+    Needs root, on an agent. An instance that still runs on the previous image is cut off from it.
     """
-    _run_program("accept", {}, *(("--yes",) if yes else ()), "--", name, image)
+    confirmation.check(image)
+    flags = {"--yes": yes or confirmation.given(), "--dry-run": confirmation.is_dry_run()}
+    _run_program("accept", {}, *filter(flags.get, flags), "--", name, image)
 
 
 @storage.command()

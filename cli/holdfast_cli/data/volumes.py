@@ -7,14 +7,15 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import MEGABYTES
+from holdfast_cli import confirmation, ids
 from holdfast_cli.client import clock
-from holdfast_cli.client.connection import Connection, Reply
+from holdfast_cli.client.connection import Connection, Reply, reply_of
 from holdfast_cli.data import growth_watch, snapshots
 from holdfast_cli.data.orphans import refuse_others
 from holdfast_cli.display import output, replicated, watched
 from holdfast_cli.display.output import Shown
 from holdfast_cli.display.watch import Watched
-from holdfast_cli.errors import Refused
+from holdfast_cli.errors import Failure, NotFound, Refused, Trouble
 from holdfast_cli.observe.top import FULL, short_inodes
 from holdfast_cli.start.completion import completes, completes_snapshot
 
@@ -27,6 +28,7 @@ LITTLE = 0.05
 
 def _instance(api: Connection, id: str, **_options: object) -> Watched:
     """Return the pod instance of the volume."""
+    id = snapshots.full_id(api, id)
     return watched.instance(api, snapshots.volume_and_snapshot(api, id)[0]["pod"] or id)
 
 
@@ -155,20 +157,27 @@ def _free(disk: dict[str, Any] | None) -> "Text":
 
 
 @volumes.command("destroy")
-@click.argument("id", shell_complete=completes_snapshot)
-@click.option("--yes-destroy", metavar="ID", help="Do not ask. Repeat ID to confirm, for scripts.")
+@click.argument("names", metavar="ID...", nargs=-1, shell_complete=completes_snapshot)
+@click.option("--retired", is_flag=True, help="All retired volumes. You still confirm each id.")
+@confirmation.options("each id, as in 3f2a,9c41")
+@click.option("--yes-destroy", hidden=True)
 @click.option(
     "--owner",
     metavar="OWNER",
     help="Owner of a foreign volume, which this service did not create.",
 )
-@click.option("--shred", is_flag=True, help="Destroy the key of an encrypted volume at once.")
+@click.option("--shred", is_flag=True, help="Destroy the key of an encrypted volume now.")
 @click.pass_obj
 @output.orders
 def destroy_volume(
-    api: Connection, id: str, yes_destroy: str | None, owner: str | None, shred: bool
+    api: Connection,
+    names: tuple[str, ...],
+    retired: bool,
+    yes_destroy: str | None,
+    owner: str | None,
+    shred: bool,
 ) -> Reply:
-    """Destroy the volume ID with all data on it. This cannot be undone.
+    """Destroy volumes with all data on them. This cannot be undone.
 
     A volume in use is refused. A foreign volume, which this service did not create, needs --owner.
     A replicated volume takes its snapshots along. ID@SNAPSHOT destroys only that snapshot.
@@ -176,20 +185,50 @@ def destroy_volume(
     --shred needs no agent, so it makes the data on a lost machine unreadable, also after
     `holdfast volumes forget`.
     """
-    if yes_destroy is not None and yes_destroy != id:
+    if retired == bool(names):
+        raise click.UsageError("give either ID or --retired")
+    if yes_destroy is not None and (yes_destroy,) != names:
         raise click.UsageError(
-            f"--yes-destroy names {yes_destroy!r}, but the command is for {id!r};"
-            " nothing was changed"
+            f"--yes-destroy names {yes_destroy!r}, but the command is for"
+            f" {' '.join(names) or '--retired'!r}; nothing was changed"
         )
-    if shred:
-        return _shred(api, id, yes_destroy is not None, owner)
+    if shred and owner is not None:
+        raise click.UsageError("--shred is for volumes of this service, so not with --owner")
+    listed = {each["id"]: each for each in api.get("volumes").data}
+    chosen = [snapshots.full_id(api, name) for name in names]
+    chosen = chosen or [id for id, each in listed.items() if each["state"] == "retired"]
+    if not chosen:
+        return reply_of({"message": "There are no retired volumes; nothing was changed."})
+    lost = {id: _key(id, listed.get(id)) if shred else _loss(api, id, owner) for id in chosen}
+    if confirmation.is_needed(yes_destroy):
+        confirmation.ask_for_ids(lost, "To destroy it with all data, type its id")
+    elif warning := listed.get(chosen[0], {}).get("last_copy"):
+        output.warn(f"volume {chosen[0]}: {warning}")
+    return _destroy(api, list(lost), owner, shred)
+
+
+def _destroy(api: Connection, chosen: list[str], owner: str | None, shred: bool) -> Reply:
+    """Destroy one volume after the other, up to the first failure."""
+    done: list[str] = []
+    query = {"owner": owner} if owner else None
+    for id in chosen:
+        path = "volumes", id
+        try:
+            reply = api.post(*path, "shred") if shred else api.delete(*path, query=query)
+        except Failure as error:
+            if not done:
+                raise
+            stopped = f"The command stopped at volume {id}. For that volume: {error.message}"
+            raise Trouble("\n".join((*done, stopped))) from None
+        done.append(reply.data["message"])
+    return reply_of({**reply.data, "message": "\n".join(done)}) if done[1:] else reply
+
+
+def _loss(api: Connection, id: str, owner: str | None) -> str:
+    """Return what is lost with a volume or snapshot. Raises Refused if it must stay."""
     volume, snapshot = snapshots.volume_and_snapshot(api, id)
     if snapshot is not None:
-        if yes_destroy is None:
-            text = f"{snapshots.description(snapshot)} The volume itself is not changed."
-            question = "To destroy the snapshot, type its id"
-            output.confirm_by_name(text, question, "id", id, f"--yes-destroy {id}")
-        return api.delete("volumes", id)
+        return f"{snapshots.description(snapshot)} It is lost. The volume itself is not changed."
     if "replicated" in volume and volume["state"] in ("in-use", "creating"):
         raise Refused(
             f"{volume['pod']} uses volume {id}. Nothing was changed. To release it first, type"
@@ -207,15 +246,10 @@ def destroy_volume(
             f" remove it, type `holdfast pod move {volume['pod']} --cancel`."
         )
     refuse_others(id, volume.get("owner"), owner, "claim" if "replicated" in volume else "labels")
-    if yes_destroy is None:
-        question = "To destroy it with all data, type its id"
-        text = _description(volume)
-        if count := volume.get("replicated", {}).get("snapshots"):
-            text += f"\nIts snapshots are destroyed with it: {count}."
-        output.confirm_by_name(text + _warnings(volume), question, "id", id, f"--yes-destroy {id}")
-    elif "last_copy" in volume:
-        output.warn(f"volume {id}: {volume['last_copy']}")
-    return api.delete("volumes", id, query={"owner": owner} if owner else None)
+    text = f"{_description(volume)} It is destroyed with all data."
+    if count := volume.get("replicated", {}).get("snapshots"):
+        text += f"\nIts snapshots are destroyed with it: {count}."
+    return text + _warnings(volume)
 
 
 def _warnings(volume: dict[str, Any]) -> str:
@@ -224,27 +258,23 @@ def _warnings(volume: dict[str, Any]) -> str:
     if not (together := volume.get("together")):
         return text
     return (
-        f"{text}\n{', '.join(sorted(together))} return to their former data only together."
+        f"{text}\n{', '.join(sorted(together))} return to their previous data only together."
         " Without this volume, that may be impossible for ALL."
     )
 
 
-def _shred(api: Connection, id: str, confirmed: bool, owner: str | None) -> Reply:
-    """A forgotten volume is not listed, but the scheduler may still have its key."""
-    if owner is not None:
-        raise click.UsageError("--shred is for volumes of this service, so not with --owner")
-    if not confirmed:
-        listed = [each for each in api.get("volumes").data if each["id"] == id]
-        text = "".join(_description(each) + _warnings(each) for each in listed)
-        text = text or f"Volume {id} is not listed. It may have been forgotten with its machine."
-        question = "To destroy its key, and with it all data, type its id"
-        output.confirm_by_name(text, question, "id", id, f"--yes-destroy {id}")
-    return api.post("volumes", id, "shred")
+def _key(id: str, volume: dict[str, Any] | None) -> str:
+    """Return what is lost with a key. The scheduler may still have that of a forgotten volume."""
+    effect = "Its key is destroyed, and with the key all data."
+    if volume is None:
+        return f"Volume {id} is not listed. It may have been forgotten with its machine. {effect}"
+    return f"{_description(volume)} {effect}{_warnings(volume)}"
 
 
 @volumes.command("restore")
 @click.argument("id", shell_complete=completes_snapshot)
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@confirmation.options("the ID")
+@confirmation.yes_option
 @click.option("--force", is_flag=True, help="Ignore max-unavailable and the disruption check.")
 @click.pass_obj
 @watched.orders(_instance)
@@ -256,6 +286,9 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
 
     With ID@SNAPSHOT the instance gets a new replicated volume with the data of that snapshot.
     """
+    typed, id = id, snapshots.full_id(api, id)
+    confirmation.check(id, also=[typed])
+    yes = not confirmation.is_needed(yes)
     volume, snapshot = snapshots.volume_and_snapshot(api, id)
     is_partial = volume.get("half_restored") or volume.get("half_copy")  # that is refused
     returns = ("retired", "foreign") if "replicated" in volume else ("retired",)
@@ -268,13 +301,14 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
             f"{snapshots.description(snapshot)}\n{volume['pod']} stops, if it runs, and starts on a"
             f" copy of it, without what was written since.{_what_is_kept(api, volume, snapshot)}"
         )
-        output.confirm(text, "Return to it?", "--yes")
+        confirmation.ask(text, "Return to it?", id, typed)
     elif not yes and volume["state"] in returns and not is_partial:
-        output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
+        confirmation.ask(_what_restoring_means(api, volume), "Give it back?", id, typed)
     elif "gives_up" in volume:
         output.warn(_lost_writes(volume))
     if yes and (stays := (snapshot or volume).get("stays")):
         output.warn(f"NOT returned, and still in use with the present data: {', '.join(stays)}")
+    confirmation.end_dry_run(f"{_description(volume)} It is not a complete, retired volume.")
     return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
 
 
@@ -293,8 +327,8 @@ def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
     pod = volume["pod"]
     if together := volume.get("together"):
         return (
-            f"{_description(volume)}\n{', '.join(sorted(together))} left their data at once, and"
-            " return only together: ALL stop, and start on their former volumes.\nTheir present"
+            f"{_description(volume)}\n{', '.join(sorted(together))} left their data together, and"
+            " return only together: ALL stop, and start on their previous volumes.\nTheir present"
             " volumes are kept as retired ones, which you can restore in the same way."
         )
     text = f"{_description(volume)}\n{pod} stops, if it runs, and starts on this volume."
@@ -333,7 +367,8 @@ def _what_is_kept(
 @click.argument("name", shell_complete=completes("volumes"))
 @click.argument("size", type=Amount(MEGABYTES, 1), metavar="SIZE")
 @click.option("--path", help="Path of the volume, if NAME has several.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@confirmation.options("the same as the argument")
+@confirmation.yes_option
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
@@ -351,7 +386,7 @@ def grow_volume(
     """Make the volume of NAME larger, to SIZE (MB, or as in 10GB), with its data.
 
     NAME is a volume, a pod instance, or a pod type for all its instances. They restart one after
-    the other, those that are down first. To cancel this for those that still wait for room, give
+    the other, those that are down first. To cancel this for those that still wait for space, give
     their present SIZE.
 
     Replicated volumes grow without a restart, and never shrink. On a terminal it asks first if
@@ -359,12 +394,14 @@ def grow_volume(
     larger.
     """
     watched.check(watch, timeout)
+    typed, name = name, snapshots.full_id(api, name)
+    confirmation.check(name, also=[typed])
+    confirmation.end_dry_run(lambda: _resizing(api, name, path, size))
     asks = not (yes or as_json) and output.is_at_terminal()
     named = growth_watch.in_use(api, name, path) if watch or asks else []
     before = growth_watch.replicated(named)
     if asks and (lack := _lack_of_room(before, size)):
-        output.may_ask(True)
-        output.confirm(lack, f"Grow to {size} MB?", "--yes")
+        confirmation.ask(lack, f"Grow to {size} MB?", name, typed)
     watched.show_answer(api.post("volumes", name, "grow", query=_size(size, path)), as_json, watch)
     if not watch:
         return
@@ -376,6 +413,20 @@ def grow_volume(
             timeout = max(round(timeout - (monotonic() - began), 1), 0.0)
     if restarts:
         watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
+
+
+def _resizing(api: Connection, name: str, path: str | None, size: int) -> str:
+    """Return what a new size means for each volume. Raises NotFound."""
+    found = growth_watch.in_use(api, name, path)
+    if not found:
+        raise NotFound(f"{name} names no volume in use. `holdfast volumes list` shows all.")
+    lines = [
+        f"Volume {each['path']} of {each['pod']} keeps its data: {each['size']:g} MB -> {size} MB."
+        for each in found
+    ]
+    if any("replicated" not in each and each["size"] != size for each in found):
+        lines.append("Instances with local volumes restart for that, one after the other.")
+    return "\n".join((*lines, _lack_of_room(growth_watch.replicated(found), size))).strip()
 
 
 def _lack_of_room(found: list[growth_watch.Volume], size: int) -> str:
@@ -396,7 +447,8 @@ def _lack_of_room(found: list[growth_watch.Volume], size: int) -> str:
 @click.argument("name", shell_complete=completes("volumes"))
 @click.argument("size", type=Amount(MEGABYTES, 1), metavar="SIZE")
 @click.option("--path", help="Path of the volume, if NAME has several.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@confirmation.options("the same as the argument")
+@confirmation.yes_option
 @click.pass_obj
 @watched.orders(lambda api, *_arguments, **_options: watched.plan(api, watched.RECOVERY))
 def shrink_volume(api: Connection, name: str, size: int, path: str | None, yes: bool) -> Reply:
@@ -405,14 +457,11 @@ def shrink_volume(api: Connection, name: str, size: int, path: str | None, yes: 
     Refused if the data does not fit well, and for a replicated volume. NAME is as in
     `holdfast volumes grow`.
     """
-    if not yes:
+    typed, name = name, snapshots.full_id(api, name)
+    if confirmation.is_needed(yes):
         if growth_watch.replicated(growth_watch.in_use(api, name, path)):
             raise Refused(f"A replicated volume cannot shrink. Nothing was changed of {name}.")
-        explanation = (
-            f"The volume of {name} keeps its data and gets {size} MB. Each instance restarts for"
-            " that, one after the other."
-        )
-        output.confirm(explanation, "Shrink it?", "--yes")
+        confirmation.ask(_resizing(api, name, path, size), "Shrink it?", name, typed)
     return api.post("volumes", name, "shrink", query=_size(size, path))
 
 
@@ -422,7 +471,8 @@ def _size(size: int, path: str | None) -> dict[str, str]:
 
 @volumes.command("forget")
 @click.argument("name")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@confirmation.options("the same as the argument")
+@confirmation.yes_option
 @click.pass_obj
 @output.orders
 def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
@@ -432,28 +482,34 @@ def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
     its pod instance starts without it. A replicated volume stays in its storage, also after an
     uninstall.
     """
-    if not yes:
-        left = [one for one in api.get("retired").data if name in _names_of(one)]
-        listed = api.get("volumes").data
+    retired, listed = api.get("retired").data, api.get("volumes").data
+    known = [each for one in retired for each in (one["reservation"], *one["volumes"])]
+    typed, name = name, ids.expand(name, (*known, *(volume["id"] for volume in listed)))
+    confirmation.check(name, also=[typed])
+    if confirmation.is_needed(yes):
+        left = [one for one in retired if name in _names_of(one)]
         if len(left) == 1:  # of several, the scheduler forgets none, and names them
             lost = max((_warnings(v) for v in listed if v["id"] in left[0]["volumes"]), default="")
-            output.confirm(f"{_left(left[0])}{lost}\n{_IF_IT_RETURNS}", f"Forget {name}?", "--yes")
+            confirmation.ask(
+                f"{_left(left[0])}{lost}\n{_IF_IT_RETURNS}", f"Forget {name}?", name, typed
+            )
         for volume in listed if not left else ():
             if volume["id"] == name and volume["state"] == "quarantined":
                 told = (
                     f"{_description(volume)} {volume['pod']} starts without it: on the volume that"
-                    f" the records name or, if there is none, on an EMPTY one.{_warnings(volume)}"
+                    f" the scheduler state names, or else on an EMPTY one.{_warnings(volume)}"
                 )
-                output.confirm(told, f"Start {volume['pod']} without {name}?", "--yes")
+                confirmation.ask(told, f"Start {volume['pod']} without {name}?", name, typed)
             elif (
                 volume["id"] == name and volume["state"] in _IF_FORGOTTEN and "replicated" in volume
             ):
                 told = f"{_description(volume)}\n{_IF_FORGOTTEN[volume['state']]}"
-                output.confirm(told, f"Forget {name}?", "--yes")
+                confirmation.ask(told, f"Forget {name}?", name, typed)
+    confirmation.end_dry_run(f"{name} does not name exactly one retired volume or reservation.")
     return api.post("retired", name, "forget")
 
 
-_STAYS = "It stays in its storage and takes room there, also after an uninstall."
+_STAYS = "It stays in its storage and takes space there, also after an uninstall."
 _IF_FORGOTTEN = {
     "retired": _STAYS,
     "to-be-destroyed": f"A destruction that has begun cannot be undone. Else: {_STAYS}",

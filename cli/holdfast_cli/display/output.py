@@ -186,7 +186,8 @@ def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Call
         try:
             command(api, *args, **kwargs)
         except ManyServices as many:
-            if not many.services or any(kwargs.get(option) for option in FOR_ONE_SERVICE):
+            confirms = click.get_current_context().meta.get("--confirm")  # names of one service
+            if not many.services or confirms or any(map(kwargs.get, FOR_ONE_SERVICE)):
                 raise
             unknown, declined = [], None
             pod = kwargs.get("pod")

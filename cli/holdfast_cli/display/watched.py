@@ -75,7 +75,7 @@ def plan(api: Connection, name: str, *below: str, with_due: bool = False) -> Wat
             return {**found, "status": "PENDING", "phases": phases}
         if found["status"] != COMPLETE or name.startswith(BACKUPS):
             return found
-        names = {_pod_of(step) for phase in found["phases"] for step in phase["steps"]}
+        names = {pod_of(step) for phase in found["phases"] for step in phase["steps"]}
         body = api.get(*below, "instances").data
         instances = [
             instance
@@ -86,7 +86,7 @@ def plan(api: Connection, name: str, *below: str, with_due: bool = False) -> Wat
         conditions = _conditions_of(api, *below)
         doubts = {c["instance"]: c["text"] for c in reversed(conditions) if c["code"] in UNPROVEN}
         waits = [
-            _waiting({**instance, "reason": reason})
+            waiting({**instance, "reason": reason})
             for instance in instances
             if (reason := _not_over(instance, doubts.get(instance["name"]), body.get("at", 0.0)))
         ]
@@ -124,7 +124,7 @@ def instance(api: Connection, pod: str) -> Watched:
         seen.update({name: _with_status(seen[name], COMPLETE) for name in seen.keys() - now})
         seen.update(now)
         done = not now and state["state"] == SERVES
-        waits = [] if now or done else [_waiting(state)]
+        waits = [] if now or done else [waiting(state)]
         return {
             "strategy": recovery["strategy"],
             "status": "COMPLETE" if done else "IN_PROGRESS",
@@ -141,10 +141,10 @@ def instance(api: Connection, pod: str) -> Watched:
 
 
 def _is_of(phase: Plan, pod: str) -> bool:
-    return any(_pod_of(step) == pod for step in phase["steps"])
+    return any(pod_of(step) == pod for step in phase["steps"])
 
 
-def _pod_of(step: Mapping[str, Any]) -> str:
+def pod_of(step: Mapping[str, Any]) -> str:
     """Return the pod instance of a step, which is called `etcd-0:[member]`."""
     name: str = step["name"]
     return name.partition(":")[0]
@@ -155,7 +155,7 @@ def _with_status(phase: Plan, status: str) -> Plan:
     return {**phase, "status": status, "steps": steps}
 
 
-def _waiting(instance: Mapping[str, Any]) -> Plan:
+def waiting(instance: Mapping[str, Any]) -> Plan:
     """Return a phase for an instance without one in the recovery plan, as in a first deployment."""
     status = instance["state"].upper()
     step = {"name": instance["name"], "status": status, "message": instance["reason"] or ""}

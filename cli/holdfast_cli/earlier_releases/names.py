@@ -4,13 +4,14 @@ Help and completion do not show the old names. Each names its successor on stand
 """
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 import click
 
 from holdfast_cli.client.connection import Connection, Reply, reply_of
+from holdfast_cli.confirmation import F
 from holdfast_cli.display import watched
 from holdfast_cli.display.watch import Watched
 from holdfast_cli.earlier_releases.schedulers import TooOld
@@ -46,6 +47,12 @@ def configuration(api: Connection, id: str) -> Reply:
         return reply
     own = api.get("definitions", id).data
     return reply_of({**reply.data, **{key: own[key] for key in own if key not in reply.data}})
+
+
+def renamed(old: str, new: str, parameter: str, **settings: Any) -> Callable[[F], F]:
+    """Return the option `new`, which also works under its hidden `old` name."""
+    hidden = click.option(old, parameter, **settings, hidden=True, expose_value=False)
+    return lambda command: click.option(new, parameter, **settings)(hidden(command))
 
 
 def _tell_successor(old: str, new: str) -> None:
@@ -97,7 +104,7 @@ def _check_data(api: Connection, svc_yml: Path, body: Mapping[str, Any]) -> None
         if warning["path"].startswith("backups."):
             raise Refused(
                 f"{warning['path']} {warning['message']}. Nothing was changed. To agree, type"
-                f" `holdfast update start {svc_yml} --yes`."
+                f" `holdfast update start {svc_yml}`, which asks you."
             )
     for warning in warnings:
         click.echo(f"Warning: {warning['path']}: {warning['message']}", err=True)
@@ -105,7 +112,7 @@ def _check_data(api: Connection, svc_yml: Path, body: Mapping[str, Any]) -> None
 
 def _note_without_quorum(context: click.Context, _option: click.Parameter, name: Any) -> Any:
     if name is not None and not context.resilient_parsing:
-        _tell_successor("--yes-without-quorum", "--yes-empty POD")
+        _tell_successor("--yes-without-quorum", "--confirm POD:empty")
     return name
 
 

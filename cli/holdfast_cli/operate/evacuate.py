@@ -23,13 +23,13 @@ def empty(
     with goes_on(f"The moves go on: do NOT switch {host} off. {end}"):
         body = _follow(api, host, timeout, as_json)
     if body["master_error"]:
-        output.warn(f"only the records tell that nothing runs there: {body['master_error']}")
+        output.warn(f"Mesos has not confirmed that nothing runs there: {body['master_error']}")
     if not as_json:
         click.echo("\n".join(_result(api, body)))
 
 
 def _read(api: Connection, host: str) -> Body | None:
-    """Return None if the host is not being emptied."""
+    """Return None if the host is not being drained."""
     try:
         body: Body = api.get("maintenance", host, "move").data
     except NotFound:
@@ -42,7 +42,7 @@ def _follow(api: Connection, host: str, timeout: float | None, as_json: bool) ->
     keep = f"Do NOT switch {host} off."
     for body in polled(lambda: _read(api, host), timeout):
         if body is None:
-            raise Trouble(f"{host} is no longer being emptied: its maintenance was ended. {keep}")
+            raise Trouble(f"{host} is no longer being drained: its maintenance was ended. {keep}")
         progress.document(body)
         if body["safe"]:
             return body

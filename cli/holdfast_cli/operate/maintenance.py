@@ -6,11 +6,14 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
+from holdfast_cli import confirmation
 from holdfast_cli.client import clock
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output, watched
+from holdfast_cli.display.move_words import Move
+from holdfast_cli.earlier_releases.names import renamed
 from holdfast_cli.errors import Failure, NotFound
-from holdfast_cli.operate import evacuate
+from holdfast_cli.operate import evacuate, move_watch
 from holdfast_cli.operate.move_options import limit_option, max_pause_option, settings
 
 _hosts = click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
@@ -26,21 +29,22 @@ def maintenance() -> None:
 @output.reads
 def show(api: Connection) -> output.Shown:
     """Show hosts in maintenance, hosts that Mesos drained, and answers to its schedule."""
-    return api.get("maintenance"), _show
+    return api.get("maintenance"), lambda body: _show(api, body)
 
 
-def _show(body: dict[str, Any]) -> None:
+def _show(api: Connection, body: dict[str, Any]) -> None:
     if not any(body.values()):
         click.echo("No host is in maintenance.")
     evacuations = body.get("evacuations", ())  # schedulers before 0.10.0 have none
+    blocked = [m for m in move_watch.read(api).values() if m["blocked"]] if evacuations else []
     tables: list[tuple[tuple[str, ...], list[tuple[str, ...]]]] = [
         (
             ("host", "state", "pods"),
             [(h["host"], _state(h), ", ".join(h["pods"]) or "-") for h in body["hosts"]],
         ),
         (
-            ("host that is emptied", "state", "pods still there"),
-            [(e["host"], _emptied(e), ", ".join(e["pods"]) or "-") for e in evacuations],
+            ("host being drained", "state", "pods still there"),
+            [(e["host"], _emptied(e, blocked), ", ".join(e["pods"]) or "-") for e in evacuations],
         ),
         (
             ("host that Mesos drained", "pods that start when it is reactivated"),
@@ -71,9 +75,11 @@ def _show(body: dict[str, Any]) -> None:
         )
 
 
-def _emptied(evacuation: dict[str, Any]) -> str:
+def _emptied(evacuation: dict[str, Any], blocked: list[Move]) -> str:
     if evacuation["failed"]:
         return "stuck"
+    if any(move["source"] == evacuation["host"] for move in blocked):
+        return "blocked"
     return "moving" if evacuation["waits_for"] else "empty"
 
 
@@ -166,7 +172,9 @@ def _show_check(body: dict[str, Any]) -> None:
     else:
         _show_problems(body)
     _show_storage(body)
-    click.echo("Draining an agent in Mesos stops its tasks at once, whatever this command says.")
+    click.echo(
+        "Draining an agent in Mesos stops its tasks immediately, whatever this command says."
+    )
 
 
 def _show_storage(body: dict[str, Any]) -> None:
@@ -224,7 +232,11 @@ def _show_plan(body: dict[str, Any]) -> None:
 
 @maintenance.command("start")
 @click.argument("host")
-@click.option("--force", is_flag=True, help="Also accept a HOST that Mesos does not know yet.")
+@renamed(
+    *("--force", "--unknown-host", "force"),
+    is_flag=True,
+    help="Also accept a HOST that Mesos does not know yet.",
+)
 @click.option("--move", is_flag=True, help="Move the pods away with their data, and wait for that.")
 @limit_option
 @max_pause_option
@@ -235,6 +247,7 @@ def _show_plan(body: dict[str, Any]) -> None:
     help="With --move: stop waiting after this time.",
 )
 @output.json_option
+@confirmation.dry_run_option
 @click.pass_obj
 def start(
     api: Connection,
@@ -252,18 +265,31 @@ def start(
     HOST may be switched off, with 6 if a move has failed, and with 10 after --timeout. Repeat it to
     try again.
     """
+    if not move and (limit, max_pause, timeout) != (None, None, None):
+        raise click.UsageError("--bandwidth, --max-pause and --timeout are for --move")
+    confirmation.end_dry_run(lambda: _effect(api, host, move, force))
     query = {"force": "true"} if force else {}
     if move:
         evacuate.empty(api, host, query | settings(limit, max_pause), timeout, as_json)
-    elif (limit, max_pause, timeout) != (None, None, None):
-        raise click.UsageError("--limit, --max-pause and --timeout are for --move")
     else:
         reply = api.post("maintenance", host, "start", query=query or None)
         watched.show_answer(reply, as_json, watch=False)
 
 
+def _effect(api: Connection, host: str, move: bool, may_be_unknown: bool) -> str:
+    body = api.get("maintenance", "check", query={"hosts": host}).data
+    if "misspelt" in body and not may_be_unknown:
+        raise NotFound(body["misspelt"][host])
+    verb = "move away with their data" if move else "stop"
+    pods = ", ".join(body["pods"]) or "none"
+    lines = [f"No instance starts on {host}. These {verb}, within max-unavailable: {pods}."]
+    lines += (f"While they are stopped: {each['text']}." for each in body.get("outages", ()))
+    return "\n".join((*lines, *(f"They may have to wait: {why}." for why in body["problems"])))
+
+
 @maintenance.command("end")
 @click.argument("host")
+@confirmation.dry_run_option
 @click.pass_obj
 @output.orders
 def end(api: Connection, host: str) -> Reply:
@@ -271,4 +297,8 @@ def end(api: Connection, host: str) -> Reply:
 
     After --move, it cancels the moves that have not switched. Pods that have moved stay away.
     """
+    confirmation.end_dry_run(
+        f"If {host} is in maintenance, its stopped instances start again, and its moves that have"
+        " not switched are cancelled."
+    )
     return api.post("maintenance", host, "end")

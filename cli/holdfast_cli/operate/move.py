@@ -4,13 +4,16 @@ from time import monotonic
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, reply_of
 from holdfast_cli.client.polling import goes_on, polled
 from holdfast_cli.display import move_words, output, watched
 from holdfast_cli.display.move_words import Move
+from holdfast_cli.earlier_releases.names import renamed
 from holdfast_cli.errors import Trouble
 from holdfast_cli.operate import move_watch
 from holdfast_cli.operate.move_options import limit_option, max_pause_option, settings
+from holdfast_cli.operate.pods import end_dry_run
 from holdfast_cli.start.completion import completes_instance
 
 ALREADY_THERE = 208
@@ -25,7 +28,11 @@ ESTIMATE_SECONDS = 10.0
 @click.command("move")
 @click.argument("pod", shell_complete=completes_instance)
 @click.option("--to", metavar="HOST", help="The target. Default: any other agent that fits.")
-@click.option("--force", is_flag=True, help="If POD is there already: another disk, or a new key.")
+@renamed(
+    *("--force", "--recopy", "force"),
+    is_flag=True,
+    help="If POD is there already: copy it to another disk, or with a new key.",
+)
 @click.option(
     "--storage",
     metavar="NAME",
@@ -37,6 +44,7 @@ ESTIMATE_SECONDS = 10.0
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
+@confirmation.dry_run_option
 @click.pass_obj
 def move(
     api: Connection,
@@ -54,9 +62,9 @@ def move(
     """Move POD to another agent with its data. It serves while it is copied, then pauses.
 
     Says first how much is copied, where to, and how long the pause will be. With --watch it exits
-    with 0 only when POD serves on the target. Repeat the command to change --limit or --max-pause
-    of a running move. Replicated volumes are not copied: POD stops, and the target attaches them.
-    Without --storage POD keeps its kind of volumes.
+    with 0 only when POD serves on the target. Repeat the command to change --bandwidth or
+    --max-pause of a running move. Replicated volumes are not copied: POD stops, and the target
+    attaches them. Without --storage POD keeps its kind of volumes.
     """
     watched.check(watch, timeout)
     query = settings(limit, max_pause) | ({} if to is None else {"to": to})
@@ -65,9 +73,11 @@ def move(
     if cancel and (query or watch or force):
         raise click.UsageError("--cancel takes no other option than --json; nothing was changed")
     if force and to is None and storage is None:
-        raise click.UsageError("--force needs --to or --storage; nothing was changed")
+        raise click.UsageError("--recopy needs --to or --storage; nothing was changed")
     if force:
         query["force"] = "true"
+    if confirmation.is_dry_run():
+        end_dry_run(api, pod, _effect(api, pod, query, cancel))
     if cancel:
         watched.show_answer(api.post("pod", pod, "move", "cancel"), as_json, watch=False)
         return
@@ -91,6 +101,21 @@ def move(
     followed.check()
     if not as_json:
         _conclude(followed.last)
+
+
+def _effect(api: Connection, pod: str, query: dict[str, str], cancel: bool) -> str:
+    """Return what the command would do. Raises NotFound for an unknown instance or host."""
+    its, to = api.get("instances", pod).data, query.get("to")
+    if cancel:
+        return f"This move is cancelled: {its['move']}" if "move" in its else "It is not moving."
+    if to is not None:
+        api.get_built_in("agents", query={"host": to})
+    pause = "It is stopped for the end of the move. Volumes that were copied are kept as retired."
+    if "storage" in query:
+        return f"Its data is copied to the storage {query['storage']}, if need be. {pause}"
+    if to is not None and to == its["agent"] and "force" not in query:
+        return "It is there already, and does not move."
+    return f"It moves to {to or 'another agent that fits'} with its data. {pause}"
 
 
 def _introduce(api: Connection, followed: move_watch.Followed, seconds: float, says: bool) -> None:

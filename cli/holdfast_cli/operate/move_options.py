@@ -4,6 +4,7 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import BYTES, SECONDS
+from holdfast_cli.earlier_releases.names import renamed
 
 
 class _Rate(click.ParamType[int]):
@@ -26,8 +27,8 @@ class _Rate(click.ParamType[int]):
         return int(rate)
 
 
-limit_option = click.option(
-    "--limit",
+limit_option = renamed(
+    *("--limit", "--bandwidth", "limit"),
     type=_Rate(),
     metavar="RATE",
     help="Copy at most so many bytes per second, as in 100M. 0: no limit, the default.",

@@ -2,9 +2,10 @@
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
-from holdfast_cli.operate.pods import order
+from holdfast_cli.operate.pods import end_dry_run, order
 from holdfast_cli.start.completion import completes_instance
 
 _pod = click.argument("pod", shell_complete=completes_instance)
@@ -15,10 +16,14 @@ _tasks = click.option("-t", "--task", "tasks", multiple=True, help="Only this ta
 @_pod
 @_tasks
 @click.option("--force", is_flag=True, help="Ignore the disruption check.")
+@confirmation.dry_run_option
 @click.pass_obj
 @output.orders
 def pause(api: Connection, pod: str, tasks: tuple[str, ...], force: bool) -> Reply:
     """Pause the tasks of POD for debugging: they only sleep, with their volumes, until resumed."""
+    end_dry_run(
+        api, pod, f"These tasks stop, and sleep until resumed: {', '.join(tasks) or 'all'}."
+    )
     query = {"force": "true"} if force else None
     return order(api, pod, "pause", query, list(tasks) or None)
 
@@ -26,10 +31,12 @@ def pause(api: Connection, pod: str, tasks: tuple[str, ...], force: bool) -> Rep
 @click.command()
 @_pod
 @_tasks
+@confirmation.dry_run_option
 @click.pass_obj
 @output.orders
 def resume(api: Connection, pod: str, tasks: tuple[str, ...]) -> Reply:
     """Resume the paused tasks of POD."""
+    end_dry_run(api, pod, f"These tasks restart if they are paused: {', '.join(tasks) or 'all'}.")
     return order(api, pod, "resume", body=list(tasks) or None)
 
 

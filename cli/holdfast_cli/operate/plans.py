@@ -6,11 +6,13 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output, watched
 from holdfast_cli.display.output import Shown
 from holdfast_cli.display.trees import PLAN_STATUSES, hints, line, show_statuses, tree
-from holdfast_cli.display.watch import Watched
+from holdfast_cli.display.watch import Watched, steps_of
+from holdfast_cli.errors import NotFound
 from holdfast_cli.observe.service import HEALTH_STATUSES
 from holdfast_cli.operate.preview import preview
 from holdfast_cli.start.completion import completes, completes_phase, completes_step
@@ -127,6 +129,7 @@ def start_plan(api: Connection, plan: str, parameters: Mapping[str, str]) -> Rep
 
 @plan.command("stop")
 @click.argument("plan", shell_complete=completes("plans"))
+@confirmation.dry_run_option
 @click.pass_obj
 @output.orders
 def stop_plan(api: Connection, plan: str) -> Reply:
@@ -162,6 +165,7 @@ def continue_plan(api: Connection, plan: str, phase: str | None) -> Reply:
 @click.argument("plan", shell_complete=completes("plans"))
 @click.argument("phase", required=False, shell_complete=completes_phase)
 @click.argument("step", required=False, shell_complete=completes_step)
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_plan_of)
 def restart_plan(api: Connection, plan: str, phase: str | None, step: str | None) -> Reply:
@@ -177,6 +181,7 @@ def restart_plan(api: Connection, plan: str, phase: str | None, step: str | None
 @click.argument("plan", shell_complete=completes("plans"))
 @click.argument("phase", shell_complete=completes_phase)
 @click.argument("step", required=False, shell_complete=completes_step)
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_plan_of)
 def force_complete_plan(api: Connection, plan: str, phase: str, step: str | None) -> Reply:
@@ -194,6 +199,31 @@ for _order_command, _names in (
         plan.add_command(_order_command, _name)
 
 
+_EFFECTS = {
+    "start": "These steps run",
+    "stop": "No more of these steps start. In your own plans and backups, one-off tasks are killed",
+    "restart": "The tasks of these steps restart. Finished deploy tasks do so only in a named step",
+    "forceComplete": "These steps count as complete, whatever their tasks do",
+}
+
+
+def _effect(api: Connection, plan: str, action: str, phase: str | None, step: str | None) -> str:
+    steps = steps_of(api.get("plans", plan, good=PLAN_STATUSES).data)
+    lines = [
+        f"  {its_phase} {name} ({status})"
+        for (its_phase, name), status in steps.items()
+        if phase in (None, its_phase) and step in (None, name)
+    ]
+    if phase is not None and not lines:
+        raise NotFound(f"{plan} has no such step. `holdfast plan show {plan}` shows the names.")
+    effect = _EFFECTS[action]
+    if plan == watched.RECOVERY and action == "restart":
+        effect = "Those of these steps that are not complete are retried immediately"
+    if plan == watched.RECOVERY and action == "forceComplete":
+        effect = "If these steps restore a backup, the restore is given up"
+    return "\n".join((f"{effect}:", *(lines or ["  none"])))
+
+
 def order(
     api: Connection,
     plan: str,
@@ -203,5 +233,6 @@ def order(
     body: Mapping[str, str] | None = None,
 ) -> Reply:
     """Send a command for a plan, or for a phase or step of it."""
+    confirmation.end_dry_run(lambda: _effect(api, plan, action, phase, step))
     named = {key: value for key, value in (("phase", phase), ("step", step)) if value is not None}
     return api.post("plans", plan, action, query=named, body=body, good=ORDER_STATUSES)

@@ -5,12 +5,14 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, Query, Reply, reply_of
 from holdfast_cli.display import causes, conditions, output, paging, watched
 from holdfast_cli.display.output import Shown
 from holdfast_cli.display.watch import Watched
 from holdfast_cli.earlier_releases.names import has_exact_keys, pod_status
 from holdfast_cli.errors import ManyServices
+from holdfast_cli.operate import rolling_restart
 from holdfast_cli.start.completion import completes_instance
 
 
@@ -198,11 +200,7 @@ _force = click.option(
 )
 
 
-_stopped = click.option(
-    "--yes-stopped",
-    metavar="POD",
-    help="Repeat POD to confirm that unreachable tasks no longer write to its external volumes.",
-)
+_stopped = click.option("--yes-stopped", hidden=True)
 
 
 def _query(force: bool, empty: str | None = None, stopped: str | None = None) -> Query | None:
@@ -210,11 +208,28 @@ def _query(force: bool, empty: str | None = None, stopped: str | None = None) ->
     return {key: value for key, value in given.items() if value} or None
 
 
-def _check_name(option: str, named: str | None, pod: str) -> None:
-    if named not in (None, pod):
+def _named(pod: str, risk: str, old_option: str | None) -> str | None:
+    """Return the instance if `--confirm POD:RISK` or the option `--yes-RISK POD` names it."""
+    if old_option not in (None, pod):
         raise click.UsageError(
-            f"{option} names {named!r}, but the command is for {pod!r}; nothing was changed"
+            f"--yes-{risk} names {old_option!r}, but the command is for {pod!r}; nothing was"
+            " changed"
         )
+    return pod if f"{pod}:{risk}" in confirmation.given() else old_option
+
+
+def end_dry_run(api: Connection, pod: str, effect: str) -> None:
+    """In a dry run, print the `effect` on the instance, and which of its peers are down."""
+    if not confirmation.is_dry_run():
+        return
+    its = api.get("instances", pod).data
+    lines = [f"{pod} is {_state(its)}, on agent {its['agent'] or '(none)'}. {effect}"]
+    lines += (
+        f"{each['name']} is {_state(each)}, which can count toward max-unavailable."
+        for each in rolling_restart.instances_of(api, pod.rpartition("-")[0])
+        if each["name"] != pod and each["state"] != watched.SERVES
+    )
+    confirmation.end_dry_run("\n".join(lines), *confirmation.given())
 
 
 def order(
@@ -242,16 +257,33 @@ def _instance(api: Connection, pod: str, **_options: object) -> Watched:
     return watched.instance(api, pod)
 
 
+def _restarted(api: Connection, pod: str, **_options: object) -> Watched:
+    is_type = rolling_restart.is_type(api, pod)
+    return watched.plan(api, rolling_restart.PLAN) if is_type else watched.instance(api, pod)
+
+
 @pod.command("restart")
 @click.argument("pod", shell_complete=completes_instance)
+@confirmation.confirm_option("POD:stopped: its unreachable tasks no longer write to its volumes.")
+@confirmation.dry_run_option
 @_stopped
 @_force
 @click.pass_obj
-@watched.orders(_instance)
+@watched.orders(_restarted)
 def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool) -> Reply:
-    """Stop the tasks of POD and start them again on the same agent and volumes."""
-    _check_name("--yes-stopped", yes_stopped, pod)
-    return order(api, pod, "restart", _query(force, stopped=yes_stopped))
+    """Restart a pod instance, or all of a pod type, on the same agents and volumes.
+
+    If POD is a pod type, the scheduler does a rolling restart, as in an update: within
+    max-unavailable, and with the leader last. Ctrl-C does not stop it.
+    """
+    confirmation.check(also=[pod, f"{pod}:stopped"])
+    stopped = _named(pod, "stopped", yes_stopped)
+    if rolling_restart.is_type(api, pod):
+        if force or stopped:
+            raise click.UsageError(f"--force and :stopped are for one instance, such as {pod}-0")
+        return rolling_restart.start(api, pod)
+    end_dry_run(api, pod, "Its tasks stop, and start again on the same agent and volumes.")
+    return order(api, pod, "restart", _query(force, stopped=stopped))
 
 
 @pod.command("failover")
@@ -261,29 +293,25 @@ def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool)
     is_flag=True,
     help="Also if Mesos says that POD runs, or its storage does not answer.",
 )
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_instance)
 def fail_over_pod(api: Connection, pod: str, force: bool) -> Reply:
     """Start POD on another agent with its replicated volumes. Its own agent need not answer.
 
-    The former agent is cut off from the volumes first. What POD has written without a sync is lost,
+    The old agent is cut off from the volumes first. What POD has written without a sync is lost,
     as in a power cut. While its agent runs, `holdfast pod move` stops it cleanly instead.
     """
+    effect = "With replicated volumes it starts on another agent. Writes without a sync are lost."
+    end_dry_run(api, pod, effect)
     return order(api, pod, "failover", _query(force))
 
 
 @pod.command("replace")
 @click.argument("pod", shell_complete=completes_instance)
-@click.option(
-    "--yes",
-    is_flag=True,
-    help="Do not ask. If the only copy of the data is unreachable, wait ten minutes for it first.",
-)
-@click.option(
-    "--yes-empty",
-    metavar="POD",
-    help="Neither ask nor wait. Repeat POD to confirm, for scripts.",
-)
+@confirmation.options("POD, POD:empty or POD:stopped")
+@confirmation.yes_option
+@click.option("--yes-empty", hidden=True)
 @_stopped
 @_force
 @click.pass_obj
@@ -301,30 +329,35 @@ def replace_pod(
     Use it when the agent of POD will not come back. `holdfast volumes restore` undoes it.
     While its agent runs, `holdfast pod move` takes the data along. With replicated volumes,
     `holdfast pod failover` keeps the data also without the agent.
+
+    With `--confirm POD`, the scheduler waits ten minutes for unreachable data that may be the only
+    copy. POD:empty gives that data up now. POD:stopped confirms that unreachable tasks no longer
+    write to external volumes; POD:empty confirms that, too.
     """
-    _check_name("--yes-empty", yes_empty, pod)
-    _check_name("--yes-stopped", yes_stopped, pod)
-    if not yes and yes_empty is None and yes_stopped is None:
+    confirmation.check(pod, also=[f"{pod}:empty", f"{pod}:stopped"])
+    empty, stopped = _named(pod, "empty", yes_empty), _named(pod, "stopped", yes_stopped)
+    if confirmation.is_dry_run() or not (yes or empty or stopped or confirmation.given()):
         loss = api.get("pod", pod, "replace").data
-        option = confirming_option(loss)
-        output.needs_person(f"{option} {pod}" if option else "--yes")
-        if not (type_name(loss) if option else _agrees(loss)):
-            output.leave()
-        yes_empty = pod if option == "--yes-empty" else None
-        yes_stopped = pod if option == "--yes-stopped" else None
-    return order(api, pod, "replace", _query(force, yes_empty, yes_stopped))
+        name = name_of_risk(loss)
+        confirmation.end_dry_run(loss["message"], name or pod)
+        if name is None:
+            confirmation.ask(loss["message"], f"Replace {pod}?", pod)
+        else:
+            with confirmation.asking(name):
+                if not type_name(loss):
+                    confirmation.leave()
+            empty, stopped = (pod, None) if loss["only_copy"] else (None, pod)
+    return order(api, pod, "replace", _query(force, empty, stopped))
 
 
-def confirming_option(loss: dict[str, Any]) -> str | None:
-    """Return the option that must name the instance to replace it; None if none must."""
+def name_of_risk(loss: dict[str, Any]) -> str | None:
+    """Return what --confirm must name if a replacement puts data at risk, and else None.
+
+    The plain name of the instance is not enough, because a script gives that in every case.
+    """
     if loss.get("only_copy"):
-        return "--yes-empty"
-    return "--yes-stopped" if loss.get("may_still_write") else None
-
-
-def _agrees(loss: dict[str, Any]) -> bool:
-    click.echo(loss["message"])
-    return click.confirm(f"Replace {loss['pod']}?")
+        return f"{loss['pod']}:empty"
+    return f"{loss['pod']}:stopped" if loss.get("may_still_write") else None
 
 
 def type_name(loss: dict[str, Any]) -> bool:
@@ -340,8 +373,7 @@ def type_name(loss: dict[str, Any]) -> bool:
             f"Type {pod} to confirm that this task has stopped{empty}, or press Enter to wait"
         )
     click.echo(loss["message"])
-    typed: str = click.prompt(question, default="", show_default=False)
-    return typed.strip() == str(pod)
+    return confirmation.typed(question) == str(pod)
 
 
 EXPLAINED, AGENTS_OF_EACH, AGENTS_OF_ONE = 20, 20, 100

@@ -1,10 +1,11 @@
-"""`holdfast rebalance`: proposes and makes the moves that mend the placement rules."""
+"""`holdfast rebalance`: proposes and makes the moves that fix the placement rules."""
 
 from time import monotonic
 from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.client.polling import Progress, goes_on, polled
 from holdfast_cli.display import move_words, output, watched
@@ -14,7 +15,8 @@ from holdfast_cli.operate.move_options import limit_option, max_pause_option, se
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@confirmation.options("the service")
+@confirmation.yes_option
 @limit_option
 @max_pause_option
 @watched.watch_option
@@ -34,11 +36,10 @@ def rebalance(
     """Propose the fewest moves that make the placement rules true again. Make them if you agree.
 
     Use it after a new zone, new machines or a changed rule. Exits with 11 if a rule stays broken.
-    --json without --yes only prints the proposal. --watch first waits for moves that are running.
+    --json without --confirm only prints the proposal. --watch first waits for running moves.
     """
     watched.check(watch, timeout)
-    output.may_ask(not as_json)
-    if watch:
+    if watch and not confirmation.is_dry_run():
         began = monotonic()
         with goes_on("Nothing was ordered. The moves that were running go on."):
             _wait_for_running(api, timeout, as_json)
@@ -47,9 +48,10 @@ def rebalance(
     moves = seen.data["moves"]
     if not as_json:
         _show(seen.data)
-    if moves and (yes or not as_json):
-        if not yes:
-            output.confirm(_what_happens(moves), "Make these moves?", "--yes")
+    if moves and (yes or confirmation.given() or confirmation.is_dry_run() or not as_json):
+        if confirmation.is_needed(yes):
+            service = api.get("pod", "status").data["service"]
+            confirmation.ask(_what_happens(moves), "Make these moves?", service)
         reply = api.post("rebalance", query=settings(limit, max_pause), body=moves)
         watched.show_answer(reply, as_json, watch)
         holdfast = move_watch.command_for(api)
@@ -87,7 +89,8 @@ def _wait_for_running(api: Connection, timeout: float | None, as_json: bool) -> 
 def _what_happens(moves: list[dict[str, Any]]) -> str:
     copies = not all(each.get("replicated") for each in moves)
     return (
-        "Instances of one type move one after the other."
+        f"These instances move: {', '.join(each['instance'] for each in moves)}."
+        " Instances of one type move one after the other."
         f" {'Each serves while it is copied, then' if copies else 'Nothing is copied. Each'} pauses"
         " within max-unavailable, and gets a new address."
     )
@@ -102,7 +105,7 @@ def _size(move: dict[str, Any]) -> str:
 def _show(body: dict[str, Any]) -> None:
     if body["moves"]:
         output.show_table(
-            ("instance", "from", "to", "size", "mends"),
+            ("instance", "from", "to", "size", "fixes"),
             (
                 (
                     each["instance"],
@@ -122,4 +125,4 @@ def _show(body: dict[str, Any]) -> None:
     elif not body["unmended"]:
         click.echo("All placement rules hold, so nothing needs to move.")
     for each in body["unmended"]:
-        click.echo(f"Cannot mend the rule {each['rule']} of {each['pod']}. {each['why']}.")
+        click.echo(f"Cannot fix the rule {each['rule']} of {each['pod']}. {each['why']}.")

@@ -5,30 +5,22 @@ from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.display import causes, conditions, output, watched
 from holdfast_cli.earlier_releases.names import without_quorum, without_quorum_option
 from holdfast_cli.earlier_releases.schedulers import with_losses
 from holdfast_cli.errors import Refused
-from holdfast_cli.operate.pods import confirming_option, type_name
+from holdfast_cli.operate.pods import name_of_risk, type_name
 
 _WELL = ("running", "uninstalled")
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask, unless the only copy of data may be lost.")
-@click.option(
-    "--yes-empty",
-    metavar="POD",
-    multiple=True,
-    help="Agree that POD may start with an EMPTY volume; repeatable.",
-)
-@click.option(
-    "--yes-stopped",
-    metavar="POD",
-    multiple=True,
-    help="Confirm that unreachable tasks no longer write to external volumes of POD; repeatable.",
-)
+@confirmation.options("the service. Add POD:empty or POD:stopped for data at risk")
+@confirmation.yes_option
+@click.option("--yes-empty", multiple=True, hidden=True)
+@click.option("--yes-stopped", multiple=True, hidden=True)
 @without_quorum_option
 @watched.watch_option
 @watched.timeout_option
@@ -53,7 +45,7 @@ def recover(
     """
     watched.check(watch, timeout)
     seen = api.get("recover")
-    if as_json and not yes:
+    if as_json and not (yes or confirmation.given() or confirmation.is_dry_run()):
         output.show_json(seen)
         return
     body = with_losses(api, seen.data)
@@ -62,9 +54,14 @@ def recover(
     actions = body["actions"]
     if not actions and not as_json:
         return
-    losses = {
-        each["loss"]["pod"]: each for each in actions if confirming_option(each.get("loss", {}))
-    }
+    losses = {each["loss"]["pod"]: each for each in actions if name_of_risk(each.get("loss", {}))}
+    risks = {str(name_of_risk(each["loss"])): pod for pod, each in losses.items()}
+    names = body["service"], *risks
+    confirmation.check(*names)
+    commands = ", ".join(each["action"] for each in actions) or "none"
+    warnings = (each["loss"]["message"] for each in losses.values())
+    confirmation.end_dry_run("\n".join((f"These commands run: {commands}.", *warnings)), *names)
+    yes = yes or body["service"] in confirmation.given()
     others = [pod for pod in yes_empty if pod not in losses]
     if others:
         raise Refused(
@@ -73,22 +70,23 @@ def recover(
         )
     only_copies = {pod for pod, each in losses.items() if each["loss"]["only_copy"]}
     given = {*yes_empty} | ({*yes_stopped} - only_copies)
+    given |= {pod for name, pod in risks.items() if name in confirmation.given()}
     at_once = without_quorum(body, yes_without_quorum)
     if yes or at_once:
-        _refuse_silence(losses, given | at_once)
+        _refuse_silence(losses, given | at_once, names)
         if not (yes or click.confirm("Do all of this?")):
-            output.leave()
+            confirmation.leave()
         agreed = [each["action"] for each in actions]
         named = list(losses)
     else:
-        named = [pod for pod, each in losses.items() if pod in given or type_name(each["loss"])]
-        agreed = [losses[pod]["action"] for pod in named]
-        rest = [each["action"] for each in actions if each not in losses.values()]
-        if rest and click.confirm(f"Do this: {', '.join(rest)}?"):
-            agreed += rest
+        with confirmation.asking(*names):
+            named = [pod for pod, each in losses.items() if pod in given or type_name(each["loss"])]
+            agreed = [losses[pod]["action"] for pod in named]
+            rest = [each["action"] for each in actions if each not in losses.values()]
+            if rest and click.confirm(f"Do this: {', '.join(rest)}?"):
+                agreed += rest
     if not agreed and actions:
-        click.echo("Nothing was changed.")
-        raise click.exceptions.Exit(1)
+        confirmation.leave()
     query: dict[str, list[str]] = {}
     for pod in named:
         query.setdefault("empty" if pod in only_copies else "stopped", []).append(pod)
@@ -98,13 +96,15 @@ def recover(
         watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
 
 
-def _refuse_silence(losses: dict[str, dict[str, Any]], agreed: Collection[str]) -> None:
-    """Raise Refused if `--yes` alone would replace an instance whose data is at risk."""
+def _refuse_silence(
+    losses: dict[str, dict[str, Any]], agreed: Collection[str], names: Collection[str]
+) -> None:
+    """Raise Refused unless each instance whose data is at risk is named."""
     unnamed = [pod for pod in losses if pod not in agreed]
     if unnamed:
         told = " ".join(losses[pod]["loss"]["message"] for pod in unnamed)
-        options = " ".join(f"{confirming_option(losses[pod]['loss'])} {pod}" for pod in unnamed)
-        raise Refused(f"{told} Nothing was changed. Wait for its agent, or confirm with {options}.")
+        how = confirmation.how(*names)
+        raise Refused(f"{told} Nothing was changed. You can wait for its agent. {how}")
 
 
 def _show(body: dict[str, Any]) -> None:

@@ -1,4 +1,4 @@
-"""`holdfast switchover`: has the leader hand the lead to another instance."""
+"""`holdfast switchover`: makes another instance the leader."""
 
 from typing import Any
 
@@ -6,10 +6,11 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, reply_of
 from holdfast_cli.client.polling import goes_on, polled
 from holdfast_cli.display import output
-from holdfast_cli.errors import TimedOut, Trouble
+from holdfast_cli.errors import NotFound, TimedOut, Trouble
 from holdfast_cli.start.completion import completes, completes_instance
 
 PATH = ("leaders", "switchovers")
@@ -29,16 +30,18 @@ GOES_ON = "The switchover goes on: `holdfast events` tells how it ends."
     "--timeout", type=Amount(SECONDS), metavar="SECONDS", help="Stop waiting after this time."
 )
 @output.json_option
+@confirmation.dry_run_option
 @click.pass_obj
 def switchover(
     api: Connection, endpoint: str | None, to: str | None, timeout: float | None, as_json: bool
 ) -> None:
-    """Have the leader hand the lead to another instance, and wait for that. No task restarts.
+    """Make another instance the leader, and wait for that. No task restarts.
 
-    Exits with 0 only when the new leader says that it leads, and the former one that it does not.
+    Exits with 0 only when the new leader says that it leads, and the old one that it does not.
     Exits with 5 if POD is not ready or is about to stop, and with 6 if the switchover fails. Name
     the ENDPOINT if several have a `switchover`.
     """
+    confirmation.end_dry_run(lambda: _effect(api, to))
     given = {"endpoint": endpoint, "to": to}
     query = {name: value for name, value in given.items() if value is not None}
     body = api.post(*PATH, query=query, good=(200, ALREADY)).data
@@ -56,6 +59,14 @@ def switchover(
         raise Trouble(f"{ended['message']}.")
     if not as_json:
         click.echo(ended["message"])
+
+
+def _effect(api: Connection, to: str | None) -> str:
+    endpoints = api.get("definitions", "target").data.get("endpoints", ())
+    if not any(each.get("switchover") for each in endpoints):
+        raise NotFound("No endpoint of the service has a `switchover`.")
+    who = api.get("instances", to).data["name"] if to else "Another instance that is ready"
+    return f"{who} is the leader afterwards. No task restarts."
 
 
 def _end_of(api: Connection, id_: str, seconds: float | None) -> dict[str, Any]:

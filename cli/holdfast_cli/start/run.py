@@ -301,7 +301,7 @@ def _show_next_steps(api: Connection, key: str, in_playground: bool) -> None:
     if drills.get("enabled"):
         click.echo("    holdfast drill list # the failures that it can be put through")
         if in_playground:
-            click.echo("    holdfast drill run --all --really")
+            click.echo(f"    holdfast drill run --all --confirm {drills['service']}")
     click.echo(f"\nThe web page: {api.url}/v1/service/{key}/")
     if in_playground:
         directory = playground_module("commands").default_directory()

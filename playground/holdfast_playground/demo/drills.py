@@ -16,7 +16,8 @@ SHORTEST_GAP: Final = 0.5
 
 def run(stage: Stage, name: str, instance: str | None = None) -> None:
     """Run a drill as soon as it may. Raises CheckFailed unless it passes."""
-    words = ["drill", "run", name, *(["--instance", instance] if instance else []), "--really"]
+    words = ["drill", "run", name, *(["--instance", instance] if instance else [])]
+    words += _confirmation(stage)
     stage.narrator.say(f"holdfast {' '.join(words)}")
     report = json.loads(stage.scheduler.holdfast(*words, "--count=1", "--json"))
     _judge(stage, report["runs"][-1], instance)
@@ -26,8 +27,9 @@ def run(stage: Stage, name: str, instance: str | None = None) -> None:
 def watched(stage: Stage, title: str) -> Iterator[None]:
     """Run a step that is no drill while the service's probe writes."""
     with stage.narrator.step(title):
-        stage.narrator.say("holdfast drill run watch --really --detach")
-        stage.scheduler.holdfast("drill", "run", "watch", "--really", "--detach")
+        words = ["drill", "run", "watch", *_confirmation(stage), "--detach"]
+        stage.narrator.say(f"holdfast {' '.join(words)}")
+        stage.scheduler.holdfast(*words)
         until(lambda: _in_phase(stage, "fault"), "the probe writes", 60)
         yield
         stage.scheduler.holdfast("drill", "stop")
@@ -43,6 +45,10 @@ def writes_go_on(stage: Stage, more: int, seconds: float) -> None:
             raise NotYet(f"{missing} of {more} are missing")
 
     until(look, "writes continue", seconds)
+
+
+def _confirmation(stage: Stage) -> list[str]:
+    return ["--confirm", stage.scheduler.get("/v1/pod/status")["service"]]
 
 
 def _last(stage: Stage) -> Run:

@@ -81,7 +81,9 @@ def lose_an_agent_for_good(stage: Stage, before: Picture) -> Picture:
         stage.cluster.agent_remove(victim.number)
         stage.narrator.say(f"{victim.name} (zone a) and its volumes are gone, and with them {name}")
         drills.writes_go_on(stage, 50, 30)
-        for line in stage.scheduler.holdfast("pod", "replace", name, "--yes").splitlines():
+        for line in stage.scheduler.holdfast(
+            "pod", "replace", name, "--confirm", name
+        ).splitlines():
             stage.narrator.say(f"holdfast: {line}")
         spec = stage.cluster.spec
         stage.narrator.say(
@@ -132,7 +134,7 @@ def delete_everything(stage: Stage, picture: Picture) -> None:
         deleted = etcd.etcdctl(endpoints, "del", "", "--prefix").strip()
         began = time.monotonic()
         stage.narrator.say(f"etcdctl del --prefix '': {int(deleted):,} keys are gone")
-        holdfast("restore", backup["id"], "--yes-all", "etcd")
+        holdfast("restore", backup["id"], "--confirm", "etcd")
 
         def look() -> None:
             found = etcd.get_all(endpoints, "")

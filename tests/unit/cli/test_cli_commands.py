@@ -427,7 +427,7 @@ def test_recover_gives_up_no_only_copy_on_one_letter(run: Run, source: Source) -
     broken(source)
     refused = run("recover", "--yes")
     assert refused.exit_code == 5
-    assert "confirm with --yes-empty etcd-0" in refused.stderr
+    assert "--confirm etcd-0:empty" in refused.stderr
     assert run("recover", "--yes", "--yes-empty", "etcd-2").exit_code == 5
     assert source.commands == []
     source.view = replicated(source.view)

@@ -20,7 +20,7 @@ def test_old_names_are_hidden_from_help_and_completion(run):
     shell = ShellComplete(main, {}, "holdfast", "_COMPLETE")
     for command, begun, old, other in (
         ("service", "", "update", "add"),
-        ("recover", "--", "--yes-without-quorum", "--yes-empty"),
+        ("recover", "--", "--yes-without-quorum", "--confirm"),
     ):
         completions = [each.value for each in shell.get_completions([command], begun)]
         for shown in (completions, run(command, "--help").stdout.split()):
@@ -36,7 +36,7 @@ def test_without_quorum_confirms_the_replacements_and_names_its_successor(run, s
     result = run("recover", "--yes", "--yes-without-quorum", SERVICE, "--json")
     assert json.loads(result.stdout).keys() == {"message"}
     (note,) = result.stderr.splitlines()
-    assert "--yes-empty" in note
+    assert "POD:empty" in note
     (given,) = source.commands
     assert given == od.Recover(
         "all", ("pod replace etcd-0", "pod replace etcd-1"), empty=("etcd-0", "etcd-1")
@@ -47,7 +47,7 @@ def test_without_quorum_confirms_no_more_than_it_did(run, source):
     source.view = lost("etcd-0")
     result = run("recover", "--yes", "--yes-without-quorum", SERVICE)
     assert (result.exit_code, source.commands) == (5, [])
-    assert "confirm with --yes-empty etcd-0" in result.stderr
+    assert "--confirm etcd-0:empty" in result.stderr
     losses = [{"pod": "a-0", "may_still_write": []}, {"pod": "a-1", "may_still_write": ["ebs"]}]
     body = {"service": "a", "dangers": ["two"], "actions": [{"loss": loss} for loss in losses]}
     assert without_quorum(body, "a") == {"a-0"}
@@ -116,7 +116,7 @@ def first_release():
     [
         ("pod status db-0", 0, "its agent is away"),
         ("pod status db-9", 4, "There is nothing."),
-        ("recover --yes", 5, "confirm with --yes-empty db-0"),
+        ("recover --yes", 5, "--confirm db-0:empty"),
         ("pod replace db-0", 1, "It may be the only copy"),
         ("backup list", 6, "runs Holdfast 0.1.0"),
         ("exec db-0 -- true", 6, "runs Holdfast 0.1.0"),

@@ -13,7 +13,7 @@ from tests.commands import command_for
 from tests.unit.api.pictures import NOW, SERVICE, Source, drained, well
 from tests.unit.cli.conftest import Run
 
-DRAINS = "Draining an agent in Mesos stops its tasks at once"
+DRAINS = "Draining an agent in Mesos stops its tasks immediately"
 
 
 def closed(source: Source, *down: str) -> None:

@@ -163,7 +163,7 @@ def test_service_update_ends_no_backups(run: Run, engine: Engine) -> None:
     assert added.exit_code == 0, added.output
     refused = run("service", "update", "svc.yml")
     assert refused.exit_code == 5
-    assert "holdfast update start svc.yml --yes" in refused.stderr
+    assert "holdfast update start svc.yml`" in refused.stderr
     assert engine.view.services["/team/web"].service.backups
 
 

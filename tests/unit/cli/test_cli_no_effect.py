@@ -112,7 +112,7 @@ CASES = (
     Case("volumes snapshot db-0", REFUSED, "db-0 names none"),
     Case("volumes forget db-0 --yes", UNKNOWN, "There is no retired reservation"),
     Case("orphans --apply v9 --yes-destroy v9", UNKNOWN, "v9"),
-    Case("orphans --yes-destroy v9", USAGE, "are for --apply"),
+    Case("orphans --yes-destroy v9", USAGE, "are for --free"),
     Case("recover --yes --json", AS_ASKED, "nothing needed to be done"),
     Case("maintenance start host-3", REFUSED, "already", ("maintenance start host-3",)),
     Case("maintenance start hots-1", UNKNOWN, "Did you mean 'host-1'?"),

@@ -46,17 +46,17 @@ def test_the_answer_to_an_order_is_json_for_programs(
 @pytest.mark.parametrize(
     ("command", "option"),
     [
-        ("pod replace etcd-0", "--yes-empty etcd-0"),
-        ("volumes restore volume-old", "--yes"),
-        ("volumes destroy volume-old", "--yes-destroy volume-old"),
-        ("volumes forget etcd-1", "--yes"),
-        ("uninstall", "--yes-uninstall /team/etcd.prod"),
+        ("pod replace etcd-0", "etcd-0:empty"),
+        ("volumes restore volume-old", "volume-old"),
+        ("volumes destroy volume-old", "volume-old"),
+        ("volumes forget etcd-1", "etcd-1"),
+        ("uninstall", "/team/etcd.prod"),
     ],
 )
 def test_with_json_nothing_is_asked(run: Run, source: Source, command: str, option: str) -> None:
     result = run(*command.split(), "--json", typed="y\n")
     assert (result.exit_code, result.stdout) == (2, "")
-    assert f"confirm with {option}; nothing was changed" in " ".join(result.stderr.split())
+    assert f"holdfast {command} --json --confirm {option}\n" in result.stderr
     assert source.commands == []
 
 

@@ -11,7 +11,7 @@ from holdfast.core import orders as od
 from holdfast.mesos.messages import TaskState
 from holdfast_cli.admin import many
 from holdfast_cli.client.connection import Reply
-from holdfast_cli.data import restore
+from holdfast_cli.data import backup_ids, restore
 from holdfast_cli.display import watch, watched
 from holdfast_cli.display.watch import Watched
 from holdfast_cli.main import main
@@ -106,7 +106,7 @@ def test_a_restore_that_fails_ends_with_the_way_back_which_explain_and_recover_h
     ("other", "told"),
     [
         (lambda world, _: restore_backup(world, saved("99999999")), "from backup 99999999 instead"),
-        (lambda world, former: world.step(od.RestoreVolume(former)), "to its former volumes"),
+        (lambda world, former: world.step(od.RestoreVolume(former)), "to its old volumes"),
     ],
 )
 def test_a_restore_that_another_command_replaces_is_no_success(monkeypatch, other, told):
@@ -186,7 +186,7 @@ def test_the_question_tells_of_room_and_of_another_installation():
     scheduler = Scheduler(BEGUN)
     scheduler.listed = [{**LISTED, "manifest": {"installation": "before"}}]
     told = scheduler.restore(typed="n\n").output
-    assert "agents need the same room again" in told
+    assert "agents need the same space again" in told
     assert "ANOTHER framework id: before" in told
     assert "WITHOUT the volume data" in told
     assert scheduler.answers == [BEGUN]
@@ -236,9 +236,9 @@ def test_the_question_names_the_secrets_that_have_changed_since_that_backup():
 def test_the_question_names_instances_that_lack_a_backup_of_the_run():
     found = {**LISTED, "manifest": {"count": 3, "for_all": False}}
     others = [{**LISTED, "instance": "db-1", "run": 1}, {**LISTED, "instance": "db-2"}]
-    assert restore._without_backup(found, [found, *others]) == ["db-1"]
+    assert backup_ids.without_backup(found, [found, *others]) == ["db-1"]
     found["manifest"]["for_all"] = True
-    assert restore._without_backup(found, [found, *others]) == []
+    assert backup_ids.without_backup(found, [found, *others]) == []
 
 
 def test_no_kept_volumes_are_promised_to_a_pod_without_any():

@@ -35,9 +35,9 @@ def test_help_loads_neither_requests_nor_rich_nor_the_playground(arguments: list
 
 
 ASKS = """
-from holdfast_cli.display import output
+from holdfast_cli import confirmation
 from holdfast_cli.main import main
-main.command("ask")(lambda: output.may_ask(True) or output.confirm("", "Go on?", "--yes"))
+main.command("ask")(lambda: confirmation.ask("", "Go on?", "db"))
 main(["ask"])
 """
 
@@ -46,7 +46,7 @@ def test_a_question_without_a_standard_input_gets_no_answer():
     words = ["sh", "-c", '"$@" <&-', "-", sys.executable, "-c", ASKS]
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert done.returncode == 1
-    assert "Nobody answered: confirm with --yes. Nothing was changed." in done.stderr
+    assert "Nobody answered. Nothing was changed. To go ahead" in done.stderr
 
 
 def test_help_names_every_command(run: Run) -> None:

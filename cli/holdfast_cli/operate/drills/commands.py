@@ -8,6 +8,7 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
+from holdfast_cli import confirmation, ids
 from holdfast_cli.client.connection import Connection, Query, Reply, reply_of
 from holdfast_cli.display import output
 from holdfast_cli.errors import EXIT_TROUBLE, Failure, NotFound, Refused
@@ -25,12 +26,9 @@ _FILE = click.Path(dir_okay=False, writable=True, readable=False, path_type=Path
 
 
 def _choice_options(command: F) -> F:
-    command = click.option(
-        "--only-copy",
-        metavar="POD",
-        multiple=True,
-        shell_complete=completes_instance,
-        help="Allow hitting this instance although nobody else has its data. Can be repeated.",
+    command = click.option("--only-copy", multiple=True, hidden=True)(command)
+    command = confirmation.confirm_option(
+        "The service, to cause the faults. Also name an instance to hit the only copy of its data."
     )(command)
     command = click.option(
         "--for",
@@ -83,7 +81,7 @@ def check(context: click.Context, /, name: str, as_json: bool, **choice: Any) ->
 
     service = drills_at(context.obj)
     service.require_enabled()
-    reply = service.check(name, Choice(**choice).query())
+    reply = service.check(name, _choice(service, **choice).query())
     if as_json:
         output.show_json(reply)
     else:
@@ -94,7 +92,8 @@ def check(context: click.Context, /, name: str, as_json: bool, **choice: Any) ->
 @drill.command()
 @click.argument("names", metavar="[NAME]...", nargs=-1, shell_complete=completes_drill)
 @click.option("--all", "every", is_flag=True, help="Run all drills that are possible, in turn.")
-@click.option("--really", is_flag=True, help="Cause the faults. Without it, nothing is changed.")
+@click.option("--really", is_flag=True, hidden=True)
+@confirmation.dry_run_option
 @_choice_options
 @click.option(
     "--count",
@@ -125,7 +124,7 @@ def run(
     as_json: bool,
     **choice: Any,
 ) -> None:
-    """Run drills, follow them, and report. Without --really, only say what they would do.
+    """Run drills, follow them, and report. Without --confirm, only say what they would do.
 
     Several run in turn, until one fails. Those that are not possible here, or would hit the only
     copy, are skipped. Ctrl-C stops the drill under way, and undoes its fault.
@@ -145,13 +144,26 @@ def run(
     forms.check_files()
     service = drills_at(api)
     service.require_enabled()
-    chosen = _chosen(service, names, Choice(**choice))
-    if not really:
-        _foretell([service.check(*each).data for each in chosen], count, as_json)
+    chosen = _chosen(service, names, _choice(service, **choice))
+    confirming = list(dict.fromkeys((service.service, *confirmation.given())))
+    if confirmation.is_dry_run() or not (really or confirmation.given()):
+        _foretell([service.check(*each).data for each in chosen], count, as_json, confirming)
+    elif not really and service.service not in confirmation.given():
+        confirmation.refuse("--confirm must also name the service", *confirming)
     elif detach:
         _detached(service, *chosen[0], as_json)
     else:
         _run(Series(service, chosen, count, several, timeout, as_json), forms)
+
+
+def _choice(service: Drills, only_copy: tuple[str, ...], **options: Any) -> Choice:
+    """Each name of --confirm after that of the service is an instance with an only copy."""
+    pods = confirmation.given()
+    if service.service in pods:
+        pods.remove(service.service)
+    if pods:
+        confirmation.check(service.service, also=service.api.get("pod").data)
+    return Choice(only_copy=(*only_copy, *pods), **options)
 
 
 def _chosen(service: Drills, names: tuple[str, ...], choice: Choice) -> list[tuple[str, Query]]:
@@ -167,7 +179,7 @@ def _chosen(service: Drills, names: tuple[str, ...], choice: Choice) -> list[tup
     return chosen
 
 
-def _foretell(drills: list[Body], count: int | None, as_json: bool) -> None:
+def _foretell(drills: list[Body], count: int | None, as_json: bool, confirming: list[str]) -> None:
     from holdfast_cli.operate.drills.terminal import prospect
 
     if as_json:
@@ -177,7 +189,7 @@ def _foretell(drills: list[Body], count: int | None, as_json: bool) -> None:
         click.echo("\n".join([*prospect(each), ""]))
     if count is not None:
         click.echo(f"It would go round until {count} have passed.")
-    click.echo("Nothing was changed. To cause the faults, add --really.")
+    click.echo(f"Dry run: nothing was changed. {confirmation.how(*confirming)}")
 
 
 def _detached(service: Drills, name: str, query: Query, as_json: bool) -> None:
@@ -249,6 +261,7 @@ def report(
     forms.check_files()
     service = drills_at(context.obj)
     kept = service.runs()
+    which = which and ids.expand(which, (run[key] for run in kept for key in ("id", "drill")))
     found = [run for run in kept if which in (None, run["id"], run["drill"])][-(last or 1) :]
     if not kept:
         raise NotFound(f"No drill of {service.service} has run yet: `holdfast drill list`.")

@@ -15,7 +15,9 @@ def run(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(f"{own_file().name} accept", description=__doc__)
     parser.add_argument("name", metavar="CLASS")
     parser.add_argument("image", metavar="IMAGE")
-    parser.add_argument("--yes", action="store_true", help="give up the data of the former image")
+    parser.add_argument("--confirm", metavar="IMAGE", help="give up the data of the previous image")
+    parser.add_argument("--dry-run", action="store_true", help="show what would happen")
+    parser.add_argument("--yes", action="store_true", help=argparse.SUPPRESS)
     given = parser.parse_args(arguments)
     for name, form in ((given.name, names.CLASS_NAME), (given.image, names.CEPH_NAME)):
         if not form.fullmatch(name):
@@ -35,12 +37,16 @@ def run(arguments: Sequence[str]) -> int:
         raise StorageError(Fault.REFUSED, f"{clients} has {given.image} open. Close it first")
     owner = found.claim.owner
     volume = f"volume {owner.path} of {owner.pod} of {owner.service}"
-    if not given.yes:
-        raise StorageError(
-            Fault.REFUSED,
-            f"{volume} would continue with the data of this image, without all that only its former"
-            " image has. If you want that, add --yes",
-        )
+    effect = (
+        f"{volume} would continue with the data of this image, without all that only its previous"
+        " image has"
+    )
+    if given.dry_run:
+        print(f"Dry run: {effect}.")
+        return 0
+    if not given.yes and given.confirm != given.image:
+        why = f"{effect}. If you want that, add --confirm {given.image}"
+        raise StorageError(Fault.REFUSED, why)
     former = identity.accept(pool, given.image).image_id
     print(f"{given.image} is now {volume}. The image with the id {former} is no longer used.")
     return 0

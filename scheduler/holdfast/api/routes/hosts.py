@@ -158,5 +158,5 @@ async def need_host(context: Context, host: str) -> str:
     raise HTTPException(
         404,
         f"{Unknown('host', host, known).detail} Nothing was changed. `holdfast agents` lists them."
-        " For a machine that will join later, add --force.",
+        " For a machine that will join later, add --unknown-host.",
     )

@@ -59,7 +59,7 @@ OrphanBody = TypedDict(
         "last_copy": Annotated[str | None, Example("It may be the LAST COPY of its data: ...")],
         "pod": Annotated[str | None, Example("hello-0")],
         "applicable": Annotated[bool, Example(True)],
-        "hint": Annotated[str, Example("`holdfast orphans --apply` with its name")],
+        "hint": Annotated[str, Example("`holdfast orphans --free` with its name")],
     },
 )
 
@@ -355,14 +355,14 @@ def _held_body(
         frees, hint = False, "will be freed when its agent offers it"
     elif foreign:
         hint = (
-            f"belongs to {foreign}, which may need it. If not, use `--apply` with its name and "
+            f"belongs to {foreign}, which may need it. If not, use `--free` with its name and "
             f"`--owner {foreign}`"
         )
     elif resource.persistence_id:
         may = f"it may have the newest data{made_for_restore(resource.labels)}"
-        hint = f"not in the records, but {may}. `--apply` with its name destroys it"
+        hint = f"not in the records, but {may}. `--free` with its name destroys it"
     else:
-        hint = "`holdfast orphans --apply` with its name"
+        hint = "`holdfast orphans --free` with its name"
     return {
         "name": name,
         "kind": "volume" if resource.persistence_id else "reservation",
@@ -390,11 +390,11 @@ def _running_body(framework_id: str | None, users: Users, item: Running, now: fl
             hint = f"left by a failover of {pod}; it is killed when its agent is in reach"
     elif ours and (moved := users.copied_for(item)) is not None:
         kind = OrphanClass.FORGOTTEN
-        hint = f"a move of {moved} has given it up, and it is being killed; `--apply` does so, too"
+        hint = f"a move of {moved} has given it up, and it is being killed; `--free` does so, too"
     elif ours:
         kind, hint = (
             OrphanClass.FORGOTTEN,
-            "not in the records, which are older; it keeps running until `--apply` kills it",
+            "not in the records, which are older; it keeps running until `--free` kills it",
         )
     else:
         kind, hint = (

@@ -119,5 +119,5 @@ def _needs_confirmation(backup: Backup, found: Found) -> str:
         text += f", as far as {', '.join(found.unreadable)} can be read"
     return (
         f"{text}. Nothing was deleted. To delete it all the same, type `holdfast backup delete"
-        f" {id_} --yes-last {instance}` (over HTTP: ?last={instance})."
+        f" {id_} --confirm {instance}` (over HTTP: ?last={instance})."
     )

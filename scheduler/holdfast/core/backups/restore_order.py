@@ -291,6 +291,6 @@ def _all_or_one(pod: PodSpec, backup: Backup) -> str:
     return (
         f"Instances of {pod.type} hold copies of each other's data (min-serving-copies), so they"
         f" can only go back together. Nothing was changed. To restore all {pod.count}, type"
-        f" `holdfast restore {backup.id} --yes-all {pod.type}` (over HTTP: ?all={pod.type}). To"
+        f" `holdfast restore {backup.id} --confirm {pod.type}` (over HTTP: ?all={pod.type}). To"
         f" fill {backup.instance} from the others, type `holdfast pod replace {backup.instance}`."
     )

@@ -102,13 +102,13 @@ def _ways(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
     """Return the commands that work, each with its purpose."""
     if pod.source is not None and pod.source.service:
         name = view.service.name
-        return {f"holdfast uninstall --yes-uninstall {name}": "To delete all and begin anew"}
+        return {f"holdfast uninstall --confirm {name}": "To delete all and begin anew"}
     together = spec.min_serving_copies is not None
     ways = {}
     if volume := _former_volume(view, pod, spec):
         who = f"all instances of {spec.type}" if together else pod.name
         ways[f"holdfast volumes restore {volume}"] = f"To return {who} to the former data"
-    again = f"holdfast restore BACKUP{f' --yes-all {spec.type}' if together else ''}"
+    again = f"holdfast restore BACKUP{f' --confirm {spec.type}' if together else ''}"
     ways[again] = "To restore another backup of `holdfast backup list`"
     if can_give_up(spec, pod):
         ways[give_up_command(pod.name)] = f"To give the restore up and start {pod.name} without it"

@@ -62,7 +62,7 @@ def _failed(view: View, move: Move) -> Iterator[Condition]:
     if move.storage and host not in view.evacuations:
         again += f" --storage {move.storage}"
     if move.limit:
-        again += f" --limit {math.ceil(move.limit / 1024)}K"
+        again += f" --bandwidth {math.ceil(move.limit / 1024)}K"
     if move.max_pause != DEFAULT_MAX_PAUSE:
         again += f" --max-pause {math.ceil(move.max_pause)}s"
     text += f". To leave it where it is, type `holdfast pod move {name} --cancel`"

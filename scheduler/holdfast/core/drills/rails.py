@@ -120,7 +120,7 @@ def of_the_loss(
         yield Obstacle(_lack_of_copies(view, alone), text)
     elif unnamed := {n: why for n, why in only_copies(view, names).items() if n not in named}:
         name, because = next(iter(unnamed.items()))
-        options = " ".join(f"--only-copy {each}" for each in unnamed)
+        options = " ".join(f"--confirm {each}" for each in unnamed)
         text = f"{name} may be the only copy: {because}. To hit it all the same, add {options}"
         yield Obstacle(Kind.ONLY_COPY, text)
 

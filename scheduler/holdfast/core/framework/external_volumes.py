@@ -136,9 +136,9 @@ def _confirmation(its: StoredService, pod: Pod, host: str, left: Retired | None)
         return forget_command(host)
     if left is not None:
         if any(each.retired == left.id for each in unreachable_writers(its, pod.name)):
-            return f"`holdfast pod restart {pod.name} --yes-stopped {pod.name}`"
+            return f"`holdfast pod restart {pod.name} --confirm {pod.name}:stopped`"
         return f"`holdfast volumes forget {left.reservation.resource_id}`"
-    command = f"`holdfast pod replace {pod.name} --yes-stopped {pod.name}`"
+    command = f"`holdfast pod replace {pod.name} --confirm {pod.name}:stopped`"
     if pod.reservation is not None and pod.reservation.volumes:
         return f"{command}, which starts it elsewhere with EMPTY persistent volumes"
     return command

@@ -125,8 +125,8 @@ def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
 
 def _at_once(pod: str) -> str:
     return (
-        f"To replace it now and lose that data, type `holdfast pod replace {pod} --yes-empty {pod}`"
-        f" (over HTTP: ?empty={pod})"
+        f"To replace it now and lose that data, type `holdfast pod replace {pod}"
+        f" --confirm {pod}:empty` (over HTTP: ?empty={pod})"
     )
 
 

@@ -69,7 +69,7 @@ def move_pod(
     if stays and not order.force and _has_its_volumes(ledger, pod):
         return Outcome.UNCHANGED, (
             f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
-            " disk of that host, add --force"
+            " disk of that host, add --recopy"
         )
     why = source_lost(pod) or why_not_copied(ledger, pod) or source_full(ledger.observed.used, pod)
     if why := why or lacks_key(ledger, pod):

@@ -286,7 +286,7 @@ class MoveRunner:
 
     def _pause_too_long(self, move: Move, pause: float, now: float) -> MoveWait | None:
         assert move.session is not None
-        faster = " raise --limit," if move.limit else ""
+        faster = " raise --bandwidth," if move.limit else ""
         text = (
             f"the pause would be about {pause:.0f} s, and --max-pause allows {move.max_pause:g} s."
             f" Allow more,{faster} or move it when fewer files change"

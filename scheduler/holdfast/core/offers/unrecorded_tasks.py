@@ -13,7 +13,7 @@ def unrecorded_task(ledger: Ledger, wanted: Requirement, now: float) -> UnknownR
         return UnknownResource(
             unrecorded.tasks[found],
             f"{found} runs there, but no record knows it: the records are older than the task."
-            f" To keep it, {WAY_BACK}. To kill it, type `holdfast orphans --apply {found}`",
+            f" To keep it, {WAY_BACK}. To kill it, type `holdfast orphans --free {found}`",
         )
     agent = unrecorded.releasing(wanted.name, prefix, now)
     if agent is None or not wanted.spec.volumes:

@@ -212,7 +212,7 @@ def what_to_do(records: Records, name: str, writers: Sequence[Writer]) -> str:
     pod = records.pods.get(name)
     held = pod.reservation if pod is not None else None
     restart, replace_ = (
-        f"`holdfast pod {verb} {name} --yes-stopped {name}`" for verb in ("restart", "replace")
+        f"`holdfast pod {verb} {name} --confirm {name}:stopped`" for verb in ("restart", "replace")
     )
     command = replace_
     if held is not None and not any(each.is_current(name) for each in writers):

@@ -134,7 +134,7 @@ def _require_no_unrecorded_user(ledger: Ledger, volume: ReplicatedVolume) -> Non
     if task := ledger.observed.unrecorded.instance(volume.pod, ledger.task_prefix):
         raise Conflict(
             f"{task}, which no record knows, may use volume {volume.id}. {_UNCHANGED}. To kill the"
-            f" task first, type `holdfast orphans --apply {task}`"
+            f" task first, type `holdfast orphans --free {task}`"
         )
 
 

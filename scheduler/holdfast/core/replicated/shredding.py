@@ -9,7 +9,7 @@ def refuse_in_use(ledger: Ledger, id_: str) -> None:
     if user := next((pod.name for pod in ledger.pods.values() if id_ in pod.replicated), None):
         raise Conflict(
             f"{user} uses volume {id_}. Nothing was changed. `holdfast pod move {user} --storage"
-            " NAME --force` copies it to one with a new key"
+            " NAME --recopy` copies it to one with a new key"
         )
 
 
@@ -28,7 +28,7 @@ def with_same_key(ledger: Ledger, id_: str) -> list[str]:
         raise Conflict(
             f"volume {id_} cannot be shredded: volume {other} of {whose} has the same key, because"
             " one is a clone of the other. Nothing was changed. Destroy that one first. If it is in"
-            " use, `holdfast pod move POD --storage NAME --force` copies it to one with a new key"
+            " use, `holdfast pod move POD --storage NAME --recopy` copies it to one with a new key"
         )
     return [other for other in others if other in kept]
 

@@ -77,7 +77,7 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
             )
     if pod is None:
         return None
-    empty = f"To start it EMPTY, type `holdfast pod replace {name} --yes-empty {name}`"
+    empty = f"To start it EMPTY, type `holdfast pod replace {name} --confirm {name}:empty`"
     if id_ := next((each for each in pod.replicated if each not in known.volumes), None):
         _, image = known.foreign().get(id_, (None, None))
         if image is not None and image.claim is not None:

@@ -39,7 +39,7 @@ def destroy_volume(
 def _refuse_in_use(ledger: Ledger, volume_id: str) -> None:
     for name, pod in ledger.pods.items():
         if volume_id in pod.volume_ids or _held_by_executor(pod, volume_id):
-            confirmed = f" --yes-empty {name}" if pod.data_outlives_agent else ""
+            confirmed = f" --confirm {name}:empty" if pod.data_outlives_agent else ""
             raise Conflict(
                 f"{name} uses volume {volume_id}. Nothing was changed. To release it first, type"
                 f" `holdfast pod replace {name}{confirmed}`, which starts it EMPTY"
@@ -174,7 +174,8 @@ def _forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quara
         if writer.retired == left.id:
             raise Conflict(
                 f"{left.pod}: {writer.words(left.pod)}. Nothing was changed. Make sure that it has"
-                f" stopped, type `holdfast pod restart {left.pod} --yes-stopped {left.pod}`, then"
+                f" stopped, type `holdfast pod restart {left.pod}"
+                f" --confirm {left.pod}:stopped`, then"
                 " repeat the command",
             )
     ledger.drop_retired(left.id)

@@ -67,7 +67,7 @@ def test_without_really_nothing_is_ordered(drill, source):
     done = drill("run --all --for 90s --instance etcd-2")
     assert (done.exit_code, source.commands) == (0, [])
     assert "freeze the tasks of etcd-2\n  The fault ends by itself after 90 s" in done.stdout
-    assert "add --really" in done.stdout
+    assert " --confirm " in done.stdout
     assert "watch" not in done.stdout
 
 

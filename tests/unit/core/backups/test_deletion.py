@@ -72,7 +72,7 @@ def test_the_last_good_backup_of_some_data_goes_only_if_its_instance_is_named(
     found = Found(tuple(backups))
     for wrong in ("", "db-1"):
         assert delete(world, found, wrong) == (409 if is_last else 200)
-        assert (f"{ID} --yes-last db-0" in world.answer) == is_last
+        assert (f"{ID} --confirm db-0" in world.answer) == is_last
     assert delete(world, found, "db-0") == 200
 
 

@@ -363,7 +363,7 @@ def test_all_return_together_also_after_a_second_restore_has_failed(backups):
         end_with(world, TASK, Trouble.DAMAGED, "it broke")
     assert (world.pod("db-1").source is None) == (len(backups) == 1)
     back, again = failing(world).commands
-    assert again == "holdfast restore BACKUP --yes-all db"
+    assert again == "holdfast restore BACKUP --confirm db"
     world.step(od.RestoreVolume(shlex.split(back)[-1]))
     world.until(lambda: world.running() == {f"{name}-server" for name in NAMES})
     assert [world.volumes(name) for name in NAMES] == before

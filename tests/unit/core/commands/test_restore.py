@@ -70,7 +70,7 @@ def test_what_is_out_of_reach_is_given_up_at_once_by_name_alone() -> None:
         assert "db-0 will be replaced in 10 min if its agent is not back by then" in world.answer
         assert "db-0 starts with an EMPTY volume" in world.answer
         assert "unreachable for 12 s and may come back" in world.answer
-        assert "--yes-empty db-0" in world.answer
+        assert "--confirm db-0:empty" in world.answer
     assert not world.core.ledger.retired
     assert give_up(world) == 200
     assert f"`holdfast volumes restore {left(world).reservation.volumes[0].id}`" in world.answer

@@ -71,8 +71,8 @@ def type_what_it_says(world):
     words = re.search("`holdfast (.*?)`", world.answer)[1].split()
     verb, target, rest = Verb(" ".join(words[:2])), words[2], words[3:]
     world.step(after=SILENT_SECONDS)  # this master tells a new scheduler nothing of a lost agent
-    if rest[:1] == ["--yes-stopped"]:
-        return world.order(verb, target, stopped=(rest[1],), service="old")
+    if rest == ["--confirm", f"{target}:stopped"]:
+        return world.order(verb, target, stopped=(target,), service="old")
     return world.order(verb, target, service="old", phase=rest[0] if rest else None)
 
 

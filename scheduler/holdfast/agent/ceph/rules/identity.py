@@ -36,7 +36,7 @@ def why_displaced(pool: Pool, image: str, claim: Claim | None, found: str | None
         return back and f"its image was renamed. Type `{back}`"
     accept = (
         "To give up its data for that of the other image, type `holdfast storage accept"
-        f" {pool.storage} {image} --yes` on an agent"
+        f" {pool.storage} {image} --confirm {image}` on an agent"
     )
     if is_in_trash:
         return (
