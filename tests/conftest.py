@@ -1,8 +1,11 @@
 """Settings of all tests."""
 
+import atexit
 import gc
 import os
+import shutil
 import signal
+import tempfile
 
 import structlog
 from hypothesis import HealthCheck, settings
@@ -25,6 +28,11 @@ structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.p
 
 # No test may ask a public registry.
 os.environ["HOLDFAST_PLAYGROUND_REGISTRY"] = ""
+
+# No test may read or change the user's contexts, which may lead to a real cluster.
+os.environ["XDG_STATE_HOME"] = tempfile.mkdtemp(prefix="holdfast-state-")
+atexit.register(shutil.rmtree, os.environ["XDG_STATE_HOME"], ignore_errors=True)
+os.environ.pop("HOLDFAST_CONTEXT", None)
 
 # A shell that starts pytest in the background has it, and all that it starts, ignore this one.
 signal.signal(signal.SIGINT, signal.default_int_handler)

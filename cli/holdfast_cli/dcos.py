@@ -28,7 +28,7 @@ from holdfast_cli.errors import Failure, Unreachable
 from holdfast_cli.help.pages import complete_help
 from holdfast_cli.main import DOCTOR, PLAYGROUND
 from holdfast_cli.main import main as holdfast
-from holdfast_cli.root import Root
+from holdfast_cli.root import Root, service_option
 
 INFO = "Operate a stateful service run by Holdfast"
 COMPLETE = "--complete"
@@ -60,7 +60,7 @@ def main() -> None:
         for word in completions(noun, arguments[1:], os.environ):
             click.echo(word)
     else:
-        said, rest = dcos_commons.hoisted(arguments, _service_variable(noun))
+        said, rest = dcos_commons.hoisted(arguments, _service_variable(noun), command(noun, {}))
         # What is followed is for people, wherever they read it.
         by_program = not sys.stdout.isatty() and "--watch" not in rest
         defaults = dcos_commons.ANSWERS_IN_JSON if by_program else None
@@ -75,7 +75,7 @@ def completions(noun: str, words: Sequence[str], environment: Mapping[str, str])
     """
     from click.shell_completion import ShellComplete
 
-    said, rest = dcos_commons.hoisted(words[:-1], _service_variable(noun))
+    said, rest = dcos_commons.hoisted(words[:-1], _service_variable(noun), command(noun, {}))
     environment = {**environment, **said}
     try:
         known = dcos_cluster.settings(environment, noun, _service_variable(noun))
@@ -111,15 +111,17 @@ def command(noun: str, environment: Mapping[str, str]) -> click.Group:
         expose_value=False,
         help="Log each HTTP request, without secrets.",
     )
+    @service_option
     @click.pass_context
-    def group(context: click.Context) -> None:
+    def group(context: click.Context, service: str | None) -> None:
         accept_all_characters()
         use_exact_keys(context)
         known = dcos_cluster.settings(environment, noun, _service_variable(noun))
         if known.get("DCOS_LOG_LEVEL", "").lower() in ("info", "debug"):  # `dcos -v` sets it
             show_exchanges()
         name = default_name(noun, known)
-        context.obj = connection(name, known)
+        api = connection(name, known)
+        context.obj = api if service is None else api.named(service)
         cosmos.use(context, package_service(name, known))
 
     return group
@@ -127,7 +129,7 @@ def command(noun: str, environment: Mapping[str, str]) -> click.Group:
 
 def _commands() -> dict[str, click.Command]:
     """Return those of `holdfast`, with those of Cosmos in place of `describe` and `update`."""
-    left_out = (PLAYGROUND, DOCTOR, "completion")  # `dcos` completes by itself
+    left_out = (PLAYGROUND, DOCTOR, "completion", "context")  # `dcos` has the last two itself
     ours = {key: one for key, one in holdfast.commands.items() if key not in left_out}
     of_cosmos = {"describe": cosmos.describe, "update": cosmos.update}
     for name, one in of_cosmos.items():

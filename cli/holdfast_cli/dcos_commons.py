@@ -7,6 +7,10 @@ commands.
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import click
+
+from holdfast_cli.root import split_off
+
 _NAMES = {
     "plans": "plan",
     "pods": "pod",
@@ -66,29 +70,31 @@ def our_name(name: str) -> str:
     return _NAMES.get(name, name)
 
 
-def hoisted(arguments: Sequence[str], service: str) -> tuple[dict[str, str], list[str]]:
+def hoisted(
+    arguments: Sequence[str], service: str, root: click.Command
+) -> tuple[dict[str, str], list[str]]:
     """Split off the options that work with every command, wherever they are before a `--`.
 
     Return them as the equivalent variables, and the other arguments. `service` is the variable with
     the service's name.
     """
-    said, rest, left = dict[str, str](), list[str](), list(arguments)
-    named = {**_OTHER_CLUSTER, "--name": service}
-    while left:
-        one = left.pop(0)
-        option, equals, value = one.partition("=")
-        if one == "--":
-            rest += [one, *left]
-            break
-        if one in _FLAGS:
-            variable, value = _FLAGS[one]
-            said[variable] = value
-        elif option in named and (equals or left):
+    said, named = dict[str, str](), {**_OTHER_CLUSTER, "--name": service}
+    options = dict.fromkeys((*_FLAGS, *_NEGATIVE), 0) | dict.fromkeys(named, 1)
+    found, rest = split_off(options, root, arguments)
+    if not any(words[0].startswith("--name") for words in found):
+        # Scripts name the service after any command, also after one with its own --name.
+        names, rest = split_off({"--name": 1}, click.Command(None), rest)
+        found += names
+    for words in found:
+        option, equals, value = "=".join(words).partition("=")
+        if words[0] in _FLAGS:
+            said.update([_FLAGS[option]])
+        elif option in named and equals:
             if option in _OTHER_CLUSTER:
                 said = {**dict.fromkeys((*_ATTACHED, service), ""), **said}
-            said[named[option]] = value if equals else left.pop(0)
-        elif one not in _NEGATIVE:
-            rest.append(one)
+            said[named[option]] = value
+        elif words[0] not in _NEGATIVE:
+            rest += words
     if rest[:1] == ["help"]:
         rest = [*rest[1:], "--help"]
     return said, rest

@@ -39,11 +39,10 @@ class ManyServices(NotFound):
     """The command is for one service, and the scheduler at the URL runs many: `services`, as they
     are named in paths."""
 
-    def __init__(self, url: str, services: Sequence[str]) -> None:
+    def __init__(self, services: Sequence[str]) -> None:
         text = "This scheduler runs many services; choose one."
         if services:
-            address = f"{url}/v1/service/{services[0]}"
-            text = f"{text} For {services[0]}, type: export HOLDFAST_URL={address}"
+            text = f"{text} For {services[0]}, add `-s {services[0]}`."
         if services[1:]:
             text = f"{text}\nThe others are {', '.join(services[1:])}."
         if not services:

@@ -47,8 +47,9 @@ from holdfast_cli.operate.recover import recover
 from holdfast_cli.operate.switchover import switchover
 from holdfast_cli.operate.update import update
 from holdfast_cli.options import connection_of
-from holdfast_cli.root import Root
-from holdfast_cli.start.completion import completion
+from holdfast_cli.root import Root, service_option
+from holdfast_cli.start.completion import completes_context, completion
+from holdfast_cli.start.context import context as context_group
 from holdfast_cli.start.importing import import_
 from holdfast_cli.start.run import playground_module, run
 from holdfast_cli.start.settings import settings
@@ -90,29 +91,32 @@ class _Root(Root):
     epilog=EXIT_CODES,
     context_settings={"help_option_names": ["-h", "--help"], "token_normalize_func": our_name},
 )
+@service_option
+@click.option(
+    "--context",
+    "context_name",
+    envvar="HOLDFAST_CONTEXT",
+    metavar="NAME",
+    shell_complete=completes_context,
+    help="Use this context instead of the current one.",
+)
 @click.option(
     "--url",
     envvar="HOLDFAST_URL",
     default=DEFAULT_URL,
-    show_default=True,
-    show_envvar=True,
     metavar="URL",
-    help="Address of the scheduler's API.",
+    help="The scheduler, instead of a context (HOLDFAST_URL).",
 )
-@click.option(
-    "--token", envvar="HOLDFAST_TOKEN", show_envvar=True, help="Bearer token for the API."
-)
+@click.option("--token", envvar="HOLDFAST_TOKEN", help="Bearer token for the API (HOLDFAST_TOKEN).")
 @click.option(
     "--token-file",
     envvar="HOLDFAST_TOKEN_FILE",
-    show_envvar=True,
     type=click.Path(dir_okay=False),
-    help="File with the token; read for each request, so that it can be replaced.",
+    help="File with the token, which is read for each request.",
 )
 @click.option(
     "--user",
     envvar="HOLDFAST_USER",
-    show_envvar=True,
     metavar="NAME:PASSWORD",
     help="User and password for the API, instead of a token.",
 )
@@ -120,7 +124,7 @@ class _Root(Root):
     "--ca",
     envvar=["HOLDFAST_CA", "DCOS_TLS_CA_PATH"],
     type=click.Path(exists=True),
-    help="PEM file of the authority that signed the API's certificate.",
+    help="PEM file of the API's certificate authority.",
 )
 @click.option("-v", "--verbose", is_flag=True, help="Log each HTTP request, without secrets.")
 @click.option(
@@ -129,7 +133,7 @@ class _Root(Root):
     is_eager=True,
     expose_value=False,
     callback=print_versions,
-    help="Show the version and exit. With a URL, also those of scheduler and executors.",
+    help="Show the versions of command, scheduler and executors.",
 )
 @click.pass_context
 def main(context: click.Context, /, verbose: bool, **_connection: str | None) -> None:
@@ -138,7 +142,7 @@ def main(context: click.Context, /, verbose: bool, **_connection: str | None) ->
     accept_closed_input()
     if verbose:
         show_exchanges(paths=context.invoked_subcommand != notify.name)
-    if context.invoked_subcommand not in (PLAYGROUND, DOCTOR):
+    if context.invoked_subcommand not in (PLAYGROUND, DOCTOR, context_group.name):
         context.obj = connection_of(context)
 
 
@@ -146,19 +150,13 @@ for _command in (
     *(plan, pod, endpoints, explain, logs, exec_, top, health, events, decisions, describe, update),
     *(volumes, orphans, recover, maintenance, validate, uninstall, debug, former(config, "config")),
     *(former(state, "state"), completion, access, service, certificates, notify),
+    *(version, agents, connect, settings, status, conditions_command, compliance, context_group),
     *(backup, restore, run, dns, import_, rebalance, storage, switchover, drill),
 ):
     main.add_command(_command)
 for _command in (move, pause, resume):
     pod.add_command(_command)
 debug.add_command(debug_pod)
-main.add_command(version)
-main.add_command(agents)
-main.add_command(connect)
-main.add_command(settings)
-main.add_command(status)
-main.add_command(conditions_command)
-main.add_command(compliance)
 main.add_command(click.Command(DOCTOR, help="Check a cluster before its first service."))
 main.add_command(
     click.Group(PLAYGROUND, help="Run a real Mesos cluster and ZooKeeper on this machine.")

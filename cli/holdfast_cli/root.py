@@ -6,9 +6,18 @@ from itertools import chain, islice
 import click
 
 from holdfast_cli.help.overview import write_groups
+from holdfast_cli.start.completion import completes_service
 
 Options = Mapping[str, int]
 """The number of values that each option takes, by all its names."""
+
+service_option = click.option(
+    "-s",
+    "--service",
+    metavar="NAME",
+    shell_complete=completes_service,
+    help="The service, if the scheduler runs several.",
+)
 
 
 class Root(click.Group):
@@ -34,10 +43,10 @@ def split_off(
     """
     context = click.Context(root, resilient_parsing=True, **root.context_settings)
     normalized = context.token_normalize_func or str
-    command: click.Command | None = root
+    command = root
     found, rest, left = list[list[str]](), list[str](), iter(words)
     for word in left:
-        if word == "--" or command is None:
+        if word == "--":
             rest += [word, *left]
         elif word.startswith("-"):
             own = _options_of(command)
@@ -51,7 +60,7 @@ def split_off(
         else:
             rest.append(word)
             if isinstance(command, click.Group):
-                command = command.resolve_command(context, [word])[1]
+                command = command.resolve_command(context, [word])[1] or command
     return found, rest
 
 

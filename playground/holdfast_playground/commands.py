@@ -15,6 +15,7 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import MEGABYTES
+from holdfast.local_clusters import state_folder
 from holdfast_playground import access
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
@@ -38,7 +39,7 @@ def _handed_over(cluster: Cluster) -> Path:
     credentials.
     """
     block = cluster.zookeeper_address.rpartition(".")[0]
-    return _state() / "clusters" / block
+    return state_folder(os.environ) / "clusters" / block
 
 
 def default_directory() -> Path:
@@ -48,13 +49,7 @@ def default_directory() -> Path:
     """
     if os.geteuid() == 0 and not os.environ.get("XDG_STATE_HOME"):
         return Path("/var/lib/holdfast/playground")
-    return _state() / "playground"
-
-
-def _state() -> Path:
-    """Return this user's state folder (XDG Base Directory Specification)."""
-    base = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
-    return Path(base) / "holdfast"
+    return state_folder(os.environ) / "playground"
 
 
 def _command(directory: Path) -> str:

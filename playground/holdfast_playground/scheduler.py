@@ -68,15 +68,10 @@ def spawn(cluster: Cluster, log: Path, *arguments: str, **variables: str) -> Non
         )
 
 
-def is_own(url: str) -> bool:
-    """Return whether `url` is that of the scheduler for many services of the default playground."""
-    return url == own_url()
-
-
-def own_url() -> str | None:
-    """Return the URL of that scheduler; None without a playground."""
-    state = read_state(commands.default_directory())
-    return None if state is None else _url(state)
+def is_own(url: str, directory: Path) -> bool:
+    """Return whether `url` is that of this playground's scheduler for many services."""
+    state = read_state(directory)
+    return state is not None and url == _url(state)
 
 
 def _url(state: ClusterState) -> str:

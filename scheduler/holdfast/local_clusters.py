@@ -16,14 +16,19 @@ from holdfast.inputs.env_file import read_env_file
 _BLOCK = re.compile(r"((?:127\.\d{1,3}|198\.1[89])\.\d{1,3})\.\d{1,3}")
 
 
+def state_folder(environment: Mapping[str, str]) -> Path:
+    """Return this user's state folder (XDG Base Directory Specification)."""
+    home = environment.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return Path(home, "holdfast")
+
+
 def variables(address: str, environment: Mapping[str, str]) -> dict[str, str]:
     """Return what a framework or `holdfast` needs at that address; empty for other clusters.
 
     Raises InputError when the playground's file cannot be read.
     """
     found = _BLOCK.search(address)
-    home = environment.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
-    file = Path(home) / "holdfast" / "clusters" / (found[1] if found else "none")
+    file = state_folder(environment) / "clusters" / (found[1] if found else "none")
     if found is None or not file.is_file() or file.stat().st_uid != os.geteuid():
         return {}
     known = read_env_file(file)

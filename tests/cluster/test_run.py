@@ -51,8 +51,8 @@ def test_one_command_leads_to_a_first_value(environment: Mapping[str, str]) -> N
     refused = holdfast(environment, "run", "redis", "--option", "NODE_DISK=256", code=5)
     assert "update start redis" in refused
 
-    ((service, url),) = re.findall(r"HOLDFAST_URL=((http://[^/]+)/v1/service/redis)", told)
-    holdfast(environment, "--url", service, "backup", "now", "nightly", "--watch")
+    ((service, url),) = re.findall(r"The web page: ((http://[^/]+)/v1/service/redis)", told)
+    holdfast(environment, "backup", "now", "nightly", "--watch")
     assert "nightly" in holdfast(environment, "--url", service, "backup", "list")
     assert f"export HOLDFAST_URL={url}\n" in holdfast(environment, "playground", "env")
     assert secret in holdfast(environment, "--url", url, "run", "redis")

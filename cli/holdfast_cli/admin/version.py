@@ -5,13 +5,12 @@ import threading
 from typing import Any
 
 import click
-from click.core import ParameterSource
 
 from holdfast import __version__
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
 from holdfast_cli.errors import NotFound
-from holdfast_cli.options import connection_of
+from holdfast_cli.options import connection_of, names_scheduler
 
 ARGUMENTS = "holdfast.arguments"
 """The key of the command line in the root's `Context.meta`."""
@@ -67,7 +66,7 @@ def _show(body: dict[str, Any]) -> None:
 
 
 def print_versions(context: click.Context, _option: click.Parameter, wanted: bool) -> None:
-    """Carry out `--version`. It asks a scheduler only if its URL is given, and never fails."""
+    """Carry out `--version`. It asks a scheduler only if one is chosen, and needs no answer."""
     if not wanted or context.resilient_parsing:
         return
     click.echo(f"holdfast, version {__version__}")
@@ -76,10 +75,7 @@ def print_versions(context: click.Context, _option: click.Parameter, wanted: boo
     given = context.command.make_context(
         context.info_name, arguments, resilient_parsing=True, default_map=context.default_map
     )
-    if given.get_parameter_source("url") in (
-        ParameterSource.COMMANDLINE,
-        ParameterSource.ENVIRONMENT,
-    ):
+    if names_scheduler(given):
         answer = _ask_briefly(given)
         if isinstance(answer, str):
             click.echo(f"The scheduler's version is not known: {answer}", err=True)

@@ -8,7 +8,8 @@ import time
 from base64 import b64encode
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from copy import copy
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -37,8 +38,13 @@ if TYPE_CHECKING:
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 READ_SECONDS = 30.0
+PROBE_SECONDS = 3.0
+"""After so long a silence the next scheduler of a context is asked whether it leads."""
+
+_SERVICE = "/v1/service/"
 
 
+_MAY_HAVE_ARRIVED = " It may have carried out the command: check before you repeat it."
 _SET_URL = "give the scheduler's address with --url or HOLDFAST_URL"
 
 
@@ -51,7 +57,8 @@ class Access:
     """Credentials and trust for each request, and the advice that goes with its errors.
 
     `verify` is a file of certificate authorities, False to trust any certificate, or None for the
-    authorities of this machine. `token_file` is read for each request.
+    authorities of this machine. `token_file` is read for each request. With `only_for`, only the
+    schedulers at those URLs get the credentials.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -61,6 +68,7 @@ class Access:
     login: str = "Give a token with --token or HOLDFAST_TOKEN, or a user with HOLDFAST_USER."
     certificate: str = "Name its certificate authority with --ca."
     token_file: str | None = None
+    only_for: Sequence[str] = ()
 
     def credentials(self) -> Mapping[str, str]:
         """Return the headers for a request. Raises Unknown."""
@@ -125,45 +133,75 @@ def reply_of(data: Any) -> Reply:
     return Reply(200, json.dumps(data, indent=2, ensure_ascii=False), data)
 
 
-class Connection:
-    """The scheduler at one URL. Loads `requests` only when it sends something."""
-
-    def __init__(self, url: str, access: Access | None = None) -> None:
-        """Raises click.UsageError when `url` is not an HTTP URL."""
-        wrong = click.UsageError(
-            f"{url.rpartition('@')[2]!r} is not an HTTP URL; expected something like {DEFAULT_URL}"
+def _checked(url: str) -> str:
+    """Return the URL without a final slash. Raises click.UsageError unless it is an HTTP URL."""
+    wrong = click.UsageError(
+        f"{url.rpartition('@')[2]!r} is not an HTTP URL; expected something like {DEFAULT_URL}"
+    )
+    try:
+        parts = urlsplit(url)
+        valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
+        valid = valid and not (parts.query or parts.fragment)
+    except ValueError:  # a port or IPv6 address that is none
+        raise wrong from None
+    if not valid:
+        raise wrong
+    if parts.username is not None:
+        raise click.UsageError(
+            "The URL must not contain a password: it would show up in messages and logs. Set"
+            " HOLDFAST_USER to NAME:PASSWORD instead"
         )
-        try:
-            parts = urlsplit(url)
-            valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
-            valid = valid and not (parts.query or parts.fragment)
-        except ValueError:  # a port or IPv6 address that is none
-            raise wrong from None
-        if not valid:
-            raise wrong
-        if parts.username is not None:
-            raise click.UsageError(
-                "The URL must not contain a password: it would show up in messages and logs. Set"
-                " HOLDFAST_USER to NAME:PASSWORD instead"
-            )
-        self.url = url.rstrip("/")
+    return url.rstrip("/")
+
+
+class Connection:
+    """A scheduler with its standbys. Loads `requests` only when it sends something."""
+
+    def __init__(
+        self, url: str, access: Access | None = None, standbys: Sequence[str] = ()
+    ) -> None:
+        """Raises click.UsageError for what is not an HTTP URL."""
+        scheduler, _, self._service = _checked(url).partition(_SERVICE)
+        # The leader comes first. The connections to its services share this list.
+        self._schedulers = [scheduler, *map(_checked, standbys)]
+        self._is_service_checked = True
         self.read_seconds = READ_SECONDS
         self._access = access or Access()
 
+    @property
+    def url(self) -> str:
+        """The address at the scheduler that answered last."""
+        return self._schedulers[0] + (self._service and f"{_SERVICE}{self._service}")
+
     def of_service(self, name: str) -> "Connection":
         """Return the same for one of many services; `name` as in paths."""
-        return self.at(f"{self.url}/v1/service/{name}")
+        other = copy(self)
+        other._service, other._is_service_checked = name, True
+        return other
+
+    def named(self, name: str) -> "Connection":
+        """Return the same for a service that the user has named, of a scheduler of one or many."""
+        from holdfast.service.instance_names import service_key
+
+        if not name.strip("/."):
+            raise click.UsageError("The name of the service is empty. Is a variable not set?")
+        other = self.of_service(quote(service_key(name), safe=""))
+        other._is_service_checked = False
+        return other
 
     def of_scheduler(self) -> "Connection":
         """Return the same for the whole scheduler, if the URL is that of one of its services."""
-        url, found, _ = self.url.partition("/v1/service/")
-        return self.at(url) if found else self
+        return self.of_service("") if self._service else self
 
     def at(self, url: str) -> "Connection":
-        """Return a connection to another scheduler, with the same credentials. Raises
-        click.UsageError.
+        """Return a connection to another scheduler, with the credentials if it may have them.
+
+        Raises click.UsageError.
         """
-        return Connection(url, self._access)
+        other = Connection(url, self._access)
+        if self._access.only_for and other.of_scheduler().url not in self._access.only_for:
+            other._access = Access(verify=self._access.verify)
+        return other
 
     def get(
         self,
@@ -287,6 +325,39 @@ class Connection:
         """Return another answer to a request that the scheduler does not know, if there is one."""
         return None
 
+    def _check_service(self) -> None:
+        """Raises NotFound unless the scheduler runs the service. An only service has no prefix."""
+        scheduler = self.of_scheduler()
+        found = self.of_service(self._service).get("version", good=(200, 404))
+        if found.status == 404:
+            only = scheduler.get("uninstall", good=(200, 404)).data.get("service")
+            if only and scheduler.named(only).url != self.url:
+                raise NotFound(
+                    f"The scheduler at {scheduler.url} runs {only}, not {self._service}."
+                )
+            self._service = "" if only else self._service
+        self._is_service_checked = True
+
+    def _find_leader(self) -> None:
+        """Put the scheduler first that answers: a standby does not listen. Raises Unreachable.
+
+        Only this question is repeated, so that no command can arrive twice.
+        """
+        causes = {}
+        for seconds in (PROBE_SECONDS, self.read_seconds):  # the leader may only be slow
+            for url in (urls := list(self._schedulers)):
+                probe = Connection(url, replace(self._access, elsewhere=""))
+                probe.read_seconds = seconds
+                try:
+                    probe.get("version")
+                except (Unreachable, Trouble, NotFound) as error:
+                    causes[url] = error.message.partition(" Is it running?")[0]
+                else:
+                    self._schedulers[:] = dict.fromkeys([url, *urls])
+                    return
+        advice = f"{self._access.elsewhere} Tasks keep running without a scheduler."
+        raise Unreachable(" ".join([*causes.values(), advice]))
+
     @contextmanager
     def _exchange(
         self,
@@ -305,6 +376,10 @@ class Connection:
 
         if "" in path:
             raise NotFound("A name or id in the command is empty. Is a variable not set?")
+        if not self._is_service_checked:
+            self._check_service()
+        if self._schedulers[1:]:
+            self._find_leader()
         url = "/".join([self.url, "v1", *(quote(part, safe="") for part in path)])
         with open_session(url, self._access) as session:
             try:
@@ -328,10 +403,12 @@ class Connection:
             except requests.RequestException as error:
                 was_cut = any(isinstance(arg, ProtocolError) for arg in error.args)
                 secure = self.url.replace("http://", "https://", 1)
-                tls = f" If it speaks TLS, use {secure}." if was_cut and secure != self.url else ""
+                hint = f" If it speaks TLS, use {secure}." if was_cut and secure != self.url else ""
+                if was_cut and method != "GET":
+                    hint += _MAY_HAVE_ARRIVED
                 raise Unreachable(
                     f"No scheduler answers at {self.url} ({_cause(error)}). Is it running?"
-                    f"{tls} {self._access.elsewhere} Tasks keep running without it."
+                    f"{hint} {self._access.elsewhere} Tasks keep running without it."
                 ) from None
             clock.note(response.headers.get("Date"))
             yield response
@@ -339,7 +416,7 @@ class Connection:
     def _silent(self, method: str) -> Failure:
         text = f"The scheduler at {self.url} did not answer within {self.read_seconds:g} s."
         if method != "GET":
-            text += " It may have carried out the command: check before you repeat it."
+            text += _MAY_HAVE_ARRIVED
         return Unreachable(text)
 
     def _understood(self, method: str, response: "Response", good: Collection[int]) -> Reply:
@@ -365,7 +442,7 @@ class Connection:
         if status == 403:
             raise NotAllowed(message)
         if status == 404 and "services" in data:
-            raise ManyServices(self.url, data["services"])
+            raise ManyServices(data["services"])
         if status == 404:
             raise NotFound(message)
         if status in (400, 409, 413):

@@ -34,6 +34,8 @@ Work = Sequence[Mapping[str, Any]]
 EVERY_SECONDS = 1.0
 WORK_SECONDS, LONGEST_WORK_SECONDS = 5.0, 60.0
 """Without a terminal, the pause between two lines of progress doubles from the one to the other."""
+BRIEF_SECONDS = 20.0
+"""Brief progress gives the reason of a wait after so long a silence."""
 OVERDUE = 3.0
 """A step that takes so many times as long as the others ends the estimate."""
 STARTS_SECONDS = 60.0
@@ -42,6 +44,8 @@ _NUMBERS = re.compile(r"\d+")
 """Matches numbers that change in a reason that stays the same, such as seconds left."""
 DEFINES = ("deploy", "update")
 """The plans with the errors of a definition."""
+PROVING = "proving"
+"""Marks a phase that is not the plan's: it waits until a deployed instance is well."""
 VANISHES = "decommission"
 """The plan that disappears when it is complete."""
 NOT_KNOWN: Plan = {
@@ -56,6 +60,7 @@ class Watched:
     """Something to watch: `read` returns its progress, `look` names the commands that say more.
 
     `hints` returns what waits for an operator, and `work` the bytes, rate and time left.
+    With `is_brief`, a pipe gets only the complete steps, and the reasons of long waits.
     """
 
     name: str
@@ -63,6 +68,7 @@ class Watched:
     look: str
     hints: Callable[[Plan], Iterable[str]]
     work: Callable[[], Work] = tuple
+    is_brief: bool = False
 
 
 def steps_of(plan: Plan) -> dict[tuple[str, str], str]:
@@ -76,7 +82,8 @@ def steps_of(plan: Plan) -> dict[tuple[str, str], str]:
 
 def finished(plan: Plan) -> tuple[int, int]:
     """Return the number of complete steps and of all steps."""
-    statuses = steps_of(plan).values()
+    phases = [each for each in plan["phases"] if not each.get(PROVING)]
+    statuses = steps_of({"phases": phases}).values()
     return sum(status == "COMPLETE" for status in statuses), len(statuses)
 
 
@@ -127,11 +134,8 @@ class Lines:
         else:
             for line in changes(self.name, self.last, plan):
                 self._print(line)
-        notes = first_reason(plan), note
-        for before, text in zip(self.notes, notes, strict=True):
-            if text and _NUMBERS.sub("", text) != _NUMBERS.sub("", before):
-                self._print(text)
-        self.last, self.notes = plan, notes
+        self._print_notes(first_reason(plan), note)
+        self.last = plan
         # The lines above have the steps of a plan already.
         news = [each["text"] for each in work if each["instance"] or each["seconds_left"]]
         if news and seconds >= self.work_at:
@@ -140,9 +144,32 @@ class Lines:
             self.work_at = seconds + self.pause
             self.pause = min(2 * self.pause, LONGEST_WORK_SECONDS)
 
+    def _print_notes(self, reason: str, note: str) -> None:
+        for before, text in zip(self.notes, (reason, note), strict=True):
+            if text and _NUMBERS.sub("", text) != _NUMBERS.sub("", before):
+                self._print(text)
+        self.notes = reason, note
+
     def _print(self, text: str) -> None:
         click.echo(f"{datetime.now():%H:%M:%S} {text}")
         sys.stdout.flush()
+
+
+@dataclass(slots=True)
+class BriefLines(Lines):
+    """Prints the number of complete steps, and the reason if that number stays the same."""
+
+    told: object = None
+    told_at: float = 0.0
+
+    def update(self, plan: Plan, note: str, seconds: float, work: Work = ()) -> None:
+        progress = finished(plan), plan["status"] == "COMPLETE"
+        if plan is not NOT_KNOWN and progress != self.told:
+            self._print(f"{self.name} {_told(plan)}")
+            self.told, self.told_at = progress, seconds
+        self._print_notes(
+            first_reason(plan) if seconds - self.told_at > BRIEF_SECONDS else "", note
+        )
 
 
 @dataclass(slots=True)
@@ -248,7 +275,7 @@ def watch(
     # What has just started may be about to fail: it must be well twice, unless it is at first.
     was_done = True
     outage = Outage()
-    with _screen(draw, name, as_json) as shown:
+    with _screen(draw, watched, as_json) as shown:
         while True:
             seconds = monotonic() - begun
             work: Work = ()
@@ -299,13 +326,13 @@ def _over(name: str, plan: Plan) -> bool:
 
 @contextmanager
 def _screen(
-    draw: Callable[[Plan], "RenderableType"], name: str, as_json: bool
+    draw: Callable[[Plan], "RenderableType"], watched: Watched, as_json: bool
 ) -> Iterator[Lines | Documents | Live]:
     console = output.console()
     if as_json:
         yield Documents()
     elif not console.is_terminal:
-        yield Lines(name)
+        yield (BriefLines if watched.is_brief else Lines)(watched.name)
     else:
         from rich.live import Live as Screen
 

@@ -86,7 +86,7 @@ def plan(api: Connection, name: str, *below: str, with_due: bool = False) -> Wat
         conditions = _conditions_of(api, *below)
         doubts = {c["instance"]: c["text"] for c in reversed(conditions) if c["code"] in UNPROVEN}
         waits = [
-            waiting({**instance, "reason": reason})
+            {**waiting({**instance, "reason": reason}), watch.PROVING: True}
             for instance in instances
             if (reason := _not_over(instance, doubts.get(instance["name"]), body.get("at", 0.0)))
         ]

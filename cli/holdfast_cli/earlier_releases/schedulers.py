@@ -52,9 +52,6 @@ def require_later_release(api: Connection, what: str) -> None:
 class AnyRelease(Connection):
     """A connection to a scheduler that may be of an earlier release."""
 
-    def at(self, url: str) -> Connection:
-        return AnyRelease(url, self._access)
-
     def _substitute(self, method: str, path: Sequence[str]) -> Reply | None:
         """Return the answer to a request that got a 404 or 405 because the scheduler runs 0.1.0.
 

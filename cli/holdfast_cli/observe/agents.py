@@ -9,6 +9,7 @@ import click
 from holdfast_cli.client import clock
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.display import output
+from holdfast_cli.start.completion import completes_host
 
 WIDTH = 80
 INDENT = "  "
@@ -23,7 +24,7 @@ Agent = dict[str, Any]
 
 
 @click.command()
-@click.argument("host", required=False)
+@click.argument("host", required=False, shell_complete=completes_host)
 @click.pass_obj
 @output.reads
 def agents(api: Connection, host: str | None) -> output.Shown:

@@ -8,6 +8,7 @@ import click
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.errors import Failure, ManyServices, NotFound
 from holdfast_cli.observe.exec import COMMAND, WithCommand
+from holdfast_cli.options import context_of
 from holdfast_cli.start.completion import completes_instance
 
 
@@ -59,6 +60,15 @@ def connect(context: click.Context, name: str | None, instance: str | None) -> N
         else:
             raise
         chosen = choose(name)
+    except NotFound as no_client:
+        root = context.find_root()
+        if name is None or context_of(root) is None or root.params["service"]:
+            raise
+        api = api.named(name)  # instead of the context's default service
+        try:
+            chosen = choose(None)
+        except NotFound as no_service:
+            raise NotFound(f"{no_client.message} {no_service.message}") from None
     stdin = os.name != "nt"
     tty = stdin and all(stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr))
     if chosen["warning"]:

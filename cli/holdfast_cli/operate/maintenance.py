@@ -15,8 +15,11 @@ from holdfast_cli.earlier_releases.names import renamed
 from holdfast_cli.errors import Failure, NotFound
 from holdfast_cli.operate import evacuate, move_watch
 from holdfast_cli.operate.move_options import limit_option, max_pause_option, settings
+from holdfast_cli.start.completion import completes_host
 
-_hosts = click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
+_hosts = click.argument(
+    "hosts", nargs=-1, required=True, metavar="HOST...", shell_complete=completes_host
+)
 
 
 @click.group()
@@ -231,7 +234,7 @@ def _show_plan(body: dict[str, Any]) -> None:
 
 
 @maintenance.command("start")
-@click.argument("host")
+@click.argument("host", shell_complete=completes_host)
 @renamed(
     *("--force", "--unknown-host", "force"),
     is_flag=True,
@@ -288,7 +291,7 @@ def _effect(api: Connection, host: str, move: bool, may_be_unknown: bool) -> str
 
 
 @maintenance.command("end")
-@click.argument("host")
+@click.argument("host", shell_complete=completes_host)
 @confirmation.dry_run_option
 @click.pass_obj
 @output.orders

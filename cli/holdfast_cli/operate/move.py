@@ -14,7 +14,7 @@ from holdfast_cli.errors import Trouble
 from holdfast_cli.operate import move_watch
 from holdfast_cli.operate.move_options import limit_option, max_pause_option, settings
 from holdfast_cli.operate.pods import end_dry_run
-from holdfast_cli.start.completion import completes_instance
+from holdfast_cli.start.completion import completes_host, completes_instance
 
 ALREADY_THERE = 208
 
@@ -27,7 +27,12 @@ ESTIMATE_SECONDS = 10.0
 
 @click.command("move")
 @click.argument("pod", shell_complete=completes_instance)
-@click.option("--to", metavar="HOST", help="The target. Default: any other agent that fits.")
+@click.option(
+    "--to",
+    metavar="HOST",
+    shell_complete=completes_host,
+    help="The target. Default: any other agent that fits.",
+)
 @renamed(
     *("--force", "--recopy", "force"),
     is_flag=True,

@@ -1,15 +1,14 @@
 """Shell completion: `holdfast completion`, and names from the scheduler."""
 
-import os
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import click
 
-from holdfast_cli.client.connection import DEFAULT_URL, Connection, access_for
-from holdfast_cli.earlier_releases.schedulers import AnyRelease
+from holdfast.ready_made import SvcYml
+from holdfast_cli.contexts import store
 from holdfast_cli.errors import Failure
+from holdfast_cli.options import connection_of
 
 VARIABLE = "_HOLDFAST_COMPLETE"
 SHELLS = ("bash", "zsh", "fish")
@@ -73,6 +72,42 @@ def completes_drill(context: click.Context, _parameter: click.Parameter, begun: 
     return _beginning(begun, [each["name"] for each in listed if isinstance(each, dict)])
 
 
+def completes_host(context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
+    """Complete with the machines."""
+    listed = (_asked(context, "agents", of_all=True, builtin="true") or {}).get("agents", ())
+    return _beginning(begun, sorted({each["host"] for each in listed if isinstance(each, dict)}))
+
+
+def completes_service(context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
+    """Complete with the services of a scheduler of many."""
+    listed = _asked(context, "multi", of_all=True) or ()
+    return _beginning(begun, [each["service"] for each in listed])
+
+
+def completes_context(_context: click.Context, _option: click.Parameter, begun: str) -> list[str]:
+    """Complete with the contexts."""
+    return _beginning(begun, store.names())
+
+
+def completes_setting(context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
+    """Complete with the settings of the svc.yml that is named before, or else of the service."""
+    from holdfast.service.load import open_file
+    from holdfast.service.problems import ServiceError
+    from holdfast.service.settings.section import declared_in
+
+    # The option still lacks its value, so click has left the arguments unparsed.
+    if given := context.params.get("svc_yml") or next(iter(context.args), None):
+        try:
+            text, _ = open_file(SvcYml().convert(given, None, context))
+            names = list(declared_in(text).settings)
+        except (ServiceError, click.UsageError):
+            return []
+    else:
+        listed = (_asked(context, "settings", builtin="true") or {}).get("settings", ())
+        names = [each["name"] for each in listed if isinstance(each, dict)]
+    return _beginning(begun, [f"{name}=" for name in names])
+
+
 def completes_phase(context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
     """Complete with the phases of the plan that is named before."""
     return _beginning(begun, [phase["name"] for phase in _phases(context)])
@@ -91,21 +126,14 @@ def _phases(context: click.Context) -> list[dict[str, Any]]:
     return phases
 
 
-def _asked(context: click.Context, *path: str, **query: str) -> Any:
+def _asked(context: click.Context, *path: str, of_all: bool = False, **query: str) -> Any:
     """What the scheduler says; None when there is none, as TAB is no place for messages."""
     try:
-        api = context.obj or _connection(context.find_root().params)
+        api = context.obj or connection_of(context.find_root())
+        api = api.of_scheduler() if of_all else api
         return api.get(*path, query=query, good=(200, 202, 417)).data
     except (Failure, click.UsageError):
         return None
-
-
-def _connection(given: Mapping[str, Any]) -> Connection:
-    url = given.get("url") or DEFAULT_URL
-    access = access_for(url, given.get("token"), given.get("user"), given.get("ca"), os.environ)
-    return AnyRelease(
-        url, access if access.headers else replace(access, token_file=given.get("token_file"))
-    )
 
 
 def _beginning(begun: str, names: Sequence[str]) -> list[str]:

@@ -3,6 +3,7 @@
 import os
 import secrets
 import shlex
+from dataclasses import replace
 from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -11,17 +12,19 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import click
-from click.core import ParameterSource
 
+from holdfast import local_clusters
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
 from holdfast.ready_made import SUMMARIES, SvcYml
 from holdfast_cli.client.connection import Connection, access_for
+from holdfast_cli.contexts import store
 from holdfast_cli.data.storage import CONF_ENDPOINT
 from holdfast_cli.display import output, watched
 from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused, Unreachable
 from holdfast_cli.operate import preview
+from holdfast_cli.options import context_of, is_typed, names_scheduler, overriding_variable
 from holdfast_cli.start import definition, setting_options
 from holdfast_cli.start.run_image import ImageOptions, WithImage, svc_yml_of
 
@@ -49,6 +52,11 @@ DRILLS = "DRILLS"
     show_default=True,
     help="Stop waiting after this time. The deployment continues.",
 )
+@click.option(
+    "--directory",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Use or start the playground in this directory, whatever the context is.",
+)
 @click.pass_context
 def run(
     context: click.Context,
@@ -56,6 +64,7 @@ def run(
     svc_yml: Path | None,
     options: dict[str, str],
     timeout: float,
+    directory: Path | None,
     **of_image: Any,
 ) -> None:
     """Start the ready-made service NAME or a Docker image, and show how to connect.
@@ -63,15 +72,19 @@ def run(
     Without NAME and --image, list the services. With --image, the words after -- replace the
     image's CMD, and the svc.yml is saved for later updates.
 
-    The service is added to the scheduler at --url, which must have been started with --multi.
-    Without a URL, that is the one at the default address; if there is none, a playground is started
-    on this machine, with its own scheduler.
+    The service is added to the scheduler of the current context or of --url, which needs --multi.
+    Without either, and with no scheduler at 127.0.0.1:8080, a playground is started on this
+    machine. The context `playground` then leads the next commands to the new service.
     """
-    has_url = context.find_root().get_parameter_source("url") is not ParameterSource.DEFAULT
+    root = context.find_root()
+    if directory and (is_typed(root, "url") or is_typed(root, "context_name")):
+        raise click.UsageError("give --directory, or --url or --context, not both")
+    if root.params["service"]:
+        raise click.UsageError("name a new service with -o FRAMEWORK_NAME=NAME, or --image --name")
     if of_image["image"] is not None:
         if svc_yml is not None:
             raise click.UsageError("give NAME or --image, not both; --name names the service")
-        _run_image(context.obj, has_url, ImageOptions(**of_image), options, timeout)
+        _run_image(root, directory, ImageOptions(**of_image), options, timeout)
         return
     if used := next((name for name, value in of_image.items() if value), None):
         raise click.UsageError(f"--{used.replace('_', '-')} needs --image")
@@ -83,7 +96,7 @@ def run(
         _list_services()
         return
     _check(svc_yml, options)
-    api, folder = _framework(context.obj, has_url)
+    api, folder = _framework(root, directory)
     settings = options if folder is None else _with_drills(svc_yml, options)
     given = definition.given(api, svc_yml, None, settings, as_variables=True)
     key = definition.in_path(given.name)
@@ -103,17 +116,22 @@ def run(
         if folder is not None and given.found is not None:
             _make_secrets(folder / key, given.found.spec)
         output.show_message(api.post("multi", key, body=given.without_merge))
-    watched.follow(watched.plan(api, "deploy", "service", key), timeout, False, ordered=True)
+    holdfast = _select(root, api, key, folder)
+    _follow(api, key, timeout)
     if folder is not None and svc_yml.parent.name == CEPH:
-        _add_storage_class(api, key, folder / key)
+        _add_storage_class(api, key, folder)
     _show_connection(api, key)
     if folder is not None:
         _show_secrets(folder / key)
-    _show_next_steps(api, key, in_playground=folder is not None)
+    _show_next_steps(api, key, folder, holdfast)
 
 
 def _run_image(
-    api: Connection, has_url: bool, image: ImageOptions, options: dict[str, str], timeout: float
+    root: click.Context,
+    directory: Path | None,
+    image: ImageOptions,
+    options: dict[str, str],
+    timeout: float,
 ) -> None:
     text, settings = svc_yml_of(image)
     settings |= options
@@ -125,7 +143,7 @@ def _run_image(
         if image.dry_run:
             click.echo(text, nl=False)
             return
-        api, folder = _framework(api, has_url)
+        api, folder = _framework(root, directory)
         given = definition.given(api, draft, None, settings)
     key = definition.in_path(given.name)
     if key in [definition.in_path(each["service"]) for each in api.get("multi").data]:
@@ -142,11 +160,12 @@ def _run_image(
     _save(file, text, overwrite=image.write is None)
     click.echo(f"Installing {given.name} on the scheduler at {api.url}. Its svc.yml is {file}.")
     output.show_message(api.post("multi", key, body=given.without_merge))
-    watched.follow(watched.plan(api, "deploy", "service", key), timeout, False, ordered=True)
+    holdfast = _select(root, api, key, folder)
+    _follow(api, key, timeout)
     _show_connection(api, key)
-    update = f"holdfast update start {shlex.quote(str(file))} -o SETTING=VALUE"
-    click.echo(f"\nTo change it, type `{update}`. `holdfast settings` lists the settings.")
-    _show_next_steps(api, key, in_playground=folder is not None)
+    update = f"{holdfast} update start {shlex.quote(str(file))} -o SETTING=VALUE"
+    click.echo(f"\nTo change it, type `{update}`. `{holdfast} settings` lists the settings.")
+    _show_next_steps(api, key, folder, holdfast)
 
 
 def _refuse(errors: list[str]) -> None:
@@ -156,9 +175,13 @@ def _refuse(errors: list[str]) -> None:
 
 def _saved_definitions(api: Connection) -> Path:
     """Return the folder for the svc.yml of services that were started without --write."""
-    state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
     url = urlsplit(api.url)
-    return Path(state, "holdfast", "services", url.netloc.rpartition("@")[2], url.path.strip("/"))
+    return Path(
+        local_clusters.state_folder(os.environ),
+        "services",
+        url.netloc.rpartition("@")[2],
+        url.path.strip("/"),
+    )
 
 
 def _save(file: Path, text: str, overwrite: bool) -> None:
@@ -199,16 +222,14 @@ def _with_drills(svc_yml: Path, options: dict[str, str]) -> dict[str, str]:
     return {DRILLS: "true", **options}
 
 
-def _framework(api: Connection, has_url: bool) -> tuple[Connection, Path | None]:
-    """Return a scheduler for many services: the one at the URL, or the playground's without a URL.
+def _framework(root: click.Context, directory: Path | None) -> tuple[Connection, Path | None]:
+    """Return a scheduler for many services: the one that the user has chosen, or the playground's.
 
-    Also return the folder with the secrets of the playground's scheduler.
+    Also return the folder with the secrets of the playground's scheduler, in its directory.
     """
-    from holdfast import local_clusters
-
-    api = api.of_scheduler()
-    is_local = bool(local_clusters.variables(api.url, os.environ))
-    if not (is_local and playground_module("scheduler").is_own(api.url)):
+    api, has_url = root.obj.of_scheduler(), names_scheduler(root)
+    directory = directory or _playground_of(root, api.url)
+    if directory is None:
         if not has_url:
             click.echo(f"Neither --url nor HOLDFAST_URL is set: trying {api.url}.")
         try:
@@ -219,11 +240,11 @@ def _framework(api: Connection, has_url: bool) -> tuple[Connection, Path | None]
                 raise type(error)(
                     f"{error.message} `holdfast run` needs a scheduler that was started with"
                     " --multi. Nothing was started. To use a playground on this machine instead,"
-                    " type `unset HOLDFAST_URL`, and leave out --url."
+                    " give --directory in place of a URL."
                 ) from None
             click.echo("No scheduler for many services answers there.")
     playground = playground_module("commands")
-    directory = playground.default_directory()
+    directory = (directory or playground.default_directory()).absolute()
     click.echo(f"Using the playground in {directory}.")
     try:
         url, folder = playground_module("scheduler").for_many_services(directory)
@@ -231,6 +252,39 @@ def _framework(api: Connection, has_url: bool) -> tuple[Connection, Path | None]
         raise Failure(str(error)) from error
     token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
     return AnyRelease(url, access_for(url, token, None, None, os.environ)), folder
+
+
+def _playground_of(root: click.Context, url: str) -> Path | None:
+    """Return the directory of the playground whose scheduler the user has chosen."""
+    if (name := context_of(root)) and (saved := store.load(name)).directory:
+        return Path(saved.directory)
+    if not local_clusters.variables(url, os.environ):
+        return None
+    directory: Path = playground_module("commands").default_directory()
+    return directory if playground_module("scheduler").is_own(url, directory) else None
+
+
+def _select(root: click.Context, api: Connection, key: str, folder: Path | None) -> str:
+    """Return how commands for the service begin. In a playground, make it the default service.
+
+    The user's own contexts stay as they are: other terminals and scripts rely on them.
+    """
+    if folder is None:
+        url = f" --url {shlex.quote(api.url)}" if is_typed(root, "url") else ""
+        name = f" --context {root.params['context_name']}" if is_typed(root, "context_name") else ""
+        return f"holdfast{name}{url} -s {key}"
+    token = local_clusters.variables(api.url, os.environ).get("HOLDFAST_TOKEN", "")
+    store.save_playground(store.Saved(api.url, key, token, directory=str(folder.parent)), folder)
+    click.echo(f"The context playground now leads to {key}. For another service, add -s NAME.")
+    if (other := overriding_variable() or store.current()) == store.PLAYGROUND:
+        return "holdfast"
+    click.echo(f"Commands without `--context playground` still use {other}.")
+    return "holdfast --context playground"
+
+
+def _follow(api: Connection, key: str, timeout: float) -> None:
+    deploy = watched.plan(api, "deploy", "service", key)
+    watched.follow(replace(deploy, is_brief=True), timeout, False, ordered=True)
 
 
 def playground_module(name: str) -> ModuleType:
@@ -256,13 +310,13 @@ def _make_secrets(folder: Path, spec: "ServiceSpec") -> None:
             file.write_text(secrets.token_hex(16))
 
 
-def _add_storage_class(api: Connection, key: str, secrets_folder: Path) -> None:
+def _add_storage_class(api: Connection, key: str, folder: Path) -> None:
     """Let the other services of the playground have replicated volumes in this Ceph."""
     playground = playground_module("commands")
     conf = api.get("service", key, "endpoints", CONF_ENDPOINT).data
-    secret = next(path for path in secrets_folder.rglob("client") if path.is_file())
+    secret = next(path for path in (folder / key).rglob("client") if path.is_file())
     try:
-        playground_module("scheduler").add_ceph(playground.default_directory(), key, conf, secret)
+        playground_module("scheduler").add_ceph(folder.parent, key, conf, secret)
     except playground.PlaygroundError as error:
         raise Failure(
             f"{key} runs, but the playground cannot use it for volumes yet. {error}\nTo try again,"
@@ -275,8 +329,8 @@ def _add_storage_class(api: Connection, key: str, secrets_folder: Path) -> None:
 
 
 def _show_connection(api: Connection, key: str) -> None:
-    """Print how to operate the service, and how clients connect."""
-    click.echo(f"\nFor all commands below, type: export HOLDFAST_URL={api.url}/v1/service/{key}\n")
+    """Print how clients connect."""
+    click.echo()
     endpoints = api.get("service", key, "endpoints").data
     if CONNECT in endpoints:
         click.echo(api.get("service", key, "endpoints", CONNECT).data.strip())
@@ -292,20 +346,19 @@ def _show_secrets(folder: Path) -> None:
         click.echo(f"The secret {file.relative_to(folder)} is in {file}.")
 
 
-def _show_next_steps(api: Connection, key: str, in_playground: bool) -> None:
+def _show_next_steps(api: Connection, key: str, folder: Path | None, holdfast: str) -> None:
     click.echo("\nNext:\n")
-    click.echo("    holdfast status     # is all well, and who leads")
+    click.echo(f"    {holdfast} status     # is all well, and who leads")
     if api.get("service", key, "clients", "choice", good=(200, 404, 409, 503)).status != 404:
-        click.echo("    holdfast connect    # open the service's own client")
+        click.echo(f"    {holdfast} connect    # open the service's own client")
     drills = api.get("service", key, "drills", query={"builtin": "true"}, good=(200, 404)).data
     if drills.get("enabled"):
-        click.echo("    holdfast drill list # the failures that it can be put through")
-        if in_playground:
-            click.echo(f"    holdfast drill run --all --confirm {drills['service']}")
+        click.echo(f"    {holdfast} drill list # the failures that it can be put through")
+        if folder is not None:
+            click.echo(f"    {holdfast} drill run --all --confirm {drills['service']}")
     click.echo(f"\nThe web page: {api.url}/v1/service/{key}/")
-    if in_playground:
-        directory = playground_module("commands").default_directory()
-        login = playground_module("scheduler").how_to_log_in(directory)
+    if folder is not None:
+        login = playground_module("scheduler").how_to_log_in(folder.parent)
     else:
         login = "If it asks you to log in, use a user of the scheduler's --api-credentials."
     if login:

@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from holdfast_cli.start.completion import completes_setting
+
 if TYPE_CHECKING:
     from holdfast.inputs.problems import Problem
 
@@ -36,6 +38,7 @@ option = click.option(
     multiple=True,
     metavar="SETTING=VALUE",
     callback=_by_name,
+    shell_complete=completes_setting,
     help="Change a setting; repeatable. An empty VALUE is its default. See `holdfast settings`.",
 )
 

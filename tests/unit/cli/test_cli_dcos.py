@@ -85,8 +85,12 @@ def test_the_service_is_named_anywhere_or_configured(
 
 
 def test_what_follows_two_dashes_is_no_option() -> None:
-    assert hoisted(["a", "--", "--name=b"], "NAME") == ({}, ["a", "--", "--name=b"])
-    assert hoisted(["a", "--name"], "NAME") == ({}, ["a", "--name"])
+    root = dcos.command("holdfast", {})
+    own = ["run", "--image", "x", "-v", "/d:1", "--name", "b"]
+    assert hoisted(["--name=a", *own], "NAME", root) == ({"NAME": "a"}, own)
+    assert hoisted(own, "NAME", root) == ({"NAME": "b"}, own[:-2])
+    assert hoisted(["a", "--", "--name=b"], "NAME", root) == ({}, ["a", "--", "--name=b"])
+    assert hoisted(["a", "--name"], "NAME", root) == ({}, ["a", "--name"])
 
 
 @pytest.mark.parametrize(

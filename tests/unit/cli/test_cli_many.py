@@ -239,8 +239,7 @@ def test_an_order_at_the_framework_is_told_the_address_of_a_service(run: Run, co
     assert run("service", "add", "svc.yml").exit_code == 0
     refused = run(*command.split())
     assert refused.exit_code == 4
-    assert "export HOLDFAST_URL=" in refused.stderr
-    assert "/v1/service/team__web" in refused.stderr
+    assert "add `-s team__web`" in refused.stderr
 
 
 @pytest.mark.parametrize("command", ["pod replace node-0", "exec node-0 -- ls"])
@@ -251,7 +250,7 @@ def test_the_service_that_has_the_instance_is_named_first(run: Run, command: str
     assert run("service", "add", "other.yml").exit_code == 0
     refused = run(*command.split())
     assert refused.exit_code == 4
-    assert "For team__web, type: export HOLDFAST_URL=" in refused.stderr
+    assert "add `-s team__web`" in refused.stderr
     assert "The others are another." in refused.stderr
 
 

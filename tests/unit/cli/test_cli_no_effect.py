@@ -137,7 +137,7 @@ CHANGE_NOTHING = {
     *("plan list", "plan show", "plan preview", "pod list", "pod status", "pod info", "explain"),
     *("logs", "top", "health", "status", "events", "decisions", "describe", "update status"),
     *("volumes list", "maintenance show", "maintenance check", "maintenance plan", "validate"),
-    "doctor",
+    *("doctor", "context add", "context use", "context list", "context remove"),
     *("debug config list", "debug config show", "debug config target", "debug config target_id"),
     *("debug state framework_id", "debug state properties", "debug state property", "agents"),
     *("debug state refresh_cache", "completion", "access password", "access token", "connect"),

@@ -49,16 +49,6 @@ def test_a_question_without_a_standard_input_gets_no_answer():
     assert "Nobody answered. Nothing was changed. To go ahead" in done.stderr
 
 
-def test_help_names_every_command(run: Run) -> None:
-    text = run("--help").stdout
-    for command in (
-        *("endpoints", "explain", "health", "plan", "playground", "pod", "state", "validate"),
-        "volumes",
-        "HOLDFAST_URL",
-    ):
-        assert command in text
-
-
 def test_the_version_is_the_one_installed(run: Run) -> None:
     assert __version__ in run("--version").stdout
 

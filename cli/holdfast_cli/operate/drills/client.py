@@ -1,17 +1,12 @@
 """Finds the service that `holdfast drill` is for, and asks it about its drills."""
 
-import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-import click
-from click.core import ParameterSource
-
-from holdfast_cli.client.connection import Connection, Query, Reply, access_for
-from holdfast_cli.earlier_releases.schedulers import AnyRelease, require_drills
-from holdfast_cli.errors import Failure, ManyServices, Refused, Unreachable
-from holdfast_cli.start.run import playground_module
+from holdfast_cli.client.connection import Connection, Query, Reply
+from holdfast_cli.earlier_releases.schedulers import require_drills
+from holdfast_cli.errors import ManyServices, Refused
 
 Body = Mapping[str, Any]
 
@@ -76,32 +71,3 @@ def _listed(api: Connection) -> Reply:
     if not isinstance(reply.data, dict) or "enabled" not in reply.data:
         require_drills(api)  # it has answered with the service's own endpoint `drills`
     return reply
-
-
-def drills_at(api: Connection) -> Drills:
-    """Return the drills of the service at the URL, or of the only service of its scheduler.
-
-    Without any URL, and no scheduler at the default address, that is the one of `holdfast run`.
-    """
-    try:
-        return Drills(api)
-    except Unreachable:
-        source = click.get_current_context().find_root().get_parameter_source("url")
-        own = _of_playground() if source is ParameterSource.DEFAULT else None
-        if own is None:
-            raise
-    click.echo(f"No scheduler answers at {api.url}: using the playground's, {own.url}.", err=True)
-    return Drills(own)
-
-
-def _of_playground() -> Connection | None:
-    from holdfast import local_clusters
-
-    try:
-        url: str | None = playground_module("scheduler").own_url()
-    except Failure:  # its libraries are not installed, so there is none
-        return None
-    if url is None:
-        return None
-    token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
-    return AnyRelease(url, access_for(url, token, None, None, os.environ))

@@ -12,7 +12,7 @@ from holdfast_cli import confirmation, ids
 from holdfast_cli.client.connection import Connection, Query, Reply, reply_of
 from holdfast_cli.display import output
 from holdfast_cli.errors import EXIT_TROUBLE, Failure, NotFound, Refused
-from holdfast_cli.operate.drills.client import UNCHANGED, Body, Choice, Drills, drills_at
+from holdfast_cli.operate.drills.client import UNCHANGED, Body, Choice, Drills
 from holdfast_cli.start.completion import completes_drill, completes_instance
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ def list_(api: Connection) -> output.Shown:
     """List the drills of the service: whether each may run now, and how it ended last."""
     from holdfast_cli.operate.drills.terminal import show_list
 
-    return drills_at(api).listed, show_list
+    return Drills(api).listed, show_list
 
 
 @drill.command()
@@ -79,7 +79,7 @@ def check(context: click.Context, /, name: str, as_json: bool, **choice: Any) ->
     """
     from holdfast_cli.operate.drills.terminal import prospect
 
-    service = drills_at(context.obj)
+    service = Drills(context.obj)
     service.require_enabled()
     reply = service.check(name, _choice(service, **choice).query())
     if as_json:
@@ -142,7 +142,7 @@ def run(
         raise click.UsageError("--detach is for one drill, without --count, --timeout and reports")
     forms = Forms(as_json, junit, html)
     forms.check_files()
-    service = drills_at(api)
+    service = Drills(api)
     service.require_enabled()
     chosen = _chosen(service, names, _choice(service, **choice))
     confirming = list(dict.fromkeys((service.service, *confirmation.given())))
@@ -231,7 +231,7 @@ def _run(series: "Series", forms: "Forms") -> None:
 @output.orders
 def stop(api: Connection) -> Reply:
     """Undo the fault of the drill under way. It still reads back what was written."""
-    return drills_at(api).stop()
+    return Drills(api).stop()
 
 
 @drill.command()
@@ -259,7 +259,7 @@ def report(
 
     forms = Forms(as_json, junit, html)
     forms.check_files()
-    service = drills_at(context.obj)
+    service = Drills(context.obj)
     kept = service.runs()
     which = which and ids.expand(which, (run[key] for run in kept for key in ("id", "drill")))
     found = [run for run in kept if which in (None, run["id"], run["drill"])][-(last or 1) :]
@@ -284,4 +284,4 @@ def report(
 def dismiss(api: Connection, name: str | None) -> Reply:
     """Take note that the drill NAME has failed, or all. Their conditions end; the reports stay."""
     query = None if name is None else {"drill": name}
-    return drills_at(api).api.post("drills", "dismiss", query=query, good=(200, UNCHANGED))
+    return Drills(api).api.post("drills", "dismiss", query=query, good=(200, UNCHANGED))

@@ -9,7 +9,6 @@ from functools import partial
 import pytest
 import requests
 from click.shell_completion import ShellComplete
-from click.testing import CliRunner
 from fastapi import FastAPI
 from pydantic import TypeAdapter
 
@@ -272,19 +271,7 @@ def test_the_only_service_of_a_framework_needs_no_address_of_its_own(run):
         other = replace(with_drills(), service=replace(with_drills().service, name="other"))
         source.view = framework(with_drills(), other)
         done = run("drill", "run", "--all", "--really", at=url)
-    assert (done.exit_code, "export HOLDFAST_URL" in done.stderr, source.commands) == (4, True, [])
-
-
-def test_only_without_a_url_the_playground_is_asked(source, url, monkeypatch):
-    monkeypatch.setattr("holdfast_playground.scheduler.own_url", lambda: url)
-    with serving(FastAPI()) as stranger:
-        (option,) = (each for each in main.params if each.name == "url")
-        monkeypatch.setattr(option, "default", stranger)
-        invoke = CliRunner(env={"HOLDFAST_URL": None}).invoke
-        done = invoke(main, ["drill", "check", "kill-task"])
-        named = invoke(main, ["--url", stranger, "drill", "check", "kill-task"])
-    assert (done.exit_code, f"using the playground's, {url}" in done.stderr) == (0, True)
-    assert named.exit_code == 3
+    assert (done.exit_code, "add `-s " in done.stderr, source.commands) == (4, True, [])
 
 
 def test_drills_that_are_off_say_how_to_enable_them(drill, source):

@@ -1,0 +1,1 @@
+"""Contexts: schedulers that the user has saved, with their credentials."""
