@@ -16,6 +16,7 @@ from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure
 
 CREDENTIALS = ("token", "token_file", "user")
+SUGGEST_REPAIRS = ("status", "health", "conditions", "explain", "recover")
 FOR_ALL_SERVICES = ("maintenance", "agents", "orphans", "dns", "compliance", "version")
 """Commands that ignore a default service: a machine is not drained while others still use it."""
 
@@ -32,6 +33,15 @@ def connection_of(root: click.Context) -> Connection:
     else:
         api = AnyRelease(root.params["url"], _of_url(root, root.params["url"]))
     return api if service is None else api.named(service)
+
+
+def remind_of_options(root: click.Context) -> None:
+    """Warn that a suggested command, pasted as it is, would go to the current context instead."""
+    options = {"context_name": "--context", "service": "-s"}
+    typed = [f"{options[key]} {root.params[key]}" for key in options if is_typed(root, key)]
+    if typed and root.invoked_subcommand in SUGGEST_REPAIRS and context_of(root):
+        text = f"Add `{' '.join(typed)}` to any suggested command."
+        root.call_on_close(lambda: click.echo(text, err=True))
 
 
 def context_of(root: click.Context) -> str | None:

@@ -4,7 +4,6 @@ from contextlib import closing
 
 import pytest
 
-from holdfast_playground.commands import RUN_PORT
 from tests.cluster.test_docs import ROOT, Block, Reader
 from tests.cluster.test_docs_tutorial import missing, paste, steps
 from tests.images import postgres, redis
@@ -25,12 +24,14 @@ def test_the_guide_does_what_it_says(tmp_path):
             postgres(version).push(registry, f"postgres:{version}")
         redis().push(registry, "redis:8")
         ask(f"export HOLDFAST_PLAYGROUND_REGISTRY={registry.url}")
-        ask('holdfast playground up --agents 1\neval "$(holdfast playground env)"')
-        # With a URL, `holdfast run` does not try the default address.
-        ask(f"export HOLDFAST_URL=http://$HOST:{RUN_PORT}")
+        ask("holdfast playground up --agents 1")
+        # With a directory, `holdfast run` does not try the default address.
+        run = "holdfast run --directory $XDG_STATE_HOME/holdfast/playground"
         *work, (clean_up, _) = steps(PAGE)
         for block, shown in work:
-            output = paste(reader, tmp_path, block)
+            output = paste(
+                reader, tmp_path, Block(block.how, block.code.replace("holdfast run", run))
+            )
             print(block.code + output)
             assert not missing(shown, output)
             assert "VOLUME)" not in output
@@ -41,5 +42,5 @@ def test_the_guide_does_what_it_says(tmp_path):
 
         warning = "keeps data in /data (VOLUME)"
         assert warning in ask("holdfast run --image redis:8 -p 6380 -- --port 6380")
-        assert warning in ask("holdfast --url ${HOLDFAST_URL%/*}/redis conditions --json || true")
+        assert warning in ask("holdfast -s redis conditions --json || true")
         paste(reader, tmp_path, clean_up)

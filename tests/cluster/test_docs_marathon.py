@@ -25,7 +25,7 @@ def test_the_guide_does_what_it_says(tmp_path):
     with running_site(tmp_path, ClusterSpec(agents=1, agent_disk_mb=4096)) as site:
         for version in ("18", "18.1"):
             postgres(version).push(site.registry, f"postgres:{version}")
-        ask(f"export HOLDFAST_URL={site.scheduler.url}")
+        ask(f"holdfast context add prod --url {site.scheduler.url}")
         for block in blocks(PAGE):
             print(block.code + paste(reader, tmp_path, block))
         psql = "holdfast exec postgres-0 -- psql -U postgres"

@@ -15,6 +15,7 @@ from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.core.conditions.codes import Code
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main
+from holdfast_cli.root import split_off
 from tests import collecting
 from tests.unit.cli.test_cli_docs import COMMANDS
 from tests.unit.test_monitoring import DASHBOARD, alerts
@@ -64,6 +65,7 @@ def parse(words: list[str], whole: bool) -> None:
     """Raise UsageError unless `holdfast` has this command. If not `whole` it may lack arguments."""
     command: click.Command = main
     rest = words[1 : words.index("--") if "--" in words else None]
+    _, rest = split_off({"-s": 1, "--context": 1}, main, rest)
     context = click.Context(main, **main.context_settings)  # click caches the options for help
     while isinstance(command, click.Group):
         context = click.Context(command, context, allow_interspersed_args=False)

@@ -163,6 +163,12 @@ def test_a_scheduler_of_one_service_checks_the_name(url, source):
     assert len(source.commands) == 1
 
 
+def test_suggested_commands_need_the_same_options(url, source):
+    holdfast(f"context add a --url {url}")
+    assert "Add `--context a` to any suggested" in holdfast("explain --context a")
+    assert "suggested" not in holdfast("explain")
+
+
 def test_the_default_service_does_not_narrow_maintenance(many):
     holdfast(f"context add a --url {many} -s gone")
     assert "gone" in holdfast("pod list", 4)
