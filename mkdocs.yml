@@ -115,7 +115,7 @@ nav:
       - svc.yml: reference/svc-yml.md
       - Service and pods: reference/svc-yml/pods.md
       - Settings: reference/svc-yml/settings.md
-      - Checksums, mirrors and the cache: reference/svc-yml/downloads.md
+      - Downloads: reference/svc-yml/downloads.md
       - Tasks: reference/svc-yml/tasks.md
       - Resources and volumes: reference/svc-yml/resources.md
       - Containers and networks: reference/svc-yml/containers.md

@@ -30,9 +30,9 @@ def document(many: bool = False) -> Document:
 
 
 def index() -> str:
-    """Return the tables of all routes."""
+    """Return the tables of all routes, by subject."""
     return "".join(
-        f"\n## {heading}\n" + table(("route", "purpose"), [_row(*each) for each in part.items()])
+        f"\n## {heading}\n" + table(("subject", "routes"), _by_subject(part))
         for heading, part in _parts().items()
     )
 
@@ -59,10 +59,11 @@ def _parts() -> dict[str, dict[str, Operation]]:
     return {"One service": one, "Many services": different}
 
 
-def _row(name: str, operation: Operation) -> tuple[str, str]:
-    usual = "read-only" if name.startswith("GET ") else "operator"
-    role = "" if _role(operation) == usual else f" Role: {_role(operation)}."
-    return f"`{name}`", _first_sentence(operation["description"]) + role
+def _by_subject(part: Mapping[str, Operation]) -> list[tuple[str, str]]:
+    subjects: dict[str, list[str]] = {}
+    for name, operation in part.items():
+        subjects.setdefault(operation["tags"][0], []).append(f"`{name}`")
+    return [(subject, ", ".join(names)) for subject, names in sorted(subjects.items())]
 
 
 def _route(name: str, operation: Operation) -> str:
@@ -129,7 +130,3 @@ def _answer(answers: Mapping[str, Any]) -> str:
 def _role(operation: Operation) -> str:
     role: str = operation[ROLE]
     return "anybody" if role == NOBODY else role
-
-
-def _first_sentence(text: str) -> str:
-    return re.split(r"(?<=\.)\s", text, maxsplit=1)[0].replace("\n", " ")

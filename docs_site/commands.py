@@ -7,6 +7,7 @@ import click
 
 from docs_site.markdown import table
 from holdfast.daemon.main import main as scheduler
+from holdfast_cli.help.overview import GROUPS
 from holdfast_cli.help.pages import EXAMPLES
 from holdfast_cli.main import main
 
@@ -22,14 +23,13 @@ COMMON = {
 
 
 def index() -> str:
-    """Return the tables of global options and of commands, without aliases."""
-    rows = [
-        _summary(context)
-        for context, original in _commands()
-        if original == context.command_path and not isinstance(context.command, click.Group)
-    ]
-    summaries = table(("command", "purpose"), rows)
-    return f"\n## Global options\n{_options(ROOT)}\n## All commands\n{summaries}"
+    """Return the tables of global options and of commands, in the groups of the help."""
+    shown = {each.info_name: each for each in _below(ROOT) if each.parent is ROOT}
+    sections = [f"\n## Global options\n{_options(ROOT)}"]
+    for group, summaries in GROUPS.items():
+        rows = [_summary(shown[name], text) for name, text in summaries.items() if name in shown]
+        sections.append(f"\n## {group.capitalize()}\n{table(('command', 'purpose'), rows)}")
+    return "".join(sections)
 
 
 def commands() -> str:
@@ -59,9 +59,10 @@ def _commands() -> Iterator[tuple[click.Context, str]]:
         yield context, first[callback] if callback else context.command_path
 
 
-def _summary(context: click.Context) -> tuple[str, str]:
-    usage = " ".join([*context.command_path.split()[1:], *_arguments(context)]).replace("|", "/")
-    return f"`{usage}`", inspect.cleandoc(context.command.help or "").split("\n\n")[0]
+def _summary(context: click.Context, purpose: str) -> tuple[str, str]:
+    below = sorted(f"`{each.info_name}`" for each in _below(context) if each.parent is context)
+    subcommands = f" Subcommands: {', '.join(below)}." if below else ""
+    return f"`{context.info_name}`", purpose + subcommands
 
 
 def _arguments(context: click.Context) -> list[str]:
@@ -111,7 +112,7 @@ def _row(option: click.Option, context: click.Context) -> tuple[str, str]:
         notes.append(f"Default: `{option.default}`.")
     if option.required:
         notes.append("Required.")
-    if variables := option.envvar:
+    if (variables := option.envvar) and f"({variables})" not in notes[0]:
         names = [variables] if isinstance(variables, str) else variables
         notes.append(f"Environment: `{'`, `'.join(names)}`.")
     return f"`{_name(option, context)}`", " ".join(notes)

@@ -2,13 +2,14 @@
 
 from pathlib import Path
 
-from docs_site import activities, api_routes, commands, svc_keys, timers
+from docs_site import activities, api_routes, commands, compliance_rules, svc_keys, timers
 
 REFERENCE = Path(__file__).parent.parent / "docs" / "reference"
 MARK = "<!-- `python -m docs_site.generate` writes the rest of this page. -->\n"
 PAGES = {
     "commands.md": commands.index,
     "concurrent-operations.md": activities.activities,
+    "features/policy.md": compliance_rules.rules,
     "options.md": commands.scheduler_options,
     "routes.md": api_routes.index,
     "svc-yml.md": svc_keys.index,

@@ -38,7 +38,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("pods.*.external-volumes.*", "svc-yml/resources.md#external-volumes", words.EXTERNAL_VOLUME),
     ("pods.*.resource-sets.*", "svc-yml/resources.md", words.RESOURCE_SET),
     ("pods.*.tasks.*", "svc-yml/tasks.md", words.TASK),
-    ("volume, volumes.*", "svc-yml/resources.md", words.VOLUME),
+    ("volume, volumes.*", "svc-yml/resources.md#volumes", words.VOLUME),
     ("volume.grow, volumes.*.grow", "svc-yml/resources.md#automatic-growth", words.GROW),
     ("volume.encryption, volumes.*.encryption", "../secure/encryption.md#keys", words.ENCRYPTION),
     ("volume.snapshots", "svc-yml/resources.md#replicated-volumes", words.SNAPSHOTS),
@@ -52,7 +52,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("readiness-check", "svc-yml/tasks.md", words.READINESS_CHECK),
     (
         "health-check.http, readiness-check.http",
-        "svc-yml/tasks.md#http-and-tcp-checks",
+        "svc-yml/tasks.md#checks-of-a-running-task",
         words.HTTP_CHECK,
     ),
     ("discovery", "svc-yml/tasks.md", words.DISCOVERY),

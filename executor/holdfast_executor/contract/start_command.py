@@ -3,7 +3,7 @@
 The executor has more rights on the agent than its tasks, which have the same user: its token can
 start containers, also as root. So the command runs the archive only if it is exactly what the
 scheduler sent. From the first instruction on, other processes of the user cannot read the
-executor's memory, environment or files, and it dumps no core. docs/runtimes.md says what is
+executor's memory, environment or files, and it dumps no core. docs/install/runtimes.md says what is
 left of this protection on an agent without Python.
 """
 

@@ -1,6 +1,7 @@
 """The Mesos flags of open DC/OS 2.2, from gen/dcos-config.yaml and gen/calc.py of dcos/dcos.
 
-docs/reference/playground.md lists the flags that are left out.
+Left out are the flags that need modules, daemons or programs besides the library of Mesos, and
+those that assume one agent on a machine. `cgroups/all` would mount further hierarchies.
 """
 
 import json

@@ -56,7 +56,7 @@ def test_no_entry_is_of_a_command_that_is_no_more() -> None:
         for text in re.findall(r"`([^`]+)`", row.split("|")[1]):
             words = text.split()
             starts = {" ".join(words[:length]) for length in (1, 2, 3)}
-            if words[0] in main.commands:
+            if words[0] in main.commands and words[1:]:
                 assert starts & known, f"docs/reference/cli.md names {text}, which is no command"
 
 

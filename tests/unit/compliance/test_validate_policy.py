@@ -200,11 +200,8 @@ def test_wrong_options_are_named(options, code, words):
     assert (result.exit_code, words in result.output) == (code, True)
 
 
-def test_each_id_is_in_the_catalogue_and_on_the_auditors_page():
+def test_each_id_is_in_the_catalogue():
     assert sorted(RULES) == sorted([*Rule, *Check])
-    page = (Path(__file__).parents[3] / "docs/reference/features/policy.md").read_text()
-    rows = re.findall(r"(?m)^\| `([a-z-]+)` \| (high|medium|low) \| ([0-9., ]*?) ?\|", page)
-    assert rows == [(id_, each.severity, ", ".join(each.cis)) for id_, each in RULES.items()]
 
 
 def test_an_entry_that_nearly_names_the_service_gets_a_warning(validate):
