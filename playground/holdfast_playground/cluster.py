@@ -1,5 +1,6 @@
 """Runs a Mesos cluster in a directory: ZooKeeper, masters and agents; and causes failures."""
 
+import getpass
 import os
 import shlex
 import signal
@@ -99,6 +100,8 @@ class Cluster:
         credentials = access.variables(self.layout.access) if self.state.spec.credentials else {}
         trust = {"HOLDFAST_MASTER_CA": str(self.authority)} if self.state.spec.tls else {}
         user = {"FRAMEWORK_USER": root.USER} if self.state.spec.like else {}
+        if os.geteuid() != 0:  # only agents of root can run tasks as another user
+            user = {"FRAMEWORK_USER": getpass.getuser()}
         return {"FRAMEWORK_ZOOKEEPER": self.zookeeper_address, **credentials, **trust, **user}
 
     @property

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast_playground.addresses import Block
+from holdfast_playground.cluster import Cluster
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.processes import ProcessRecord
 from holdfast_playground.spec import ClusterSpec
@@ -105,3 +106,11 @@ def test_only_one_acts_on_a_cluster_at_a_time_and_no_lock_file_stays(
 
     assert (most, turns) == (1, 200)
     assert list(tmp_path.rglob("*.lock")) == []
+
+
+@pytest.mark.parametrize(("uid", "user"), [(1000, "operator"), (0, None)])
+def test_tasks_run_as_the_user_of_the_playground(tmp_path, monkeypatch, uid, user):
+    write_state(tmp_path, STATE)
+    monkeypatch.setattr("os.geteuid", lambda: uid)
+    monkeypatch.setenv("LOGNAME", "operator")
+    assert Cluster.open(tmp_path).variables.get("FRAMEWORK_USER") == user
