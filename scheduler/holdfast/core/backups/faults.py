@@ -105,8 +105,8 @@ def repository_fault(
     if allowed is None or service.strip("/") in allowed:
         return ""
     return (
-        f"the repository {name!r} is not for {service}. Its `services` in the file of"
-        " --backup-repositories name those that may use it"
+        f"the repository {name!r} is not for {service}. Add {service.strip('/')} to its `services`"
+        " in the file of --backup-repositories, and restart the scheduler"
     )
 
 

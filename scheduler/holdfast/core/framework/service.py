@@ -303,8 +303,8 @@ class HostedService:
     def _reply(self, id_: str, answer: UpdateAnswer, warning: str | None = None) -> ef.Reply:
         text = answer.text
         if answer.outcome is Outcome.DONE:
-            text = ". ".join((text, *self.core.impossible_backups()))
-            text += "" if warning is None else f". Warning: {warning}"
+            warnings = filter(None, (*self.core.impossible_backups(), warning))
+            text = ". Warning: ".join((text, *warnings))
         return ef.Reply(id_, answer.outcome, {"message": text})
 
     # -- records ------------------------------------------------------------------------------

@@ -512,11 +512,16 @@ def test_who_gives_a_service_a_backup_without_a_repository_is_told() -> None:
     world = MultiWorld()
     backup = "{pod: node, to: archive, command: dump, restore: load}"
     what = replace(hosted("one"), yaml=f"{YAML}backups:\n  nightly: {backup}\n")
-    for repositories, told in (({}, True), ({"archive": ["one"]}, False)):
+    for repositories, told in (
+        ({}, "the scheduler has no repository 'archive'"),
+        ({"archive": ["two"]}, "Add one to its `services`"),
+        ({"archive": ["one"]}, ""),
+    ):
         world.start(conduct=CoreSettings(repositories=repositories))
         for _ in ("add", "update"):
             assert world._answered(world.step(od.DefineService("h", what, what.spec("o")))) == 200
-            assert ("the scheduler has no repository 'archive'" in world.answer) is told
+            warning = world.answer.partition("Warning: ")[2]
+            assert told in warning if told else not warning
 
 
 def test_the_answer_of_a_disruption_check_reaches_whoever_asked() -> None:
