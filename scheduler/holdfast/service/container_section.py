@@ -118,7 +118,9 @@ def read_host_volumes(section: Section) -> tuple[HostVolumeSpec, ...]:
         host, inside = volume.words("host-path"), volume.words("container-path")
         if host.strip() and not _ABSOLUTE_PATH.match(host):
             volume.error(
-                "host-path", f"expected an absolute path, such as /var/log, found {host!r}"
+                "host-path",
+                f"expected an absolute path, such as /var/log, found {host!r}. To put a volume of"
+                " the pod at a path of its image, give that volume a `mount` instead",
             )
         if not inside.startswith("/"):
             _check_path(volume, "container-path", inside)
