@@ -11,6 +11,8 @@ PORTWORX = "pxd"
 """The driver whose volumes are named with dashes, and asked for on the node itself."""
 INDEX = "{index}"
 """Stands for the instance's index in an exact name, and in the id and context of a CSI volume."""
+VOLUME_SET = re.compile(r"\bscale=([2-9]|[1-9][0-9]+)\b")
+"""The option with which Portworx gives each agent a volume of its own under one name."""
 _INLINE_NAME = re.compile(r"name=([0-9A-Za-z_-]+)")
 """How Portworx finds the name in `size=5,name=db` (openstorage, spec_handler.go)."""
 
@@ -99,8 +101,7 @@ class VolumeUser:
 
 
 def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[VolumeUser]]]:
-    """Yield each external volume that several instances can write to, with those instances,
-    unless they agree to that."""
+    """Yield each external volume that several instances can write to, with those instances."""
     users: dict[str, list[VolumeUser]] = {}
     for service in services:
         for pod in service.pods:
@@ -108,13 +109,18 @@ def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[
                 for name, volume in writable_volumes(service.name, pod, index).items():
                     user = VolumeUser(service.name, pod.type, index, volume)
                     users.setdefault(name.replace(":latest/", "/", 1), []).append(user)
-    return ((name, found) for name, found in users.items() if len(found) > 1 and not _agree(found))
+    return ((name, found) for name, found in users.items() if found[1:] and not _is_set(found))
 
 
-def _agree(users: list[VolumeUser]) -> bool:
-    """Return whether one service declares a driver's volume as `shared` for all its users."""
-    return all(
-        u.volume.shared and not u.volume.csi and u.service == users[0].service for u in users
+def _is_set(users: list[VolumeUser]) -> bool:
+    """Return whether the instances of one pod share only the name of a volume set."""
+    volume = users[0].volume
+    options = f"{volume.volume_name},scale={volume.driver_options.get('scale')}"
+    return (
+        volume.shared
+        and volume.driver_name.partition(":")[0] == PORTWORX
+        and VOLUME_SET.search(options) is not None
+        and len({(user.service, user.pod_type) for user in users}) == 1
     )
 
 
@@ -163,5 +169,5 @@ _OWN_ID = f"Give each its own `volume-id`; {_OR_SET} `access-mode: MULTI_NODE_MU
 _OWN_NAME = f"Give each its own `exact-name`, which may contain {INDEX}; {_OR_SET} `shared: true`"
 SHARING_RISK = (
     "That destroys its data unless it is a file system for several hosts, such as NFS; otherwise"
-    " give each its own `volume-name` or `volume-id`"
+    " give each its own `volume-name`, `exact-name` or `volume-id`"
 )

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from holdfast.core.launch.containers import foreign_volumes
+from holdfast.service.advice import advice
 from holdfast.service.changes import pod_changed, refusals
 from tests.unit.service.definitions import model, only
 
@@ -44,7 +45,8 @@ def test_the_driver_gets_the_name_and_nothing_else(name):
 )
 def test_two_writers_are_refused_unless_it_is_shared_or_only_read(names, how):
     assert "would both write to" in only(service(*names, **how))[1]
-    assert model(service(*names, **how, shared=True))
+    (warning,) = advice(model(service(*names, **how, shared=True)))
+    assert "both write to" in warning.message
     assert model(service(*names, **how, **{"volume-mode": "RO"}))
 
 

@@ -11,8 +11,9 @@ from holdfast_executor.contract.mounts import is_within
 _DATA_VARIABLE = re.compile(r"PGDATA|path\.data|(.*_)?DATA_?(DIR|DIRECTORY|PATH)", re.IGNORECASE)
 _DATA_OPTION = re.compile(r"""(-data-?dir|-dbpath|path\.data|tsdb\.path)[= ]["']?(/[^\s"';&|,]*)""")
 _SANDBOX = re.compile(r"(?:\$\{?MESOS_SANDBOX\}?|/mnt/mesos/sandbox)")
+_PGDATA_BEFORE_18 = "/var/lib/postgresql/data"
 _REPLACED = {
-    ("postgres", "PGDATA"): ["/var/lib/postgresql", "/var/lib/postgresql/data"],
+    ("postgres", "PGDATA"): ["/var/lib/postgresql", _PGDATA_BEFORE_18],
     ("mysql", "datadir"): ["/var/lib/mysql"],
     ("mariadb", "datadir"): ["/var/lib/mysql"],
     ("mongo", "dbpath"): ["/data/db", "/data/configdb"],
@@ -27,9 +28,7 @@ def check_data(pod: Pod) -> None:
         options = _DATA_OPTION.findall(" ".join(task.texts()))
         for name, folder in (*_data_variables(task), *options):
             _check_folder(pod, task, name.lstrip("-"), folder)
-        for name in (each for each in task.env if each.startswith("DVDI_VOLUME_NAME")):
-            remedy = "replace the DVDI variables with an `external` volume in `container.volumes`"
-            task.source.error("", f"the volume in {name} would not be mounted; {remedy}")
+        _check_version(pod, task)
     used = [source for path, source in pod.mounted.items() if path != source]
     for name in pod.in_sandbox:
         if not any(is_within(source, name) for source in used):
@@ -71,14 +70,30 @@ def _use_mount(pod: Pod, task: Task, name: str) -> None:
             task.source.note("", f"{why}; check that the server writes nothing to {name!r} there")
 
 
-def _check_folder(pod: Pod, task: Task, name: str, folder: str) -> None:
-    """Check a variable or an option that names the folder of the data."""
-    volumes = pod.named("volumes")
+def _kept_paths(pod: Pod) -> list[str]:
+    """Return the paths at which tasks see volumes."""
     others = (*pod.named("host-volumes").values(), *pod.named("external-volumes").values())
-    kept = [*volumes, *(each["container-path"] for each in others)]
-    kept += [path for path, source in pod.mounted.items() if source.partition("/")[0] in volumes]
+    kept = [*pod.named("volumes"), *(each["container-path"] for each in others)]
+    kept += [path for path, source in pod.mounted.items() if source.partition("/")[0] in kept]
     if pod.image:
         kept = [join(SANDBOX_IN_CONTAINER, path) for path in kept]
+    return kept
+
+
+def _check_version(pod: Pod, task: Task) -> None:
+    """Warn of a tag such as `latest`, which Docker may have pulled years ago."""
+    name, _, tag = pod.image.rpartition("/")[2].partition(":")
+    if not (name and pod.has_data) or re.search("[0-9]", tag):
+        return
+    why = "Holdfast pulls the newest image, which may not read the old data"
+    pod.source.note("id", f"{pod.image} names no version. {why}; name the version that runs now")
+    if pod.image.partition(":")[0] == "postgres" and _PGDATA_BEFORE_18 in _kept_paths(pod):
+        task.env.setdefault("PGDATA", _PGDATA_BEFORE_18)
+
+
+def _check_folder(pod: Pod, task: Task, name: str, folder: str) -> None:
+    """Check a variable or an option that names the folder of the data."""
+    kept = _kept_paths(pod)
     if not any(is_within(normpath(folder), path) for path in kept):
         remedy = f"Set it to a folder in {kept[-1]}" if pod.has_data else "Add a volume there"
         task.source.error(
@@ -110,5 +125,6 @@ def _check_use(pod: Pod, name: str) -> None:
     pod.source.error(
         "id",
         f"nothing uses the volume {name!r}, so data would be lost at each restart. Name"
-        f" $MESOS_SANDBOX/{name} in the command{mount if pod.image else ''}",
+        f" $MESOS_SANDBOX/{name} in the command{mount if pod.image else ''}. If the volume"
+        " only keeps the app on its agent, remove the volume",
     )

@@ -4,6 +4,7 @@ from holdfast.service.short_form import ONLY_TASK
 from holdfast_cli.start.marathon import ports, process, scheduling, variables, volumes
 from holdfast_cli.start.marathon.checks import read_checks
 from holdfast_cli.start.marathon.draft import Pod, Task
+from holdfast_cli.start.marathon.external import read_dvdi_variables
 from holdfast_cli.start.marathon.fields import Fields
 from holdfast_cli.start.marathon.parameters import read_parameters
 
@@ -29,6 +30,7 @@ def read_app(app: Fields, id_: str) -> Pod:
     variables.read_labels(task, app)
     volumes.read_app_volumes(pod, task, container)
     read_parameters(pod, task, docker)
+    read_dvdi_variables(pod, task)
     ports.read_networks(pod)
     ports.read_old_network(pod, docker)
     ports.read_app_ports(pod, task)
@@ -89,5 +91,6 @@ def _read_container(pod: Pod, task: Task) -> None:
     for owner in (pod.source, container):
         variables.read_variables(pod, task, owner.child("environment"))
         variables.read_labels(task, owner)
+    read_dvdi_variables(pod, task)
     ports.read_endpoints(pod, task)
     read_checks(task)

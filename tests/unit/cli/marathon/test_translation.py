@@ -55,7 +55,8 @@ def test_a_volume_keeps_its_name_and_settings_change_it(importer):
         (app(options={"volume": "/data", "volume-driver": "pxd"}), "only Docker can mount"),
         (app(options={"volumes-from": "other"}), "would not be on a volume"),
         (app(docker={"volumes": [ON_HOST]}), "docker.volumes: has no effect here"),
-        (app(env={"DVDI_VOLUME_NAME": "a"}), "would not be mounted"),
+        (app(env={"DVDI_VOLUME_NAME": "a"}), "mounts nothing into an image"),
+        ({"id": "a", "cmd": "a", "instances": 2, "env": {"DVDI_VOLUME_NAME": "a"}}, "both write"),
         (app(IN_SANDBOX), "nothing uses the volume 'data'"),
         (app(IN_SANDBOX, {**MAPPED, "hostPath": "data/db"}), "only once, as a whole"),
         (app(DISK, cmd="$MESOS_SANDBOX/db --dir data"), "nothing uses"),
@@ -123,6 +124,38 @@ def test_a_command_in_the_sandbox_still_finds_a_mapped_external_volume(importer)
     assert task.cmd == 'ln -sfT /var/lib/db "$MESOS_SANDBOX"/data || exit\ndb data'
 
 
+def test_the_variables_of_the_dvdi_module_become_external_volumes(importer):
+    given = {"NAME": "db_1", "OPTS": "size=5,overwritefs=true,iops=150"}
+    given |= {"NAME1": "wal", "DRIVER1": "rbd", "CONTAINERPATH1": "/srv/wal"}
+    env = {f"DVDI_VOLUME_{key}": value for key, value in given.items()}
+    command = "echo started --datadir=/var/lib/rexray/volumes/db_1/data"
+    pod = importer.pod({"id": "db", "cmd": command, "env": env})
+    assert [
+        (v.driver_name, external_volume_name("db", "db", 0, v), v.container_path, v.driver_options)
+        for v in pod.external_volumes
+    ] == [
+        ("rexray", "db_1", "dvdi-db-1", {"size": "5", "iops": "150"}),
+        ("rbd", "wal", "/srv/wal", {}),
+    ]
+    assert pod.tasks[0].cmd == f"mountpoint /var/lib/rexray/volumes/db_1 || exit\n{command}"
+    assert "overwritefs" not in (importer.made / "svc.yml").read_text()
+
+
+def test_the_option_that_erases_a_volume_is_left_out(importer):
+    options = {"dvdi/driver": "rexray", "dvdi/overwriteFs": "true"}
+    pod = importer.pod(app({**EXTERNAL, "external": {**REXRAY, "options": options}}))
+    assert not pod.external_volumes[0].driver_options
+    assert "can erase the volume" in importer.output
+
+
+@pytest.mark.parametrize(("image", "is_set"), [("postgres:latest", True), ("postgres:9.6", False)])
+def test_the_newest_postgres_keeps_its_data_where_the_volume_is(importer, image, is_set):
+    folder = "/var/lib/postgresql/data"
+    pod = importer.pod(app({**EXTERNAL, "containerPath": folder}, docker={"image": image}))
+    assert (pod.tasks[0].env.get("PGDATA") == folder) == is_set
+    assert ("names no version" in importer.output) == is_set
+
+
 def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importer):
     options = {"volume": "name=a,scale=3:/a", "volume-driver": "pxd"}
     pod = importer.pod(app(instances=2, options=options), NODE_HOSTS="a|b")
@@ -137,6 +170,9 @@ def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importe
         (app({"hostPath": "logs", "containerPath": "/var/log/db"}), "is emptied at each restart"),
         (app(uris=["file:///etc/docker.tar.gz"]), "`image-pull-secret`"),
         (app(docker={"network": "BRIDGE"}), "need the CNI network mesos-bridge"),
+        (app({**EXTERNAL, "external": {**REXRAY, "shared": True}}, instances=2), "both write"),
+        (app(EXTERNAL, docker={"image": "registry.example:5000/db"}), "names no version"),
+        ({"id": "a", "cmd": "db", "env": {"DVDI_VOLUME_NAME": "a"}}, "check that the server uses"),
         (app(env={"REGION": "eu"}), "Holdfast also sets REGION"),
         (app(cmd="a", fetch=[{"uri": "http://a.example/1", "destPath": "a.tgz"}]), "not unpacked"),
         (app(cpus=0, mem=0, env={"DATA_PATH": "s3://a"}), "has no volume"),
