@@ -35,7 +35,7 @@ def check_data(pod: Pod) -> None:
             _check_use(pod, name)
     if not pod.has_data:
         why = "has no volume, and loses its files at each restart; if it keeps data, add a `volume`"
-        pod.source.note("id", why)
+        pod.source.note("", why)
 
 
 def _data_variables(task: Task) -> list[tuple[str, str]]:
@@ -86,7 +86,7 @@ def _check_version(pod: Pod, task: Task) -> None:
     if not (name and pod.has_data) or re.search("[0-9]", tag):
         return
     why = "Holdfast pulls the newest image, which may not read the old data"
-    pod.source.note("id", f"{pod.image} names no version. {why}; name the version that runs now")
+    pod.source.note("", f"{pod.image} names no version. {why}; name the version that runs now")
     if pod.image.partition(":")[0] == "postgres" and _PGDATA_BEFORE_18 in _kept_paths(pod):
         task.env.setdefault("PGDATA", _PGDATA_BEFORE_18)
 
@@ -117,13 +117,13 @@ def _check_use(pod: Pod, name: str) -> None:
     starts_there = not pod.under_docker and all("cmd" in task.keys for task in pod.tasks.values())
     goes_there = any(re.search(f'cd +"?{_SANDBOX.pattern}', text) for text in uses)
     if (uses and starts_there) or goes_there or (pod.files and not pod.image):
-        pod.source.note("id", f"check that the server keeps its data in $MESOS_SANDBOX/{name}")
+        pod.source.note("", f"check that the server keeps its data in $MESOS_SANDBOX/{name}")
         return
     entry = f'{{"hostPath": "{name}", "containerPath": "/FOLDER/OF/THE/DATA", "mode": "RW"}}'
     is_pod = pod.source.has("containers")
     mount = ", or give it an absolute `mountPath`" if is_pod else f", or add the volume {entry}"
     pod.source.error(
-        "id",
+        "",
         f"nothing uses the volume {name!r}, so data would be lost at each restart. Name"
         f" $MESOS_SANDBOX/{name} in the command{mount if pod.image else ''}. If the volume"
         " only keeps the app on its agent, remove the volume",

@@ -99,15 +99,18 @@ class Pod:
         volume["mount" if "mount" in volume else "container-path"] = path
         self.mounted[path] = name
 
-    def fetch(self, uri: str, old_path: str = "", cached: bool = False) -> None:
+    def fetch(self, uri: str, old_path: str = "", cached: bool = False) -> bool:
+        """Add the file to `uris`. Return False if it is left out."""
         name = fetched_name(uri)
         if self.under_docker and name in ("docker.tar.gz", ".dockercfg"):
-            self.source.note("", f"the registry's login in {name} is not used; {PULL_SECRET}")
+            self.source.note("", f"left out: the registry's login in {name}; {PULL_SECRET}")
+            return False
         if (item := {"uri": uri} if cached else uri) not in self.keys.setdefault("uris", []):
             if name in self.files.values():
                 self.source.error("", f"two fetched files would be saved as {name!r}; rename one")
             self.keys["uris"].append(item)
         self.files[old_path or name] = name
+        return True
 
     def add(self, key: str, wish: str, entry: dict[str, Any]) -> None:
         """Add the entry to a mapping of the pod, unless it is there already."""

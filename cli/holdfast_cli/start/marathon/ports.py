@@ -34,7 +34,7 @@ def _join(pod: Pod, network: Fields, name: str) -> None:
         network.note("", "names no network, so `dcos` is used; change it if yours is another")
     if pod.under_docker:
         why = f"agents need the CNI network {name or 'dcos'}, because Docker's is not used"
-        pod.source.note("id", f"{why}. If they lack it, import the app with the host's network")
+        pod.source.note("", f"{why}. If they lack it, import the app with the host's network")
     labels = ",".join(f"{key}:{value}" for key, value in network.pairs("labels").items())
     pod.named("networks")[name or "dcos"] = {"labels": labels} if labels else Raw("{}")
 

@@ -106,7 +106,9 @@ def read_artifacts(pod: Pod, task: Task, key: str) -> None:
         uri = artifact.required("uri")
         name = fetched_name(uri)
         target = posixpath.normpath(artifact.text("destPath") or name)
-        pod.fetch(uri, target, artifact.flag("cache"))
+        if not pod.fetch(uri, target, artifact.flag("cache")):
+            artifact.skip(*artifact.values)
+            continue
         mode = 755 if artifact.flag("executable") else 644
         step = f"install -D -m {mode} {in_sandbox(name)} {in_sandbox(target)}"
         if target == name:

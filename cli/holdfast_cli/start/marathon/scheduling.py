@@ -51,7 +51,7 @@ def pin_to_hosts(pod: Pod, setting: str) -> dict[str, Any]:
         return {}
     paths = ", ".join(pod.host_data)
     why = f"Holdfast does not create, back up or move {paths}, and runs one instance per agent"
-    pod.source.note("id", f"{why}. Stop the app in Marathon before the service starts")
+    pod.source.note("", f"{why}. Stop the app in Marathon before the service starts")
     rules = pod.keys.setdefault("placement", [])
     if ["hostname", "UNIQUE"] not in rules:
         rules.append(["hostname", "UNIQUE"])
@@ -64,7 +64,7 @@ def pin_to_hosts(pod: Pod, setting: str) -> dict[str, Any]:
     if hosts:
         return {setting: {**keys, "default": "|".join(map(re.escape, hosts))}}
     why = f"the service does not start until you name the agents that have {paths}"
-    pod.source.note("id", f"{why}: give it -o {setting}='HOST1|HOST2'")
+    pod.source.note("", f"{why}: give it -o {setting}='HOST1|HOST2'")
     return {setting: {**keys, "required": True}}
 
 

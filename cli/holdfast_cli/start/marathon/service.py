@@ -119,7 +119,7 @@ def _in_order(found: list[tuple[Pod, Needs]], report: Report) -> list[Pod]:
 
 def _keys_of(pod: Pod) -> dict[str, Any]:
     if not pod.count:
-        pod.source.note("id", "is suspended; set `count` to the number of instances that you want")
+        pod.source.note("", "is suspended; set `count` to the number of instances that you want")
     tasks = {}
     for name, task in pod.tasks.items():
         join_protocols(task)

@@ -156,6 +156,12 @@ def test_the_newest_postgres_keeps_its_data_where_the_volume_is(importer, image,
     assert ("names no version" in importer.output) == is_set
 
 
+def test_a_task_does_not_get_the_login_of_the_registry(importer):
+    login = {"uri": "file:///etc/docker.tar.gz", "executable": True}
+    assert importer.run(app(cmd="db", fetch=[login])) == 0
+    assert "docker.tar.gz" not in (importer.made / "svc.yml").read_text()
+
+
 def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importer):
     options = {"volume": "name=a,scale=3:/a", "volume-driver": "pxd"}
     pod = importer.pod(app(instances=2, options=options), NODE_HOSTS="a|b")
