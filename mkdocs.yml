@@ -11,6 +11,7 @@ theme:
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, toggle: {icon: material/weather-night, name: Dark}}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, toggle: {icon: material/weather-sunny, name: Light}}
+extra_css: [site.css]
 plugins: [search]
 markdown_extensions:
   - attr_list

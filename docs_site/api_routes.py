@@ -63,7 +63,7 @@ def _by_subject(part: Mapping[str, Operation]) -> list[tuple[str, str]]:
     subjects: dict[str, list[str]] = {}
     for name, operation in part.items():
         subjects.setdefault(operation["tags"][0], []).append(f"`{name}`")
-    return [(subject, ", ".join(names)) for subject, names in sorted(subjects.items())]
+    return [(subject, "<br> ".join(names)) for subject, names in sorted(subjects.items())]
 
 
 def _route(name: str, operation: Operation) -> str:
