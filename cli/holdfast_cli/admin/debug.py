@@ -38,6 +38,8 @@ def config() -> None:
 @output.reads
 def list_configurations(api: Connection) -> Shown:
     """List the ids of all configurations."""
+    if output.is_at_terminal():  # scripts read the bare ids
+        click.echo("For times, users and changes, type `holdfast update history`.", err=True)
     return api.get("configurations"), _lines
 
 

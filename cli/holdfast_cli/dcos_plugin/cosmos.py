@@ -15,10 +15,11 @@ from holdfast.inputs.json_document import parse_json
 from holdfast.inputs.limits import PACKAGE
 from holdfast.inputs.problems import InputError
 from holdfast.inputs.text import read_stream
-from holdfast_cli.client.connection import Access, Reply, open_session
+from holdfast_cli.client.connection import Access, Connection, Reply, open_session
 from holdfast_cli.dcos_plugin.package_options import with_bare_numbers
 from holdfast_cli.display import output
 from holdfast_cli.errors import Invalid, NotAllowed, NotFound, Refused, Unknown, Unreachable
+from holdfast_cli.operate import history, preview
 from holdfast_cli.operate.update import update as steering
 
 if TYPE_CHECKING:
@@ -207,6 +208,22 @@ def _read(options: BinaryIO) -> Mapping[str, Any]:
     return found
 
 
+@click.command("rollback")
+@history.revision_argument
+@click.pass_obj
+def roll_back(api: Connection, revision: int | None) -> None:
+    """Show which values return the service to REVISION. Changes nothing."""
+    revisions = history.read(api)
+    number = str(revision or history.previous(revisions))
+    changes = api.get("definitions", "diff", query={"new": number}).data["changes"]
+    click.echo("\n".join(preview.change_lines(changes)))
+    raise Refused(
+        "Cosmos keeps the options of this service, and its next update would undo a rollback."
+        f" Nothing was changed. To return to revision {number}, write the options for the values"
+        " above into a file, and run `update start --options=FILE`. `describe` lists the options."
+    )
+
+
 @click.command("package-versions")
 @output.json_option
 def package_versions(as_json: bool) -> None:
@@ -227,6 +244,11 @@ def _show_versions(body: Mapping[str, Any]) -> None:
 
 update = click.Group(
     "update",
-    {**steering.commands, "start": start_update, "package-versions": package_versions},
+    {
+        **steering.commands,
+        "start": start_update,
+        "rollback": roll_back,
+        "package-versions": package_versions,
+    },
     help=steering.help,
 )

@@ -26,6 +26,7 @@ _STAYING_FORMAT = 9
 _COMPLIANCE_FORMAT = 10
 _PINS_FORMAT = 10
 _DRILLS_FORMAT = 11
+_HISTORY_FORMAT = 12
 
 
 class TooOld(Trouble):
@@ -121,6 +122,11 @@ def require_compliance(api: Connection) -> None:
 def require_drills(api: Connection) -> None:
     """Raises Trouble for a scheduler before 0.15.0."""
     _require(api, _DRILLS_FORMAT, "0.15.0", "failure drills")
+
+
+def require_history(api: Connection, what: str = "history of changes") -> None:
+    """Raises Trouble for a scheduler before 0.17.0."""
+    _require(api, _HISTORY_FORMAT, "0.17.0", what)
 
 
 def with_losses(api: Connection, body: Mapping[str, Any]) -> dict[str, Any]:

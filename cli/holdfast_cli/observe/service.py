@@ -9,6 +9,7 @@ from holdfast_cli.display import conditions, output
 from holdfast_cli.display.output import Shown
 from holdfast_cli.display.trees import show_statuses
 from holdfast_cli.errors import EXIT_TROUBLE
+from holdfast_cli.operate import preview
 from holdfast_cli.start.completion import completes
 
 HEALTH_STATUSES = (200, 202, 203, 207, 208, 417, 500, 503)
@@ -112,8 +113,21 @@ def _message(body: dict[str, Any]) -> str:
 
 
 @click.command()
+@click.option(
+    "--svc-yml", is_flag=True, help="Print its svc.yml instead, to edit it for an update."
+)
 @click.pass_obj
 @output.reads
-def describe(api: Connection) -> Shown:
+def describe(api: Connection, svc_yml: bool) -> Shown:
     """Print the target definition of the service in JSON. Values that look secret are hidden."""
+    if svc_yml:
+        return preview.running_source(api), _svc_yml
     return api.get("definitions", "target"), output.show_document
+
+
+def _svc_yml(body: dict[str, str]) -> None:
+    from holdfast.service.redact import NOT_SHOWN
+
+    click.echo(body["yaml"], nl=False)
+    if NOT_SHOWN in body["yaml"]:
+        output.warn(f"secret values are hidden. Replace each {NOT_SHOWN} before you use this file.")

@@ -1,16 +1,18 @@
 """`holdfast plan preview`: shows what a changed svc.yml would do to the running service."""
 
 import json
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from holdfast_cli.client.connection import Connection
+from holdfast.printable import printable
+from holdfast.ready_made import SvcYml
+from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
-from holdfast_cli.earlier_releases.schedulers import require_pins, require_settings
+from holdfast_cli.earlier_releases.schedulers import require_history, require_pins, require_settings
 from holdfast_cli.errors import EXIT_INVALID
 from holdfast_cli.start import definition, setting_options
 
@@ -23,18 +25,21 @@ if TYPE_CHECKING:
 class Preview:
     """What an update to a file would do, and all errors and warnings about the file.
 
-    `body` is the request for the scheduler, `unset` the variables that are missing in it. `below`
-    is the path of the service in the API, and `former` the id of the configuration that it was
-    compared with, empty for a new service.
+    `source` names the definition in messages. `body` and `query` are the request for the scheduler,
+    `unset` the variables that are missing in it. `below` is the path of the service in the API, and
+    `former` the id of the configuration that it was compared with, empty for a new service.
     """
 
-    name: str
-    body: Mapping[str, Any]
-    unset: Sequence[str]
-    below: tuple[str, ...]
-    former: str
-    pods: Sequence[Mapping[str, str]]
-    problems: "Sequence[Problem]"
+    source: Path
+    name: str = ""
+    body: Mapping[str, Any] = field(default_factory=dict)
+    query: Mapping[str, str] = field(default_factory=dict)
+    unset: Sequence[str] = ()
+    below: tuple[str, ...] = ()
+    former: str = ""
+    changes: Sequence[Mapping[str, Any]] = ()
+    pods: Sequence[Mapping[str, str]] = ()
+    problems: "Sequence[Problem]" = ()
     on_data: "Sequence[Problem]" = ()
     """Warnings about tasks that would run on existing data and might destroy it."""
     unused: Sequence[str] = ()
@@ -47,58 +52,76 @@ class Preview:
         return not any(problem.kind == "error" for problem in self.problems)
 
 
-pull_option = click.option(
-    "--pull", is_flag=True, help="Resolve the tags of images again, and check what they name now."
+_PARAMETERS = (
+    click.argument("svc_yml", type=SvcYml(), required=False),
+    definition.env_file_option,
+    setting_options.option,
+    setting_options.env_option,
+    click.option(
+        "--pull",
+        is_flag=True,
+        help="Resolve the tags of images again, and check what they name now.",
+    ),
 )
 
 
+def takes_update(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the parameters of `look_ahead` to a command."""
+    for add in reversed(_PARAMETERS):
+        command = add(command)
+    return command
+
+
 @click.command("preview")
-@definition.svc_yml_argument
-@definition.env_file_option
-@setting_options.option
-@pull_option
+@takes_update
 @output.json_option
 @click.pass_context
-def preview(
-    context: click.Context,
-    svc_yml: Path,
-    env_file: Path | None,
-    options: dict[str, str],
-    pull: bool,
-    as_json: bool,
-) -> None:
+def preview(context: click.Context, as_json: bool, **update: Any) -> None:
     """Show what an update to SVC_YML would do to each pod instance. Changes nothing.
 
     The scheduler checks the file as it does for `update start` and `service add`. Exits with 9 if
     it would refuse the file.
     """
-    found = look_ahead(context.obj, svc_yml, env_file, options, pull)
+    found = look_ahead(context.obj, **update)
     if as_json:
         body = {
             "accepted": found.accepted,
             "pods": found.pods,
-            "problems": definition.problems_body(svc_yml, found.problems),
+            "problems": definition.problems_body(found.source, found.problems),
+            "changes": found.changes,
             **({"images": found.images} if found.images else {}),
         }
         click.echo(json.dumps(body, indent=2))
     else:
-        show(svc_yml, found)
+        show(found)
         if not found.accepted:
-            click.echo(f"\n{refusal(svc_yml, found)}")
+            click.echo(f"\n{refusal(found)}")
     context.exit(0 if found.accepted else EXIT_INVALID)
 
 
-def refusal(svc_yml: Path, found: Preview) -> str:
+def refusal(found: Preview) -> str:
+    source = found.source
     if found.former:
-        return f"The scheduler refuses an update to {svc_yml}. The service keeps running unchanged."
-    return f"The scheduler refuses {svc_yml}. Nothing was changed."
+        return f"The scheduler refuses an update to {source}. The service keeps running unchanged."
+    return f"The scheduler refuses {source}. Nothing was changed."
 
 
-def show(svc_yml: Path, found: Preview) -> None:
-    """Print errors and warnings about the file, then what would happen to each pod instance."""
-    definition.show_problems(svc_yml, found.problems)
+def change_lines(changes: Iterable[Mapping[str, Any]], in_full: bool = True) -> Iterator[str]:
+    """Yield `path: old -> new` for each change. Only `in_full` has the lines of longer texts."""
+    for each in changes:
+        old, new = ("(not set)" if each[k] is None else each[k] or '""' for k in ("old", "new"))
+        head = f"{each['path']}: " + ("changed" if each["diff"] else f"{old} -> {new}")
+        yield printable(head, 10_000 if in_full else 100)
+        yield from (printable(f"    {line}", 10_000) for line in each["diff"] if in_full)
+
+
+def show(found: Preview) -> None:
+    """Print errors and warnings, the changed values, and what would happen to each instance."""
+    definition.show_problems(found.source, found.problems)
+    for line in change_lines(found.changes):
+        click.echo(line)
     if found.pods:
-        if found.problems:
+        if found.problems or found.changes:
             click.echo()
         output.show_table(
             ("pod", "action", "reason"),
@@ -111,44 +134,69 @@ def show(svc_yml: Path, found: Preview) -> None:
         click.echo(f"{each['pod']}: {each['image']} is {each['digest']}{checks}")
 
 
+def running_source(api: Connection) -> Reply:
+    """Return the name and the svc.yml of the service."""
+    require_history(api, "svc.yml to work with: use your own SVC_YML")
+    return api.get("definitions", "source")
+
+
 def look_ahead(
     api: Connection,
-    svc_yml: Path,
+    svc_yml: Path | None,
     env_file: Path | None,
     options: Mapping[str, str],
-    pull: bool = False,
+    env: Mapping[str, str],
+    pull: bool,
 ) -> Preview:
-    """Let the scheduler compare the file with what it runs.
+    """Let the scheduler compare the file, or else its own with these options, with what it runs.
 
     Errors that this machine can find are returned without asking the scheduler.
     """
-    from holdfast.inputs.problems import Kind, Problem
-
+    options = {**options, **{f"{setting_options.FOR_TASKS}ALL_{k}": v for k, v in env.items()}}
+    query = {"pull": "true"} if pull else {}
+    if svc_yml is None:
+        if env_file is not None or not (options or pull):
+            raise click.UsageError("Missing argument 'SVC_YML'. Only -o, -e and --pull need none.")
+        running, source = running_source(api).data, Path("the new settings")
+        if wrong := list(setting_options.problems(source, options, yaml=running["yaml"])):
+            return Preview(source, problems=wrong)
+        body = {"running": True, "environment": options}
+        return checked(api, Preview(source, running["service"], body, query))
     given = definition.given(api, svc_yml, env_file, options)
     if given.found is None:
-        return Preview("", given.body, (), (), "", (), given.problems)
+        return Preview(svc_yml, problems=given.problems)
     if options:
         require_settings(api, "keep the settings that -o does not name")
     if pull:
         require_pins(api)
-    query = {"pull": "true"} if pull else None
-    answer = api.post("configurations", "check", query=query, body=given.body).data
-    problems = [_problem(given.found, each, svc_yml, "error") for each in answer["problems"]]
-    on_data = [_problem(given.found, each, svc_yml, "warning") for each in answer["on_data"]]
+    asked = Preview(svc_yml, given.name, given.body, query, given.unset)
+    return checked(api, replace(asked, problems=given.problems, unused=given.unused), given.found)
+
+
+def checked(api: Connection, asked: Preview, found: "Definition | None" = None) -> Preview:
+    """Return the preview with the scheduler's answer. `found` has the lines of the file."""
+    from holdfast.inputs.problems import Kind, Problem
+
+    svc_yml = asked.source
+    answer = api.post("configurations", "check", query=asked.query, body=asked.body).data
+    problems = [_problem(found, each, svc_yml, "error") for each in answer["problems"]]
+    on_data = [_problem(found, each, svc_yml, "warning") for each in answer["on_data"]]
     others = (each for each in answer.get("warnings", ()) if each not in answer["on_data"])
-    problems += [_problem(given.found, each, svc_yml, "warning") for each in others]
+    problems += [_problem(found, each, svc_yml, "warning") for each in others]
     if resets := answer.get("resets"):
         text = (
             f"this update does not set {', '.join(resets)}, so the default applies again. To keep"
             " the settings that you do not name, make the change with -o, and without --env-file"
         )
         problems.append(Problem(0, "", text, str(svc_yml), Kind.WARNING))
-    below = tuple(part for part in answer["at"].split("/") if part)
-    return Preview(
-        *(given.name, given.body, given.unset, below, answer["former"], answer["pods"]),
-        problems=[*problems, *given.problems, *on_data],
+    return replace(
+        asked,
+        below=tuple(part for part in answer["at"].split("/") if part),
+        former=answer["former"],
+        changes=answer.get("changes", ()),
+        pods=answer["pods"],
+        problems=[*problems, *asked.problems, *on_data],
         on_data=on_data,
-        unused=given.unused,
         images=answer.get("images", ()),
     )
 
@@ -163,10 +211,12 @@ def check_images(api: Connection, given: definition.Given) -> list[str]:
     return [": ".join(filter(None, (e["path"], e["message"]))) for e in answer["problems"]]
 
 
-def _problem(found: "Definition", body: Mapping[str, Any], svc_yml: Path, kind: str) -> "Problem":
+def _problem(
+    found: "Definition | None", body: Mapping[str, Any], svc_yml: Path, kind: str
+) -> "Problem":
     """Return the scheduler's remark about a key, with the key's line in the file."""
     from holdfast.inputs.problems import Kind, Problem
 
     path = body["path"]
-    line = body["line"] or (found.locate(tuple(path.split(".")))[0] if path else 0)
+    line = body["line"] or (found.locate(tuple(path.split(".")))[0] if found and path else 0)
     return Problem(line, path, body["message"], str(svc_yml), Kind(kind))

@@ -3,40 +3,43 @@
 from copy import copy
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import click
 
+from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output, watched
 from holdfast_cli.display.watch import Plan, Watched
 from holdfast_cli.errors import Invalid, NotFound, Trouble
-from holdfast_cli.operate import plans, preview
-from holdfast_cli.start import definition, setting_options
+from holdfast_cli.operate import history, plans, preview
+from holdfast_cli.start import definition
 from holdfast_cli.start.completion import completes_phase, completes_step
 
 DEPLOY = "deploy"
+_SENT = f"{__name__}.sent"
+"""The key under which the running command keeps the preview of the update that it sent."""
 
 
 @click.group()
 def update() -> None:
-    """Update the service. `holdfast plan preview` shows beforehand what an update does."""
+    """Change the service, see its changes, or roll back."""
 
 
 def _deploy(api: Connection, **_arguments: object) -> Watched:
     return watched.plan(api, DEPLOY)
 
 
-def _started(
-    api: Connection, svc_yml: Path, env_file: Path | None, options: dict[str, str], **_flags: bool
-) -> Watched:
-    below = preview.look_ahead(api, svc_yml, env_file, options).below
+def _started(api: Connection, **_arguments: object) -> Watched:
+    sent: preview.Preview = click.get_current_context().meta[_SENT]
+    below = sent.below
     deploy, target = watched.plan(api, DEPLOY, *below), _target(api, below)
 
     def read() -> Plan:
         found = deploy.read()
         if _target(api, below) != target:
             raise Trouble(
-                f"Another update has replaced {svc_yml} meanwhile. `holdfast events` says who"
+                f"Another update has replaced {sent.source} meanwhile. `holdfast events` says who"
                 " started it, and `holdfast update status` how far it is."
             )
         return found
@@ -45,55 +48,81 @@ def _started(
 
 
 @update.command("start")
-@definition.svc_yml_argument
-@definition.env_file_option
-@setting_options.option
-@preview.pull_option
-@click.option("--yes", is_flag=True, help="Agree to run tasks on existing data, or to end backups.")
+@preview.takes_update
+@confirmation.options("the service")
+@confirmation.yes_option
 @click.pass_obj
 @watched.orders(_started)
-def start_update(
-    api: Connection,
-    svc_yml: Path,
-    env_file: Path | None,
-    options: dict[str, str],
-    pull: bool,
-    yes: bool,
-) -> Reply:
-    """Update the service to the definition SVC_YML, after showing what will change.
+def start_update(api: Connection, yes: bool, **update: Any) -> Reply:
+    """Change settings, or update to a new SVC_YML.
 
-    The scheduler stores the definition with all files that it names. Later schedulers of the
-    service use it, too. An invalid definition is refused and changes nothing.
+    Shows what will change, and starts a rolling update. An invalid definition is refused and
+    changes nothing. Without SVC_YML, the service keeps the svc.yml that it has.
 
     With -o, the settings that you do not name keep their values, also in later updates. Only
     --env-file replaces them all.
     """
-    found = preview.look_ahead(api, svc_yml, env_file, options, pull)
-    if output.is_for_people():
-        preview.show(svc_yml, found)
-        click.echo()
-    if not found.accepted:
-        said = preview.refusal(svc_yml, found)
-        same = " with the same -o" if options else ""
-        flag = " --pull" if pull else ""
-        raise Invalid(f"{said} `holdfast plan preview {svc_yml}{flag}`{same} says why.")
+    found = preview.look_ahead(api, **update)
+    _show(found)
     if not found.former:
         raise _unknown(api, found.name)
     if found.unset:
         raise Invalid(
-            f"{svc_yml} uses variables that are not set: {', '.join(found.unset)}. Nothing was"
-            " changed. Set them here, to an empty value if need be, or give them with --env-file."
+            f"{found.source} uses variables that are not set: {', '.join(found.unset)}."
+            " Nothing was changed."
+            " Set them here, to an empty value if need be, or give them with --env-file."
             " If that is text for another program, let the file begin with {{=<% %>=}}: then all"
             " braces stay, and <%NAME%> is a variable."
         )
-    if found.on_data and not yes:
-        told = "\n".join(f"{problem.path}: {problem.message}" for problem in found.on_data)
-        output.confirm(told, "Update all the same?", "--yes")
-    query = {"former": found.former, **({"pull": "true"} if pull else {})}
-    reply = api.put(*found.below, "configurations", "target", query=query, body=found.body)
+    reply = _send(api, found, [], yes)
     if found.unused and _target(api, found.below) == found.former:
         raise Invalid(f"{found.name} was not updated: {' '.join(found.unused)}")
     return reply
+
+
+@update.command("rollback")
+@history.revision_argument
+@confirmation.options("the service")
+@click.pass_obj
+@watched.orders(_started)
+def roll_back(api: Connection, revision: int | None) -> Reply:
+    """Return to the previous or an earlier REVISION.
+
+    Restores the svc.yml, settings, files and image digests of that revision, but no data. This is
+    a rolling update with the usual checks, and it becomes a new revision.
+    """
+    revisions = history.read(api)
+    number = str(revision or history.previous(revisions))
+    source, query = Path(f"revision {number}"), {"revision": number}
+    found = preview.checked(api, preview.Preview(source, revisions["service"], query=query))
+    remedy = "To undo only the other changes, use `holdfast update start` with -o or a file."
+    _show(found, f"{remedy} To get earlier data back, use `holdfast restore`.")
+    removed = (each for each in found.pods if each["action"] == "decommission")
+    return _send(api, found, [f"{each['name']}: {each['reason']}" for each in removed])
+
+
+def _show(found: preview.Preview, remedy: str = "") -> None:
+    """Print the preview for a person. Raises Invalid if the update is refused."""
+    errors = [str(each) for each in found.problems if each.kind == "error"]
+    if output.is_for_people():
+        preview.show(found)
+        click.echo()
+        errors = []
+    if not found.accepted:
+        raise Invalid("\n".join([*errors, f"{preview.refusal(found)} {remedy}".strip()]))
+
+
+def _send(api: Connection, found: preview.Preview, risks: list[str], yes: bool = False) -> Reply:
+    """Start the update. If there are risks to data, the operator must agree first."""
+    confirmation.check(found.name)
+    risks = [*risks, *(f"{problem.path}: {problem.message}" for problem in found.on_data)]
+    if risks and confirmation.is_needed(yes):
+        confirmation.ask("\n".join(risks), "Update all the same?", found.name)
+    unseen = () if output.is_for_people() else preview.change_lines(found.changes)
+    confirmation.end_dry_run("\n".join([*unseen, f"{found.name} would get {found.source}."]))
+    click.get_current_context().meta[_SENT] = found
+    query = {"former": found.former, **found.query}
+    return api.put(*found.below, "configurations", "target", query=query, body=found.body)
 
 
 def _target(api: Connection, below: tuple[str, ...]) -> str:
@@ -141,6 +170,7 @@ def resume_update(api: Connection) -> Reply:
 @update.command("force-restart")
 @click.argument("phase", required=False, shell_complete=completes_phase)
 @click.argument("step", required=False, shell_complete=completes_step)
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_deploy)
 def restart_update(api: Connection, phase: str | None, step: str | None) -> Reply:
@@ -154,12 +184,16 @@ def restart_update(api: Connection, phase: str | None, step: str | None) -> Repl
 @update.command("force-complete")
 @click.argument("phase", shell_complete=completes_phase)
 @click.argument("step", required=False, shell_complete=completes_step)
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_deploy)
 def force_update(api: Connection, phase: str, step: str | None) -> Reply:
     """Mark a STEP, or a whole PHASE, of the update as complete, whatever its tasks do."""
     return plans.order(api, DEPLOY, "forceComplete", phase, step)
 
+
+update.add_command(history.history)
+update.add_command(history.diff)
 
 for _command, _name in (
     (show_update, "show"),

@@ -20,7 +20,6 @@ from holdfast_cli.start import setting_options
 if TYPE_CHECKING:
     from holdfast.inputs.problems import Problem, Warn
     from holdfast.service.load import Definition
-    from holdfast.service.model import ServiceSpec
     from holdfast.service.settings.staying import Document
 
 OF_THE_SCHEDULER = "FRAMEWORK_"
@@ -171,6 +170,7 @@ def given(
     """
     from holdfast.inputs.problems import Kind, Problem
     from holdfast.service.failure_section import REPLACEMENT_SETTINGS
+    from holdfast.service.hosted import files_of
     from holdfast.service.load import name_in, open_file, values_for
     from holdfast.service.problems import ServiceError
     from holdfast.service.redact import NOT_SHOWN
@@ -236,7 +236,7 @@ def given(
         variables = {n: Hidden(v) if NOT_SHOWN in v else v for n, v in staying.items()}
         found, problems = read(svc_yml, variables)
         problems = [*problems, *setting_options.not_reset(text, kept)]
-    body["files"] = dict(_templates(found.spec)) if found else {}
+    body["files"] = dict(files_of(found.spec)) if found else {}
     near = misspelt(here, wanted, [pod.type for pod in found.spec.pods]) if found else {}
     unused = [f"nothing uses the variable {name}. Did you mean {near[name]}?" for name in near]
     problems = [*problems, *(Problem(0, "", text, kind=Kind.WARNING) for text in unused)]
@@ -250,17 +250,6 @@ def _target(api: Connection, name: str) -> "Document | None":
             target: Document = api.get(*below, "definitions", "target").data
             return target
     return None
-
-
-def _templates(spec: "ServiceSpec") -> Iterator[tuple[str, str]]:
-    """Yield the files that the definition names, and their texts."""
-    for pod in spec.pods:
-        yield from ((c.template, c.content) for task in pod.tasks for c in task.configs)
-    yield from ((each.template, each.content) for each in spec.endpoints if each.template)
-    switchovers = (each.switchover for each in spec.endpoints if each.switchover)
-    yield from ((each.input_file, each.input) for each in switchovers if each.input_file)
-    if spec.drills is not None:
-        yield from ((each.path, each.content) for each in spec.drills.probe.files)
 
 
 def show_verdict(svc_yml: Path, problems: "Sequence[Problem]") -> None:

@@ -80,6 +80,7 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     from holdfast.service.image_name import NOT_AN_IMAGE, parse_image
     from holdfast.service.redact import shown_pairs
     from holdfast.service.settings.model import Setting
+    from holdfast.service.short_form import RESOURCES
     from holdfast.service.usual_settings import text_setting, with_usual_settings
     from holdfast.service.writer import Raw, svc_yml_text
 
@@ -102,8 +103,8 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
         else given.entrypoint and [given.entrypoint],
         "args": given.args,
         "user": given.user,
-        "cpus": given.cpus,
-        "memory": given.memory,
+        "cpus": Raw("{{NODE_CPUS}}"),
+        "memory": Raw("{{NODE_MEM}}"),
         "env": env,
         **({"volume": volumes["1"]} if len(volumes) == 1 else {"volumes": volumes}),
         "scratch": given.scratch,
@@ -111,7 +112,14 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
         "ports": ports,
         "readiness-check": {"tcp": next((n for n in ports if not ports[n]["protocol"]), None)},
     }
-    settings = {setting: {"required": True} for setting in passwords}
+    settings = {
+        "NODE_CPUS": {
+            "type": "cpus",
+            "default": Raw(RESOURCES["cpus"]) if given.cpus is None else given.cpus,
+        },
+        "NODE_MEM": {"type": "size", "default": given.memory or Raw(RESOURCES["memory"])},
+        **{setting: {"required": True} for setting in passwords},
+    }
     pods = {_last_part(name): pod}
     service = with_usual_settings({"settings": settings, "name": name, "pods": pods})
     # An empty value means the default. So no variable of this shell overrides an option.

@@ -18,7 +18,7 @@ _MOST_NAMES = 60
 
 
 def _by_name(
-    _context: click.Context, _parameter: click.Parameter, options: tuple[str, ...]
+    _context: click.Context, parameter: click.Option, options: tuple[str, ...]
 ) -> dict[str, str]:
     if not options:
         return {}
@@ -27,7 +27,7 @@ def _by_name(
     pairs = [option.partition("=") for option in options]
     for name, sign, _ in pairs:
         if not sign:
-            raise click.UsageError(f"--option {name}: expected SETTING=VALUE")
+            raise click.UsageError(f"{parameter.opts[-1]} {name}: expected {parameter.metavar}")
     return dict(without_login({name: value for name, _, value in pairs})[0])
 
 
@@ -40,6 +40,16 @@ option = click.option(
     callback=_by_name,
     shell_complete=completes_setting,
     help="Change a setting; repeatable. An empty VALUE is its default. See `holdfast settings`.",
+)
+
+
+env_option = click.option(
+    "-e",
+    "--env",
+    multiple=True,
+    metavar="NAME=VALUE",
+    callback=_by_name,
+    help=f"Set a variable in all tasks; repeatable. Short for -o {FOR_TASKS}ALL_NAME=VALUE.",
 )
 
 
@@ -58,11 +68,12 @@ def not_reset(svc_yml: str, names: Iterable[str]) -> "Iterator[Problem]":
 
 
 def problems(
-    svc_yml: Path, options: Mapping[str, str], as_variables: bool = False
+    svc_yml: Path, options: Mapping[str, str], as_variables: bool = False, yaml: str = ""
 ) -> "Iterator[Problem]":
     """Yield an error for each option that the file does not have, or whose value is wrong.
 
-    With `as_variables` they are read as loosely as variables are: any value is a boolean.
+    With `as_variables` they are read as loosely as variables are: any value is a boolean. `yaml`
+    is the text of a file that is not on this machine.
     """
     from holdfast.inputs.problems import Problem
     from holdfast.inputs.spelling import did_you_mean
@@ -75,7 +86,7 @@ def problems(
     if not options:
         return
     try:
-        declared = declared_in(open_file(svc_yml)[0])
+        declared = declared_in(yaml or open_file(svc_yml)[0])
     except (ServiceError, TemplateError):
         return  # reading the definition tells why
     for name, value in options.items() if not declared.errors else ():

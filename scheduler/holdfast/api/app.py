@@ -51,6 +51,7 @@ from holdfast.api.routes import (
     recover,
     repositories,
     restore,
+    revisions,
     services,
     settings,
     snapshots,
@@ -122,6 +123,7 @@ OF_SERVICE = (
     *OF_BOTH,
     definitions.router,
     settings.router,
+    revisions.router,  # before the configurations, which take any id
     configurations.router,
     debug.router,
     debug.v2,

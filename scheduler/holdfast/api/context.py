@@ -118,8 +118,8 @@ class Context:
     find_backups: FindBackups = Lister().find
     backup_store: BackupStore = field(default_factory=BackupStore)
     leaders: Leaders = NO_LEADERS
-    check_storage: Callable[[ServiceSpec], None] = lambda _spec: None
-    """Raises ServiceError if one of many services names a storage class that it cannot use."""
+    check_needs: Callable[[ServiceSpec], None] = lambda _spec: None
+    """Raises as `Read` does if a definition needs what the scheduler lacks, such as a storage."""
     why_not_added: Callable[[str], str | None] = lambda _name: None
     """Asks the master whether a new one of many services would begin beside its former data."""
     images: ImageChecker = field(default_factory=ImageChecker)

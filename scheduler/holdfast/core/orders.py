@@ -443,6 +443,7 @@ class DefineService:
     `spec` is what `hosted` says, once read. It is answered as a `Command` is. If `former` is given
     and the service has another configuration than that one, the order is refused. `sources` are the
     backups that instances of a new service begin with, by name. `settings` are those of `hosted`.
+    `rollback` is the revision that all this was taken from, if any.
     """
 
     id: str
@@ -452,6 +453,7 @@ class DefineService:
     former: str | None = None
     sources: Mapping[str, BackupSource] = NO_SOURCES
     settings: PresentSettings | None = None
+    rollback: int | None = None
 
 
 Order = Command | DefineService

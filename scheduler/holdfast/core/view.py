@@ -22,6 +22,7 @@ from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.restores import RestoreResult
+from holdfast.core.records.revisions import Revision
 from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.triggers import TriggerRecord
@@ -152,6 +153,7 @@ class View:
     notes: Sequence[str] = ()
     held: bool = False
     present_settings: PresentSettings | None = None
+    revisions: Sequence[Revision] = ()
     away: Map[str, float] = field(default_factory=Map)
     refused: Sequence[str] = ()
     failing: Mapping[str, str] = field(default_factory=dict)

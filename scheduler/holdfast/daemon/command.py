@@ -365,7 +365,7 @@ def _run(options: Options) -> None:
         (options.host, *options.api.api_name),
         repositories,
         own.variables if own else {},
-        storage.check,
+        partial(_check, options, storage) if own else storage.check,
         ImageChecker(
             ending.stop,
             partial(ask_agents, detector, access, agent_access),
@@ -558,10 +558,14 @@ def _warn(problem: Problem) -> None:
 def _given(options: Options, settings: Settings, storage: Catalog, hosted: Hosted) -> ServiceSpec:
     """Read a definition as at the start of the scheduler. It is a `definition_bodies.Read`."""
     service = settings.applied_to(hosted.read(_warn))
+    _check(options, storage, service)
+    return service
+
+
+def _check(options: Options, storage: Catalog, service: ServiceSpec) -> None:
     framework_of(service, options.task_user)
     options.secrets.check(service, os.environ)
     storage.check(service)
-    return service
 
 
 def _tell(line: str) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
@@ -76,8 +77,10 @@ class OwnDefinition:
         service = self._as_before(variables, scheduler, peek) or service
         used = settings_in(self._text, variables)
         present = present_settings(self._text, used, self.variables)
-        version = self._settings.app_version
-        return SchedulerStart(scheduler, service, version, shipped=self._shipped, settings=present)
+        start = SchedulerStart(
+            scheduler, service, self._settings.app_version, shipped=self._shipped
+        )
+        return replace(start, settings=present, yaml=self._text, variables=used)
 
     def early_start(self, scheduler: str, peek: Peek) -> SchedulerStart | None:
         """Return the start before it leads; None if that depends on records that are not there yet.

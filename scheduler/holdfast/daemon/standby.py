@@ -79,7 +79,7 @@ class Prepared:
         names: Collection[str] = (),
         repositories: Repositories | None = None,
         settings: Mapping[str, str] | None = None,
-        check_storage: Callable[[ServiceSpec], None] = lambda _spec: None,
+        check_needs: Callable[[ServiceSpec], None] = lambda _spec: None,
         images: ImageChecker | None = None,
         runtimes: RuntimeFolder = NO_RUNTIMES,
         ignored: Collection[str] = (),
@@ -134,7 +134,7 @@ class Prepared:
                 find_backups=self.backup_store.find,
                 backup_store=self.backup_store,
                 leaders=self.leaders,
-                check_storage=check_storage,
+                check_needs=check_needs,
                 why_not_added=lambda name: why_not_added(
                     name, framework, ignored, access, lambda: self.awaited.master_url
                 ),

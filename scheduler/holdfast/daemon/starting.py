@@ -3,6 +3,7 @@
 Starting a scheduler with a changed svc.yml requests an update, even while another one leads.
 """
 
+import json
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -47,7 +48,9 @@ def announced(start: SchedulerStart) -> Record:
     """
     settings = {"settings": _SETTINGS.to_json(start.settings)} if start.settings else {}
     images = {"images": _IMAGES.to_json(start.images)} if start.images != CheckedImages() else {}
-    return {**start_to_json(start), "config": config_id(start.definition), **settings, **images}
+    source = json.dumps([start.yaml, dict(start.variables)])  # a variable may be invalid UTF-8
+    beside = {"config": config_id(start.definition), "source": source, **settings, **images}
+    return {**start_to_json(start), **beside}
 
 
 def hear(post: Callable[[ev.Event], None], since: float, standby: Mapping[str, Any]) -> None:
@@ -83,6 +86,9 @@ def _start_of(announcement: Mapping[str, Any], since: float) -> SchedulerStart |
         start = start_from_json({**announcement, "since": since})
         if "settings" in announcement:
             start = replace(start, settings=_SETTINGS.from_json(announcement["settings"]))
+        if "source" in announcement:
+            yaml, variables = json.loads(announcement["source"])
+            start = replace(start, yaml=yaml, variables=variables)
         if "images" in announcement:
             start = replace(start, images=_IMAGES.from_json(announcement["images"]))
     except (KeyError, TypeError, ValueError):

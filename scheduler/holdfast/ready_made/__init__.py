@@ -53,6 +53,17 @@ def shipped_version(svc_yml: Path) -> str:
     return f"{name}@{digest.hexdigest()[:16]}"
 
 
+def shipped_files(text: str) -> dict[str, str]:
+    """Return the templates of the ready-made service that has this svc.yml, if there is one."""
+    found = {}
+    for name in (each for each in names() if (SERVICES / each / FILE).read_text("utf-8") == text):
+        for file in filter(Path.is_file, SERVICES.glob("*/*")):
+            path = f"../{file.parent.name}/{file.name}".removeprefix(f"../{name}/")
+            if path in text:
+                found[path] = file.read_bytes().decode()
+    return found
+
+
 class SvcYml(click.ParamType[Path]):
     """A service definition: a file, a folder with a svc.yml, or the name of a ready-made service.
 

@@ -1,6 +1,6 @@
 """A definition sent to a running scheduler, with all that is needed to read it again."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.codec import Codec
@@ -61,6 +61,17 @@ class Hosted:
 
 
 HOSTED = Codec(Hosted)
+
+
+def files_of(spec: ServiceSpec) -> Iterator[tuple[str, str]]:
+    """Yield the files that the definition names, and their texts."""
+    for pod in spec.pods:
+        yield from ((c.template, c.content) for task in pod.tasks for c in task.configs)
+    yield from ((each.template, each.content) for each in spec.endpoints if each.template)
+    switchovers = (each.switchover for each in spec.endpoints if each.switchover)
+    yield from ((each.input_file, each.input) for each in switchovers if each.input_file)
+    if spec.drills is not None:
+        yield from ((each.path, each.content) for each in spec.drills.probe.files)
 
 
 def _with_own_secrets(pod: PodSpec, folder: str) -> PodSpec:

@@ -329,15 +329,14 @@ def _with_settings(text: str, report: Report, given: Mapping[str, str]) -> dict[
     return values.in_environment(given)
 
 
-def _is_of_marathon(text: str) -> bool:
-    """Return whether the text is the JSON of an app, a group or a pod, or of a list of them."""
+def _json_keys(text: str) -> set[str]:
+    """Return the keys if the text is an object of JSON, or a list that begins with one."""
     try:
         value = json.loads(text)
     except (ValueError, RecursionError):
-        return False
+        return set()
     top = value[0] if isinstance(value, list) and value else value
-    keys = top.keys() if isinstance(top, dict) else set()
-    return bool(keys & {"id", "app", "apps", "groups"}) and not keys >= {"name", "pods"}
+    return set(top) if isinstance(top, dict) else set()
 
 
 def _rendered(
@@ -346,7 +345,11 @@ def _rendered(
     """Return the text with its variables filled in, and those with the defaults. Raises Stopped."""
     if len(text) > DEFINITION.characters:
         report.stop(0, "", too_many_characters(report.source, DEFINITION).problem.message)
-    if _is_of_marathon(text):
+    keys = _json_keys(text)
+    if keys >= {"name", "principal", "zookeeper"} and keys & {"deploy", "pod-specs"}:
+        remedy = "to get the svc.yml of the service, type: holdfast describe --svc-yml"
+        report.stop(0, "", f"is the output of `holdfast describe`, not a svc.yml; {remedy}")
+    if keys & {"id", "app", "apps", "groups"} and not keys >= {"name", "pods"}:
         command = f"holdfast import {shlex.quote(report.source)} FOLDER"
         report.stop(
             0, "", f"is a definition for Marathon; to make a svc.yml of it, type: {command}"

@@ -14,7 +14,7 @@ from holdfast.upgrade.formats import Records
 _HARMLESS = frozenset(
     {"journal", "commands", "starts", "leaders", "file-commands", "incidents", "notifications"}
     | {"roles", "backups", "windows", "selected", "configs", "definition"}
-    | {"backup-runs", "backup-results"}
+    | {"backup-runs", "backup-results", "revisions"}
 )
 """Kinds of records that are history, or that a scheduler finds out again. Definitions count only by
 the ids in `target` and in the tasks: a start deletes unused ones, and an update that changes

@@ -57,7 +57,8 @@ INVALID = 9
 
 def start_of(scheduler, variables, text=SVC_YML):
     spec = loads(text, source="svc.yml", read_template=str, environment=variables)
-    return SchedulerStart(scheduler, spec, settings=present_settings(text, variables, variables))
+    settings = present_settings(text, variables, variables)
+    return SchedulerStart(scheduler, spec, settings=settings, yaml=text, variables=variables)
 
 
 class Schedulers:

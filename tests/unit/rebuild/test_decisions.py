@@ -28,6 +28,7 @@ RECOVERED = {
     "update-order": "from the roles",
     "selected": "the services that are not deployed are selected again",
     "starts/": "each scheduler reports its start",
+    "revisions/": "the history begins again with the target",
     "incidents/": "from the conditions",
 }
 HISTORY = {"journal/", "commands/", "backup-results/", "switchovers", "leaders", "notifications/"}

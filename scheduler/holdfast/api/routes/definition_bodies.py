@@ -1,9 +1,9 @@
 """Reads a definition from a request body, in all supported formats."""
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
@@ -13,16 +13,18 @@ from starlette.exceptions import HTTPException
 
 from holdfast.api.context import Context
 from holdfast.api.routes.known_settings import NOT_KEPT, NOT_KNOWN, keeps, known_settings
+from holdfast.api.routes.revisions import recipe_of, running_source
 from holdfast.api.server.bodies import bad_body, field_of, json_of
 from holdfast.core.framework.config import framework_of
 from holdfast.inputs.limits import DEFINITION
 from holdfast.inputs.problems import InputError, Problem
 from holdfast.inputs.spelling import did_you_mean
 from holdfast.inputs.text import text_of
+from holdfast.ready_made import shipped_files
 from holdfast.secrets.settings import SettingsError
 from holdfast.service.admission.admit import Former, Source, require_admission
 from holdfast.service.encode import with_all_keys
-from holdfast.service.hosted import Hosted
+from holdfast.service.hosted import Hosted, files_of
 from holdfast.service.instance_names import service_key
 from holdfast.service.load import name_in
 from holdfast.service.model import ServiceSpec
@@ -55,6 +57,11 @@ _PROPERTIES = {
         " update, and in all later ones up to the first without `merge`. One of many services"
         " keeps its FRAMEWORK_ variables, too, in this update.",
     },
+    "running": {
+        "type": "boolean",
+        "description": "With `true`, in place of `yaml`: the service keeps its svc.yml, its files,"
+        " and all variables that are not in `environment`.",
+    },
 }
 _YAML = "name: web\npods: ..."
 SERVICE_BODY = {
@@ -65,7 +72,6 @@ SERVICE_BODY = {
             "application/json": {
                 "schema": {
                     "type": "object",
-                    "required": ["yaml"],
                     "properties": _PROPERTIES,
                     "additionalProperties": False,
                 },
@@ -126,7 +132,7 @@ class Sent(NamedTuple):
 
     hosted: Hosted
     spec: ServiceSpec
-    settings: PresentSettings
+    settings: PresentSettings | None
     resets: Sequence[str]
 
 
@@ -139,7 +145,14 @@ async def definition_in(context: Context, request: Request, name: str | None) ->
     sent, _ = without_login(given)
     environment = {**variables(context), **sent}
     kept: Mapping[str, str] = {}
-    if merge:
+    is_running = yaml is None
+    if yaml is None:
+        source = await _in_turn(running_source, _of_one_service(context))
+        yaml, environment = source.yaml, {**environment, **source.environment, **sent}
+        # A setting may switch on a template that the service has not needed so far.
+        files = {**await _in_turn(shipped_files, yaml), **source.files, **files}
+        name, keep = source.name, True
+    elif merge:
         named = context.service or ""
         if not named:
             named = await _in_turn(name_in, yaml, environment)
@@ -150,6 +163,7 @@ async def definition_in(context: Context, request: Request, name: str | None) ->
     if await _in_turn(has_staying, yaml):
         environment = await _in_turn(_with_staying, context, yaml, environment)
     spec = await _read(context, Hosted(name or "a service", yaml, environment, files))
+    files = dict(files_of(spec)) if is_running else files
     if name is not None and _key(name) != _key(spec.name):
         raise HTTPException(
             400, f"The command is for {name!r}, but svc.yml names {spec.name!r}. {UNCHANGED}"
@@ -169,6 +183,23 @@ async def definition_in(context: Context, request: Request, name: str | None) ->
         replace(settings, keep=keep or (merge and keeps(context))),
         sorted(resets.intersection(setting.name for setting in settings.declared)),
     )
+
+
+async def revision_in(context: Context, number: int) -> Sent:
+    """Return what the revision had. Raises HTTPException if this scheduler cannot run it."""
+    recipe = await _in_turn(recipe_of, _of_one_service(context).view, number)
+    with _refusing():
+        await _in_turn(context.check_needs, recipe.spec)
+        require_runtimes(recipe.spec, context.framework.runtimes)
+    settings = await _in_turn(recipe.settings, context.settings)
+    keep = context.many or keeps(context)
+    return Sent(recipe.hosted, recipe.spec, settings and replace(settings, keep=keep), ())
+
+
+def _of_one_service(context: Context) -> Context:
+    if context.service is None:
+        raise HTTPException(400, f"Send this request below /v1/service/NAME. {UNCHANGED}")
+    return context
 
 
 def _with_staying(context: Context, yaml: str, environment: dict[str, str]) -> dict[str, str]:
@@ -206,10 +237,16 @@ async def _in_turn(read: Callable[..., T], *arguments: object) -> T:
 
 async def _read(context: Context, hosted: Hosted) -> ServiceSpec:
     read = partial(_admitted, context) if context.many else context.read
-    try:
+    with _refusing():
         spec = await _in_turn(read, hosted)
         require_runtimes(spec, context.framework.runtimes)
-        return spec
+    return spec
+
+
+@contextmanager
+def _refusing() -> Iterator[None]:
+    try:
+        yield
     except ServiceError as error:
         raise Unusable(str(error), error.errors) from None
     except SettingsError as error:
@@ -226,7 +263,7 @@ def _admitted(context: Context, hosted: Hosted) -> ServiceSpec:
     if running is not None:  # the core judges it, which knows what the service may go back to
         policy = replace(policy, site=None)
     require_admission(spec, former, Source.MULTI, policy)
-    context.check_storage(spec)
+    context.check_needs(spec)
     return spec
 
 
@@ -234,7 +271,7 @@ def _key(name: str) -> str:
     return service_key(name.replace(".", "/"))
 
 
-async def _parts(request: Request) -> tuple[str, dict[str, str], dict[str, str], bool, bool]:
+async def _parts(request: Request) -> tuple[str | None, dict[str, str], dict[str, str], bool, bool]:
     kind = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if kind in FORMS:
         text = await field_of(request, "yaml", 10)
@@ -248,13 +285,16 @@ async def _parts(request: Request) -> tuple[str, dict[str, str], dict[str, str],
         raise _bad("the body is not a JSON object")
     for key in given.keys() - _PROPERTIES.keys():
         raise _bad(f"unknown key {key!r}{did_you_mean(key, _PROPERTIES)}")
-    if not isinstance(given.get("yaml"), str):
+    if given.get("running") and "yaml" in given:
+        raise _bad("it has both `running` and `yaml`")
+    if not given.get("running") and not isinstance(given.get("yaml"), str):
         raise _bad("`yaml` is not a string" if "yaml" in given else "`yaml` is missing")
-    for key in ("merge", "keep"):
+    for key in ("merge", "keep", "running"):
         if not isinstance(given.get(key, False), bool):
             raise _bad(f"`{key}` is neither true nor false")
     environment, files = (_texts(given, key) for key in ("environment", "files"))
-    return given["yaml"], environment, files, given.get("merge", False), given.get("keep", False)
+    merge, keep = (given.get(key, False) for key in ("merge", "keep"))
+    return given.get("yaml"), environment, files, merge, keep
 
 
 def _texts(given: dict[str, Any], key: str) -> dict[str, str]:

@@ -1,6 +1,7 @@
 """Pins the images of a definition that a request brings, before the core gets it."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Annotated
 
 from fastapi import Query
@@ -16,7 +17,7 @@ from holdfast.core.updates.images import earlier_definitions
 from holdfast.images.errors import StillScanning
 from holdfast.inputs.problems import Problem
 from holdfast.service.image_pins import kept_pins, with_pins
-from holdfast.service.model import ServiceSpec
+from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.model import NO_POLICY
 
 SCAN_SECONDS = 15.0
@@ -68,6 +69,25 @@ async def with_checked_images(
     except StillScanning as image:
         text = f"The scanner is still at work on {image}. {UNCHANGED} Repeat the request."
         raise HTTPException(503, text, {"Retry-After": "1", SCANNING: str(image)}) from None
+
+
+async def with_former_images(
+    context: Context, spec: ServiceSpec, is_preview: bool
+) -> tuple[ServiceSpec, list[Problem]]:
+    """Do the same for a revision: its digests stay, and those that no longer run are checked."""
+    earlier = await run_in_threadpool(earlier_definitions, context.view)
+    running = [(pod.type, pod.pin) for each in earlier for pod in each.pods]
+    pins = {p.type: p.pin for p in spec.pods if p.pin and (p.type, p.pin) not in running}
+
+    def by_digest(pod: PodSpec) -> PodSpec:
+        pin, name = pins.get(pod.type), (pod.image or "").partition("@")[0]
+        return replace(pod, image=f"{name}@{pin.index or pin.digest}" if pin else None, pin=None)
+
+    asked = replace(spec, pods=tuple(map(by_digest, spec.pods)))
+    checked, warnings = await with_checked_images(context, asked, False, is_preview)
+    for type_, now in ((pod.type, pod.pin) for pod in checked.pods if pod.pin):
+        pins[type_] = replace(pins[type_], signed_by=now.signed_by, scanned_by=now.scanned_by)
+    return with_pins(spec, pins), warnings
 
 
 def _pinned(

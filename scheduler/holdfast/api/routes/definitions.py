@@ -9,16 +9,25 @@ from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.auth.access import caller
-from holdfast.api.context import Current, answered
+from holdfast.api.context import Context, Current, answered
 from holdfast.api.routes.definition_bodies import (
     SERVICE_BODY,
+    Sent,
     Unusable,
     definition_in,
+    revision_in,
     variables,
 )
-from holdfast.api.routes.definition_images import ImageBody, Pull, image_bodies, with_checked_images
+from holdfast.api.routes.definition_images import (
+    ImageBody,
+    Pull,
+    image_bodies,
+    with_checked_images,
+    with_former_images,
+)
 from holdfast.api.routes.known_settings import known_settings, shown_settings
-from holdfast.api.server.parameters import Flag
+from holdfast.api.routes.revisions import CHANGES, recipe_of
+from holdfast.api.server.parameters import Flag, between
 from holdfast.core import orders as od
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
@@ -29,9 +38,11 @@ from holdfast.core.updates.leader_preview import with_leaders_last
 from holdfast.core.updates.update import as_ordered, order_refused
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
+from holdfast.service.changed_values import Change, changed_values
 from holdfast.service.image_volumes import volume_warnings
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
+from holdfast.service.recipe import Recipe
 from holdfast.service.redact import shown_pairs
 from holdfast.service.update_preview import InstancePreview, preview_update, refused_update
 from holdfast.service.update_warnings import update_warnings
@@ -64,6 +75,7 @@ class CheckBody(TypedDict):
     API, relative to this one. `resets` is there if settings would return to their defaults
     because the update leaves them out, and `images` if any are pinned. `warnings` names the
     paths at which an image keeps data without a volume, and the images that were not checked.
+    `changes` has the old and new values, with secrets hidden.
     """
 
     accepted: Annotated[bool, Example(True)]
@@ -73,6 +85,7 @@ class CheckBody(TypedDict):
     former: Annotated[str, Example("7c1f5a3e9b2d4c6f8a0b1d2e3f405162")]
     at: Annotated[str, Example("")]
     resets: NotRequired[Annotated[list[str], Example(["NODE_COUNT"])]]
+    changes: NotRequired[Annotated[list[Change], CHANGES]]
     images: NotRequired[list[ImageBody]]
     warnings: NotRequired[Annotated[list[ProblemBody], Example([])]]
 
@@ -84,6 +97,11 @@ Former = Annotated[
         " a newer one."
     ),
 ]
+Rollback = Annotated[
+    int | None,
+    between(1, 10**9),
+    Query(description="A revision to roll back to. The body and `pull` are then ignored."),
+]
 Keep = Annotated[Flag, Query(description="true: those of an update with `keep`.")]
 
 Compared = tuple[View | None, str, Problem | None]
@@ -94,16 +112,18 @@ cannot be added (None if it can).
 
 @shared.post(
     "/configurations/check",
-    responses=documented(ok(CheckBody), 400, 413, 503),
+    responses=documented(ok(CheckBody), 400, 404, 409, 413, 503),
     openapi_extra=SERVICE_BODY,
 )
-async def check_definition(context: Current, request: Request, pull: Pull = False) -> Response:
+async def check_definition(
+    context: Current, request: Request, pull: Pull = False, revision: Rollback = None
+) -> Response:
     """Show what an update to the definition in the body would do. Changes nothing."""
     try:
-        _, spec, _, resets = await definition_in(context, request, None)
-        spec, unchecked = await with_checked_images(context, spec, pull, is_preview=True)
+        sent, unchecked = await _wanted(context, request, None, pull, revision)
     except Unusable as error:
         return as_json(_check_body(error.problems))
+    hosted, spec, settings, resets = sent
     view, at, cannot = (
         _compared(context.source.view, spec)
         if context.service is None
@@ -126,6 +146,8 @@ async def check_definition(context: Current, request: Request, pull: Pull = Fals
         on_data = update_warnings(view.service, spec, view.deployed is not None)
         pods = with_leaders_last(preview_update(launched_as(view), spec), view, spec)
         body = _check_body((), on_data, with_runs(pods, view, spec))
+    new = Recipe(spec, hosted.yaml, hosted.environment, None if hosted.yaml else settings)
+    body["changes"] = await context.computed(lambda: changed_values(recipe_of(view), new))
     if resets:
         body["resets"] = list(resets)
     return as_json({**body, **images, "former": view.target_id, "at": at})
@@ -181,12 +203,16 @@ def _problem(problem: Problem) -> ProblemBody:
 @router.put(
     "/configurations/target",
     responses=commanded(
-        "Stored; the deploy plan carries it out", "db is being updated: node.count", 400, 413
+        "Stored; the deploy plan carries it out", "db is being updated: node.count", 400, 404, 413
     ),
     openapi_extra=SERVICE_BODY,
 )
 async def update_service(
-    context: Current, request: Request, former: Former = None, pull: Pull = False
+    context: Current,
+    request: Request,
+    former: Former = None,
+    pull: Pull = False,
+    revision: Rollback = None,
 ) -> Response:
     """Update the service to the definition in the body.
 
@@ -194,14 +220,29 @@ async def update_service(
     plain YAML.
     """
     name = context.view.service.name
-    hosted, spec, settings, _ = await definition_in(context, request, name)
-    spec, _ = await with_checked_images(context, spec, pull)
+    (hosted, spec, settings, _), _ = await _wanted(context, request, name, pull, revision)
     by = caller.get()
     future = context.source.order(
-        lambda id_: od.DefineService(id_, hosted, spec, by, former, settings=settings)
+        lambda id_: od.DefineService(
+            id_, hosted, spec, by, former, settings=settings, rollback=revision
+        )
     )
     answer = await answered(future, f"update start {name}", context.answer_seconds)
     return as_json(answer.body, answer.status)
+
+
+async def _wanted(
+    context: Context, request: Request, name: str | None, pull: bool, revision: int | None
+) -> tuple[Sent, list[Problem]]:
+    """Return the definition that the request asks for, with its pins, and warnings about them."""
+    is_preview = request.method == "POST"
+    if revision is None:
+        sent = await definition_in(context, request, name)
+        spec, unchecked = await with_checked_images(context, sent.spec, pull, is_preview)
+    else:
+        sent = await revision_in(context, revision)
+        spec, unchecked = await with_former_images(context, sent.spec, is_preview)
+    return sent._replace(spec=spec), unchecked
 
 
 def _compared(view: FrameworkView, spec: ServiceSpec) -> Compared:

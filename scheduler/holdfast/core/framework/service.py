@@ -14,9 +14,9 @@ from holdfast.core.core import Core
 from holdfast.core.errors import CommandRefused, Outcome
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.parts import Memory
-from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.ledger import TARGET_PATH, Ledger
 from holdfast.core.records.load import Record, Stored
-from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart, same
 from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.updates.file_commands import (
     FILE_COMMANDS_PATH,
@@ -24,6 +24,7 @@ from holdfast.core.updates.file_commands import (
     still_used,
     stored_file_commands,
 )
+from holdfast.core.updates.history import FOUND, INSTALL, START, UPDATE, History
 from holdfast.core.updates.kept_settings import KeptSettings
 from holdfast.core.updates.update import (
     StartResult,
@@ -37,6 +38,9 @@ from holdfast.service.admission.commands import command_ids
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path
 from holdfast.service.instance_names import service_key
+from holdfast.service.recipe import Recipe
+from holdfast.service.settings.present import PresentSettings
+from holdfast.service.used_variables import settings_in
 from holdfast.state.store import LAST_RECORD
 
 RECORD_FOLDERS = (
@@ -46,6 +50,7 @@ RECORD_FOLDERS = (
     "backup-results",
     "triggers",
     "drills",
+    "revisions",
 )
 """Where a service may have had records; they stay, empty, in a store that has folders."""
 
@@ -89,13 +94,43 @@ class HostedService:
         self._ordered = False
         self._view: View | None = None
         self._settings = KeptSettings(ledger, stored, start)
+        self._history = History(stored)
+        if ledger.uninstalling is None and (stored or start):  # else `added` begins the history
+            self._open_history(is_new=TARGET_PATH not in stored)
         self._taken = [] if start is None else [self._take_start(start, leads=True)]
         self._begin(None)
+
+    def _open_history(self, is_new: bool) -> None:
+        """Make the last revision that of the target, with the best source that is known."""
+        spec, config, start = self.ledger.service, self.ledger.target_id, self._start
+        settings = self._settings.present()
+        recipe = self._recipe(self.hosted, settings)
+        if start and start.yaml and settings == start.settings and same(start.definition, spec):
+            recipe = Recipe(spec, start.yaml, start.variables)
+        if start and is_new:
+            self._history.add(config, recipe, INSTALL, start.scheduler)
+        elif not self._history.ends_with(config):
+            self._history.add(config, recipe, FOUND)
+        elif start and recipe.yaml:
+            self._history.amend(recipe)
+
+    def _recipe(self, source: Hosted | None, settings: PresentSettings | None) -> Recipe:
+        spec = self.ledger.service
+        if source is None or not source.yaml:
+            return Recipe(spec, kept=settings and replace(settings, at_hand=False))
+        if self.hosted is not None:
+            return Recipe(spec, source.yaml, source.environment)
+        # A file of variables may also have the secrets of the scheduler itself.
+        return Recipe(spec, source.yaml, settings_in(source.yaml, source.environment))
 
     def _take_start(self, start: SchedulerStart, leads: bool) -> StartResult:
         former = self.ledger.target_id
         taken = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
-        if self.ledger.target_id != former and (lost := self._settings.started(start, former)):
+        if self.ledger.target_id == former:
+            return taken
+        recipe = Recipe(self.ledger.service, start.yaml, start.variables)
+        self._history.add(self.ledger.target_id, recipe, START, start.scheduler)
+        if lost := self._settings.started(start, former):
             return replace(taken, text=f"{taken.text}. {lost}", warning=True)
         return taken
 
@@ -156,6 +191,7 @@ class HostedService:
                 notes=(*view.notes, *self._notes),
                 held=self._held,
                 present_settings=self._settings.present(self._held),
+                revisions=self._history.revisions,
                 policy=self.policy,
                 roles=self._leaders.status,
             )
@@ -178,6 +214,8 @@ class HostedService:
             *self._keep_file_commands(),
             *self._settings.writes(),
             *effects,
+            # After the target: if a large commit is cut, no revision tells of a lost update.
+            *(self._history.writes(now) if self.ledger.uninstalling is None else ()),
             *self._leaders.step(now),
         ]
 
@@ -219,6 +257,9 @@ class HostedService:
         """Answer the order that added the service, with the `warning` if any, and begin."""
         name = self.ledger.service.name
         yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
+        self._history.add(
+            self.ledger.target_id, self._recipe(order.hosted, None), INSTALL, order.by
+        )
         text = (
             f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there `holdfast"
             " plan show deploy` shows the progress"
@@ -234,9 +275,8 @@ class HostedService:
         """Carry out an operator's order for another definition, and answer it as `added` does."""
         answer = ordered_update(self.ledger, order.spec, order.former, self.policy)
         self._ordered |= answer.changed
-        if answer.outcome is Outcome.DONE and self._keep_settings(order, answer.changed):
-            text = f"the settings of {self.ledger.service.name} are stored. They do not change its"
-            answer = replace(answer, text=f"{text} definition, so nothing restarts")
+        if answer.outcome is Outcome.DONE:
+            answer = self._accepted(order, answer)
         if answer.changed and self._start is not None:
             # Perhaps the file of this scheduler is the service's now.
             take_start(self.ledger, self._start, leads=True, policy=self.policy)
@@ -245,6 +285,20 @@ class HostedService:
             yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
         yield from self._answer(od.Verb.UPDATE_START, order, answer, now, warning)
         yield from self._go_on(now)
+
+    def _accepted(self, order: od.DefineService, answer: UpdateAnswer) -> UpdateAnswer:
+        """Store the settings and the revision of an accepted order, and complete its answer."""
+        recipe, text = self._recipe(order.hosted, order.settings), answer.text
+        if only_settings := self._keep_settings(order, answer.changed):
+            text = f"the settings of {self.name} are stored. They do not change its definition"
+            text += ", so nothing restarts"
+        if answer.changed or only_settings:
+            cause = f"rollback to {order.rollback}" if order.rollback else UPDATE
+            self._history.add(self.ledger.target_id, recipe, cause, order.by)
+            text = f"Rollback to revision {order.rollback}: {text}" if order.rollback else text
+        elif recipe.yaml:
+            self._history.amend(recipe)
+        return replace(answer, text=text)
 
     def _keep_settings(self, order: od.DefineService, changed: bool) -> bool:
         """Take the settings of an accepted order; return whether `-o` has changed nothing else."""

@@ -37,7 +37,8 @@ class SchedulerStart:
     operators gave the service by order since then, the last ones. `shipped` is NAME@DIGEST if the
     file is a ready-made service as Holdfast ships it; `held` says that it changed with Holdfast,
     and that the service was not updated to it. `settings` are those that the definition was read
-    with, and `images` what its scheduler found of new images; neither is part of its record.
+    with, from `yaml` and `variables`, and `images` is what its scheduler found of new images.
+    These four are not part of its record.
     """
 
     scheduler: str
@@ -50,6 +51,8 @@ class SchedulerStart:
     held: bool = False
     settings: PresentSettings | None = field(default=None, compare=False)
     images: CheckedImages = field(default_factory=CheckedImages, compare=False)
+    yaml: str = field(default="", compare=False)
+    variables: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
 
     def after_order(self, config: str) -> "SchedulerStart":
         """Return the start with another definition that was given to the service by order."""
