@@ -170,13 +170,16 @@ def test_what_is_said_of_updates_and_plans(cluster_factory: ClusterFactory, tmp_
         operator.types(start)
         wait_until("the backup is done", lambda: "backup (serial) COMPLETE" in operator.types(show))
 
-        validate, preview, update, progress = commands("Updating and rolling back")
+        preview, update, history, diff, rollback, progress = commands("Updating and rolling back")
         svc_yml.write_text(changed(queue, "LEVEL: info", "LEVEL: debug"))
-        assert "0 errors, 0 warnings" in operator.types(validate)
-        assert operator.types(preview).count("server.env") == 3
+        assert operator.types(preview).count("data: server.env") == 3
 
         before = service.task_ids()
         assert "queue is being updated: node.server.env" in operator.types(update)
+        for command in (history, diff):
+            assert "node.server.env.LEVEL: info -> debug" in operator.types(command)
+        assert "Rollback to revision 1: queue is being updated" in operator.types(rollback)
+        assert "LEVEL: info -> debug" in operator.types(rollback)
         assert "deploy (serial) " in operator.types(progress)
         (deploy,) = commands("Canaries")
         wait_until("canaries wait", lambda: CANARIES in operator.types(deploy))
@@ -223,11 +226,10 @@ def test_what_is_said_of_settings(cluster_factory: ClusterFactory, tmp_path: Pat
         service.wait_well()
         operator = Operator(service, tmp_path)
         operator.own = {
-            "postgres": "hello-world",
             "NODE_MEM=4GB": "HELLO_MEMORY=96MB",
             "NODE_MEM=": "HELLO_MEMORY=",
         }
-        listing, preview, update, back = commands("Settings")
+        listing, preview, update, back, variable = commands("Settings")
         before = operator.types(listing)
         assert "server.memory" in operator.types(preview)
         assert operator.types(listing) == before
@@ -237,6 +239,15 @@ def test_what_is_said_of_settings(cluster_factory: ClusterFactory, tmp_path: Pat
         operator.types(back)
         service.wait_well()
         assert not re.search(r"HELLO_MEMORY +96\b", operator.types(listing))
+        assert "env.LEVEL: (not set) -> debug" in operator.types(variable)
+        service.wait_well()
+
+        operator.types("holdfast update start -o HELLO_MEMORY=900GB")  # no agent has that much
+        service.end(signal.SIGTERM)
+        service.start()
+        wait_until("the scheduler leads", service.answers)
+        assert "server.memory: 921600 -> " in operator.types("holdfast update rollback --watch")
+        service.wait_well()
 
 
 def changed(text: str, old: str, new: str) -> str:

@@ -1,6 +1,7 @@
 """`holdfast plan preview`: shows what a changed svc.yml would do to the running service."""
 
 import json
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -13,7 +14,7 @@ from holdfast.ready_made import SvcYml
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
 from holdfast_cli.earlier_releases.schedulers import require_history, require_pins, require_settings
-from holdfast_cli.errors import EXIT_INVALID
+from holdfast_cli.errors import EXIT_INVALID, Invalid
 from holdfast_cli.start import definition, setting_options
 
 if TYPE_CHECKING:
@@ -160,7 +161,8 @@ def look_ahead(
         running, source = running_source(api).data, Path("the new settings")
         if wrong := list(setting_options.problems(source, options, yaml=running["yaml"])):
             return Preview(source, problems=wrong)
-        body = {"running": True, "environment": options}
+        files = _named_templates(running["yaml"], options)
+        body = {"running": True, "environment": options, "files": files}
         return checked(api, Preview(source, running["service"], body, query))
     given = definition.given(api, svc_yml, env_file, options)
     if given.found is None:
@@ -171,6 +173,20 @@ def look_ahead(
         require_pins(api)
     asked = Preview(svc_yml, given.name, given.body, query, given.unset)
     return checked(api, replace(asked, problems=given.problems, unused=given.unused), given.found)
+
+
+def _named_templates(yaml: str, options: Mapping[str, str]) -> dict[str, str]:
+    """Read the files that options name as a `template`: the scheduler's copy may be outdated."""
+    from holdfast.inputs.limits import TEMPLATE
+    from holdfast.inputs.problems import InputError
+    from holdfast.inputs.text import decode, read_bytes
+
+    settings = re.findall(r"""\btemplate: *["']?\{\{+(\w+)\}\}+["',\s]""", yaml)
+    names = filter(None, map(options.get, settings))
+    try:
+        return {n: decode(read_bytes(Path(n), TEMPLATE, regular=True), n) for n in names}
+    except InputError as error:
+        raise Invalid(f"{error}. Nothing was changed.") from None
 
 
 def checked(api: Connection, asked: Preview, found: "Definition | None" = None) -> Preview:

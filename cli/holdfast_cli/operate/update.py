@@ -63,7 +63,8 @@ def start_update(api: Connection, yes: bool, **update: Any) -> Reply:
     --env-file replaces them all.
     """
     found = preview.look_ahead(api, **update)
-    _show(found)
+    lacks_file = not update["svc_yml"] and any(p.path.endswith(".template") for p in found.problems)
+    _show(found, "To send new templates, repeat the command with SVC_YML." if lacks_file else "")
     if not found.former:
         raise _unknown(api, found.name)
     if found.unset:

@@ -55,12 +55,15 @@ def changed_values(old: Recipe, new: Recipe) -> list[Change]:
             mask.add(form.encode(errors="replace"))
     # An earlier release has not kept the secret settings, so any text may contain one.
     in_doubt = any(each.kept and each.kept.withheld for each in (old, new))
+    # A gap in the name of an image would give away a password such as `postgres`.
+    images = [pod.image for each in (old, new) for pod in each.spec.pods]
     changes = []
     for path in sorted({**after, **before}, key=lambda path: not path.startswith("settings.")):
         (was, was_secret), (now, is_secret) = (s.get(path, (None, False)) for s in (before, after))
         if was != now:
             hide = was_secret or is_secret or (in_doubt and isinstance(was or now, str | list))
-            changes.append(_change(path, was, now, None if hide else mask))
+            its = Mask() if was in images and now in images else mask
+            changes.append(_change(path, was, now, None if hide else its))
     return changes
 
 

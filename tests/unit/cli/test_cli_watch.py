@@ -4,8 +4,8 @@ import io
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from types import SimpleNamespace
 
+import click
 import pytest
 from click.testing import Result
 from rich.console import Console
@@ -387,10 +387,11 @@ def test_on_a_terminal_it_ends_with_the_plan(url: str, source: Source) -> None:
     assert "━" in drawn
 
 
-def test_an_update_that_another_replaces_is_no_success(url, source, monkeypatch, tmp_path):
-    monkeypatch.setattr(update.preview, "look_ahead", lambda *_: SimpleNamespace(below=()))
+def test_an_update_that_another_replaces_is_no_success(url, source, tmp_path):
     source.view = showing(BEGUN)
-    started = update._started(Connection(url), tmp_path / "svc.yml", None, {}, yes=True)
+    with click.Context(update.start_update) as context:
+        context.meta[update._SENT] = update.preview.Preview(tmp_path / "svc.yml")
+        started = update._started(Connection(url))
     assert started.read()["status"] == "IN_PROGRESS"
     source.view = replace(showing(DONE), target_id="config-0")
     with pytest.raises(Trouble, match="Another update has replaced"):
