@@ -82,7 +82,6 @@ ALLOWED = (
     _of_0_1_0(
         "`update start`",
         "it only printed advice, and is a real command with an argument since",
-        r"requires holdfast update start <=",
         r"exit running: holdfast update start = 5",
     ),
     _of_0_1_0(

@@ -55,9 +55,8 @@ def history(api: Connection, revision: int | None) -> Shown:
 
 def _rows(revision: Mapping[str, Any], in_full: bool) -> Iterator[tuple[str, ...]]:
     number, at = str(revision["revision"]), revision["at"]
-    lines = list(preview.change_lines(revision["changes"] or (), in_full)) or ["-"]
-    if not in_full and (more := len(lines) - MOST_CHANGES) > 1:
-        lines[MOST_CHANGES:] = [f"and {more} more: holdfast update history {number}"]
+    most = None if in_full else MOST_CHANGES
+    lines = list(preview.change_lines(revision["changes"] or (), most)) or ["-"]
     when = "-" if at is None else output.moment(at)
     yield number, when, revision["by"] or "-", revision["cause"], lines[0]
     yield from (("", "", "", "", line) for line in lines[1:])

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -107,20 +107,22 @@ def refusal(found: Preview) -> str:
     return f"The scheduler refuses {source}. Nothing was changed."
 
 
-def change_lines(changes: Iterable[Mapping[str, Any]], in_full: bool = True) -> Iterator[str]:
-    """Yield `path: old -> new` for each change. Only `in_full` has the lines of longer texts."""
-    for each in changes:
+def change_lines(changes: Sequence[Mapping[str, Any]], most: int | None = None) -> Iterator[str]:
+    """Yield `path: old -> new` for each change. With `most`, yield a summary of so many lines."""
+    for each in changes[:most]:
         old, new = ("(not set)" if each[k] is None else each[k] or '""' for k in ("old", "new"))
         head = f"{each['path']}: " + ("changed" if each["diff"] else f"{old} -> {new}")
-        yield printable(head, 10_000 if in_full else 100)
-        yield from (printable(f"    {line}", 10_000) for line in each["diff"] if in_full)
+        yield printable(head, 200 if most else 10_000)
+        yield from (printable(f"    {line}", 10_000) for line in each["diff"] if not most)
+    if most and len(changes) > most:
+        yield f"and {len(changes) - most} more"
 
 
-def show(found: Preview) -> None:
-    """Print errors and warnings, the changed values, and what would happen to each instance."""
-    definition.show_problems(found.source, found.problems)
-    for line in change_lines(found.changes):
+def show(found: Preview, most_changes: int | None = None) -> None:
+    """Print the changed values, errors and warnings, and what would happen to each instance."""
+    for line in change_lines(found.changes, most_changes):
         click.echo(line)
+    definition.show_problems(found.source, found.problems)
     if found.pods:
         if found.problems or found.changes:
             click.echo()

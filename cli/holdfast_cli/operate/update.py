@@ -17,6 +17,7 @@ from holdfast_cli.start import definition
 from holdfast_cli.start.completion import completes_phase, completes_step
 
 DEPLOY = "deploy"
+MOST_CHANGES = 20
 _SENT = f"{__name__}.sent"
 """The key under which the running command keeps the preview of the update that it sent."""
 
@@ -106,7 +107,7 @@ def _show(found: preview.Preview, remedy: str = "") -> None:
     """Print the preview for a person. Raises Invalid if the update is refused."""
     errors = [str(each) for each in found.problems if each.kind == "error"]
     if output.is_for_people():
-        preview.show(found)
+        preview.show(found, None if confirmation.is_dry_run() else MOST_CHANGES)
         click.echo()
         errors = []
     if not found.accepted:

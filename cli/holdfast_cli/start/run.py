@@ -163,7 +163,7 @@ def _run_image(
     holdfast = _select(root, api, key, folder)
     _follow(api, key, timeout)
     _show_connection(api, key)
-    update = f"{holdfast} update start {shlex.quote(str(file))} -o SETTING=VALUE"
+    update = f"{holdfast} update start -o NODE_MEM=1GB -e NAME=VALUE"
     click.echo(f"\nTo change it, type `{update}`. `{holdfast} settings` lists the settings.")
     _show_next_steps(api, key, folder, holdfast)
 

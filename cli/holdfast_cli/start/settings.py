@@ -30,7 +30,7 @@ def settings(api: Connection, svc_yml: Path | None, as_json: bool) -> None:
     """List the settings of the running service with their values, or those of SVC_YML.
 
     SVC_YML is a file or the name of a ready-made service, and needs no scheduler. To change a
-    setting, type `holdfast update start SVC_YML -o SETTING=VALUE`.
+    setting, type `holdfast update start -o SETTING=VALUE`.
     """
     body = _running(api) if svc_yml is None else {"settings": _of_file(svc_yml)}
     if as_json:

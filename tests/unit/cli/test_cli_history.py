@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 from holdfast import __version__
 from holdfast.api.app import create_app
+from holdfast.api.auth.credentials import Role
 from holdfast.api.context import Context
 from holdfast.core import effects as ef
 from holdfast.core.framework.config import framework_of
@@ -154,7 +155,13 @@ def test_secrets_and_files_return_but_no_secret_is_shown(db):
         said += update_to(db, text, f"-o 'PW=hunter&{n}' -e API_TOKEN=hunter{n}c")
         said += db.run(f"update start -e URL=db://me:hunter{n}d@host")
     db.take_over()
-    for command in ("history --json", "diff --from 1", "rollback 3", "start -o MEM=64"):
+    for command in (
+        "history --json",
+        "diff --from 1",
+        "diff --from 3",
+        "rollback 3",
+        "start -o MEM=64",
+    ):
         said += db.run(f"update {command}")
     assert "hunter" not in said
     assert "env.DB_PASSWORD: (not shown) -> (not shown)" in said
@@ -208,6 +215,7 @@ def test_history_begins_with_what_an_earlier_release_has_stored(single):
     single.lead(COUNT="2")
     assert revisions(single, "at") == [None]
     assert "Give the file" in single.run("update start -o MEM=128", 5)
+    assert "has not kept the value of PW" in single.run("update start svc.yml -o MEM=", INVALID)
     said = single.run("update start svc.yml -o MEM=128 -o PW=other") + single.run("update rollback")
     assert "hunter2" not in said
     assert (single.runs, single.listed()["MEM"]["value"]) == ((2, 64), "64")
@@ -263,6 +271,14 @@ def test_the_output_of_describe_leads_to_the_svc_yml(db):
     assert db.run("describe --svc-yml") == SVC_YML
 
 
+def test_a_reader_gets_the_svc_yml_without_its_passwords(db, monkeypatch):
+    update_to(db, SVC_YML.replace("'{{{PW}}}'", "hunter2"))
+    reader = SimpleNamespace(get=lambda: Role.READ_ONLY)
+    monkeypatch.setattr("holdfast.api.routes.known_settings.caller_role", reader)
+    said = db.run("describe --svc-yml")
+    assert ("hunter2" in said, "secret values are hidden" in said) == (False, True)
+
+
 def test_with_cosmos_a_rollback_says_what_to_set(single):
     single.lead(COUNT="2", MEM="64")
     done = CliRunner().invoke(cosmos.update, ["rollback"], obj=Connection(single.url))
@@ -275,7 +291,5 @@ def test_a_ready_made_service_gets_the_templates_that_a_setting_switches_on(many
     many.url = many.root
     many.run("service add redis -o DRILLS=false")
     many.url += "/v1/service/redis"
-    print(
-        many.run("update start -o DRILLS=true -o NODE_MEM=600")[:2500], many.run("update history")
-    )
+    many.run("update start -o DRILLS=true")
     assert many.view.services["redis"].service.drills.probe.files

@@ -101,6 +101,7 @@ CASES = (
     Case("update start svc.yml", AS_ASKED, "db already has that definition"),
     Case("SERVER_FLAG=-v update start svc.yml", INVALID, "Did you mean SERVER_FLAGS?"),
     Case("TASKCFG_DBS_X=1 update start svc.yml", INVALID, "Did you mean TASKCFG_DB_X?"),
+    Case("update rollback", UNKNOWN, "db has no earlier revision"),
     Case("update pause", AS_ASKED, "deploy is paused already", ("update pause",)),
     Case("update resume", AS_ASKED, "deploy is complete and not paused"),
     Case("update force-restart dv", UNKNOWN, "There is no phase of deploy 'dv'"),
@@ -138,6 +139,7 @@ CHANGE_NOTHING = {
     *("logs", "top", "health", "status", "events", "decisions", "describe", "update status"),
     *("volumes list", "maintenance show", "maintenance check", "maintenance plan", "validate"),
     *("doctor", "context add", "context use", "context list", "context remove"),
+    *("update diff", "update history"),
     *("debug config list", "debug config show", "debug config target", "debug config target_id"),
     *("debug state framework_id", "debug state properties", "debug state property", "agents"),
     *("debug state refresh_cache", "completion", "access password", "access token", "connect"),
@@ -209,7 +211,9 @@ def live(scheduler, monkeypatch):
 
 
 def records(world):
-    return {path: data for path, data in world.records().items() if not path.startswith("journal")}
+    """An update that changes nothing still gives its svc.yml to the current revision."""
+    found = world.records().items()
+    return {path: {**data, "recipe": ""} for path, data in found if not path.startswith("journal")}
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.line)

@@ -65,7 +65,7 @@ def test_the_options_become_the_definition(holdfast, tmp_path):
     assert (task.ports[2].container_port, pod.networks[0].name) == (90, "mesos-bridge")
     (file,) = tmp_path.rglob("db.yml")
     assert "readiness-check: {tcp: port1}" in file.read_text()
-    assert f" -s db update start {file}" in output
+    assert " -s db update start -o NODE_MEM=" in output
     assert "Warning" not in output
 
 

@@ -231,7 +231,8 @@ def test_the_leader_learns_the_settings_of_a_standby_that_updates(single):
     assert "hunter2" not in json.dumps(told["settings"])
     hear(single.step, single.now, {"version": __version__, "start": json.loads(json.dumps(told))})
     assert single.listed()["COUNT"]["value"] == "4"
-    assert "has not kept the value of PW" in single.run("update start svc.yml -o MEM=64", INVALID)
+    single.run("update start svc.yml -o MEM=64")
+    assert single.task.env["DB_PASSWORD"] == "hunter2"
 
 
 def test_settings_that_are_not_known_are_not_guessed(single):
@@ -294,7 +295,7 @@ def test_the_path_of_a_secret_is_kept(single, tmp_path, monkeypatch):
     assert single.listed()["PASSWORD_SECRET"]["value"] == "db/password"
 
 
-def test_a_secret_is_neither_kept_nor_shown_nor_lost(single):
+def test_a_secret_is_neither_shown_nor_lost(single):
     single.lead(COUNT="2", PW="of-the-scheduler")
     told = requests.get(f"{single.url}/v1/configurations/variables?keep=true", timeout=60).json()
     assert (told["COUNT"], told["PW"]) == ("2", None)
@@ -304,8 +305,10 @@ def test_a_secret_is_neither_kept_nor_shown_nor_lost(single):
     said += single.run("settings") + single.run("settings --json")
     assert "hunter2" not in said + json.dumps(single.store.load()["db:settings"])
     assert (single.listed()["PW"]["hidden"], single.listed()["NUM_TOKENS"]["value"]) == (True, "16")
-    assert "has not kept the value of PW" in single.run("update start svc.yml -o MEM=", INVALID)
-    single.run("update start svc.yml -o MEM= -o PW=hunter2")
+    assert (
+        requests.get(f"{single.url}/v1/configurations/variables", timeout=60).json()["PW"] is None
+    )
+    single.run("update start svc.yml -o MEM=")
     assert (single.task.env["DB_PASSWORD"], single.task.cmd.split()[2]) == ("hunter2", "16")
 
 

@@ -8,6 +8,7 @@ from holdfast.api.auth.credentials import Role
 from holdfast.api.context import Context
 from holdfast.service.encode import with_all_keys
 from holdfast.service.hosted import Hosted
+from holdfast.service.recipe import unpack
 from holdfast.service.redact import looks_secret, shown_pairs, without_url_logins
 from holdfast.service.settings.present import PresentSettings, hiding_secrets, present_settings
 from holdfast.service.shown_definition import ShownDefinition, shown_definition
@@ -57,7 +58,10 @@ def known_settings(context: Context, name: str = "", keep: bool = False) -> Know
         return Known(own if context.view.held else {})
     if present is None:
         return Known(lost=True)
-    secrets = {name: own[name] for name in present.withheld if present.at_hand and name in own}
+    if present.withheld and not present.at_hand:
+        recipe = unpack(context.view.revisions[-1].recipe) if context.view.revisions else None
+        own = recipe.environment if recipe else {}
+    secrets = {name: own[name] for name in present.withheld if name in own}
     return Known({**present.values, **secrets}, frozenset(present.withheld).difference(secrets))
 
 
