@@ -69,7 +69,7 @@ def _rows(revision: Mapping[str, Any], in_full: bool) -> Iterator[tuple[str, ...
 @output.json_option
 @click.pass_context
 def diff(
-    context: click.Context, old: int | None, new: int | None, as_json: bool, **update: Any
+    context: click.Context, /, old: int | None, new: int | None, as_json: bool, **update: Any
 ) -> None:
     """Show what an update would change.
 

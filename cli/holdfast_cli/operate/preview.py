@@ -77,7 +77,7 @@ def takes_update(command: Callable[..., None]) -> Callable[..., None]:
 @takes_update
 @output.json_option
 @click.pass_context
-def preview(context: click.Context, as_json: bool, **update: Any) -> None:
+def preview(context: click.Context, /, as_json: bool, **update: Any) -> None:
     """Show what an update to SVC_YML would do to each pod instance. Changes nothing.
 
     The scheduler checks the file as it does for `update start` and `service add`. Exits with 9 if

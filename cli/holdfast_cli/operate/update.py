@@ -54,7 +54,7 @@ def _started(api: Connection, **_arguments: object) -> Watched:
 @confirmation.yes_option
 @click.pass_obj
 @watched.orders(_started)
-def start_update(api: Connection, yes: bool, **update: Any) -> Reply:
+def start_update(api: Connection, /, yes: bool, **update: Any) -> Reply:
     """Change settings, or update to a new SVC_YML.
 
     Shows what will change, and starts a rolling update. An invalid definition is refused and

@@ -209,6 +209,20 @@ def test_a_rollback_that_removes_an_instance_needs_the_name(single):
     assert single.runs == (1, 32)
 
 
+def test_a_rollback_keeps_a_grown_volume_and_obeys_the_rules_of_the_service(single):
+    rule = "validation: [{path: pods.db.tasks.server.env.MAJOR, only-grows: true}]\n"
+    text = SVC_YML + "          MAJOR: {{NUM_TOKENS}}\n" + VOLUME + rule
+    update_to(single, text, "-o NUM_TOKENS=3")
+    single.run("update start -o NUM_TOKENS=4")
+    earlier, grown = stored(single), text.replace("size: 50", "size: 80")
+    with_data(single, grown, COUNT="2")
+    single.store.commit(list(earlier.items()))
+    single.lead(text=grown, COUNT="2")
+    assert "can only grow" in single.run("update rollback 2", INVALID)
+    said = single.run("update rollback")
+    assert ("size: 80 -> 50" in said, "db-0  nothing" in said) == (True, True)
+
+
 def test_history_begins_with_what_an_earlier_release_has_stored(single):
     update_to(single, SVC_YML.replace("serve ", "serve -x{{PW}} "), "-o MEM=64 -o PW=hunter2")
     single.store.commit([(path, None) for path in stored(single)])
