@@ -135,7 +135,7 @@ class ImageChecker:
                 return pin
             if pin.index and not _picks_entry(name, rules, until, login or ""):
                 return pin
-            return pin.config and ImagePin("", config=pin.config)
+            return ImagePin("", config=pin.config) if pin.config else None
 
         for pod in definition.pods:
             if (image := pod.image) is None or rules.exempts(image):
