@@ -55,7 +55,8 @@ def test_mariadb(site):
 def test_redis(site, build, user):
     """Redis saves this key only at a clean stop, and into its working directory."""
     name = build.__name__.replace("_", "-")
-    image = build().push(site.registry, f"team/{name}:7")
+    image = f"team/{name}:7"
+    build().push(site.registry, image)
     service = site.add(marathon_app(name, image, "/data", 6379))
     with Redis(*service.address()) as client:
         client.set("order", "7")
