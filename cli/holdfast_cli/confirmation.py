@@ -156,7 +156,8 @@ def how(*names: str) -> str:
             words.append(word)
     # Credentials and settings can be secret, and settings can also come from the shell.
     is_private = any(word.partition("=")[0] in ("--token", "--user") for word in words)
-    if words and not (is_private or "--" in words or "env_file" in context.params):
+    has_settings = "env_file" in context.params or context.params.get("parameters")
+    if words and not (is_private or has_settings or "--" in words):
         return f"To go ahead, type:\n    {shlex.join(['holdfast', *words, *confirm])}"
     changes = ["without --dry-run"] if is_dry_run() else []
     if names or not changes:

@@ -167,7 +167,8 @@ def test_an_imported_image_is_the_volume_only_when_it_is_accepted(ceph, pool, ag
     assert "exclusive-lock" in here.call(*accept, "--yes").stderr
     ceph.run(*commands_in(found.flaw)[0])
     assert "add --confirm" in here.call(*accept).stderr
-    assert "is now volume data of db-0" in here.call(*accept, "--yes").stdout
+    assert "Dry run" in here.call(*accept, "--yes", "--dry-run").stdout
+    assert "is now volume data of db-0" in here.call(*accept, "--confirm", volume.image).stdout
     with pytest.raises(OSError, match="Input/output error"):
         write(folder / "log", "too late\n")
     assert (here.mount(next_launch(volume)) / "log").read_text() == "old\n"

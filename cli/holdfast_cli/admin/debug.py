@@ -13,6 +13,7 @@ from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
 from holdfast_cli.display.output import Shown
 from holdfast_cli.earlier_releases.names import configuration
+from holdfast_cli.errors import NotFound, Refused
 from holdfast_cli.start.completion import completes
 
 
@@ -53,7 +54,10 @@ _full = click.option("--full", is_flag=True, help="Print only Holdfast's own for
 @output.reads
 def show_configuration(api: Connection, id: str, full: bool) -> Shown:
     """Print the configuration ID in JSON. Values that look secret are hidden."""
-    return _configuration(api, ids.expand(id, api.get("configurations").data), full)
+    try:
+        return _configuration(api, id, full)
+    except (NotFound, Refused):  # it is not a whole id
+        return _configuration(api, ids.expand(id, api.get("configurations").data), full)
 
 
 @config.command("target")

@@ -120,6 +120,7 @@ def _with_due_run(api: Connection, plan: str, **_more: object) -> Watched:
     callback=_parameters,
     help="A variable for the plan's tasks; repeatable.",
 )
+@confirmation.dry_run_option
 @click.pass_obj
 @watched.orders(_plan_of)
 def start_plan(api: Connection, plan: str, parameters: Mapping[str, str]) -> Reply:

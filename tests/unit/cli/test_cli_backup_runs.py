@@ -28,8 +28,13 @@ from tests.unit.core.backups.tasks import (
 
 
 @pytest.fixture
-def world():
-    return deployed(service('schedule: "* * * * *"'))
+def method():
+    return "command: dump, restore: load"
+
+
+@pytest.fixture
+def world(method):
+    return deployed(service('schedule: "* * * * *"', method=method))
 
 
 @pytest.fixture
@@ -65,6 +70,22 @@ def test_it_waits_for_backups_that_began_after_it_and_prints_their_ids(world, th
     result = run("backup", "now", "--watch", "--timeout", "60")
     assert (result.exit_code, result.stderr, left) == (0, "", [])
     assert "db-0: backup aaaaaaaa\ndb-1: backup bbbbbbbb" in result.stdout
+
+
+@pytest.mark.parametrize("method", ["snapshot: stop"])
+def test_it_waits_for_the_servers_that_the_backup_has_stopped(world, then, run):
+    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    left = then(lambda: succeed(world, 0), lambda: succeed(world, 1), tuple, tuple, world.settle)
+    assert (run("backup", "now", "--watch", "--timeout", "9").exit_code, left) == (0, [])
+
+
+@pytest.mark.parametrize("method", ["snapshot: stop"])
+def test_a_run_says_why_it_waits(world, then, run):
+    world.lose(world.agent_of("db-1-server").number)
+    world.order(od.Verb.PLAN_START, PLAN, by="ann")
+    world.settle(2)
+    then()
+    assert "db-1" in run("backup", "runs").stdout.splitlines()[1].partition("waiting")[2]
 
 
 def test_bytes_rate_and_time_left_are_shown_now_and_then(world, then, run, monkeypatch):

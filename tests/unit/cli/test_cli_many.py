@@ -304,6 +304,13 @@ def test_a_new_service_is_previewed_and_gets_what_the_framework_knows(
     assert engine.view.services["/team/web"].service.zookeeper == "zk:2181"
 
 
+def test_a_dry_run_removes_nothing(run, engine):
+    assert run("service", "add", "svc.yml", "--env-file", "svc.env").exit_code == 0
+    told = run("service", "remove", "/team/web", "--confirm", "/team/web", "--dry-run").stdout
+    assert "cannot be undone" in told
+    assert engine.view.services["/team/web"].uninstalling is None
+
+
 def test_what_is_wrong_is_told(run: Run, engine: Engine) -> None:
     assert run("update", "start", "svc.yml").exit_code == 4
     Path("svc.yml").write_text("name: web\npods: {}\n")

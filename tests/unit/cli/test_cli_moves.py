@@ -101,7 +101,7 @@ def test_the_api_refuses_bad_parameters(query):
 def test_the_options_reach_the_core_in_bytes_and_seconds(run, source):
     done = replace(COPYING, phase=MovePhase.DONE, target=None, session=None)
     source.view = replace(all_well(), moves={"etcd-0": done})
-    result = run("pod", "move", "etcd-0", "--limit", "2M/s", "--max-pause", "2m", "--json")
+    result = run("pod", "move", "etcd-0", "--bandwidth", "2M/s", "--max-pause", "2m", "--json")
     assert json.loads(result.stdout)["move"]["id"] == "move-1"
     assert source.commands == [od.MovePod("etcd-0", limit=2 * 1024**2, max_pause=120.0)]
 
@@ -119,6 +119,7 @@ def test_rebalance_asks_and_orders_what_was_shown(run):
         assert (declined.exit_code, source.commands) == (1, [])
         assert declined.stdout.splitlines()[1].split()[:3] == ["etcd-1", "a2", "b1"]
         assert json.loads(run("rebalance", "--json", at=url).stdout)["moves"][0]["target"] == "b1"
+        assert "move: etcd-1" in run("rebalance", "--yes", "--dry-run", at=url).stdout
         assert not source.commands
         assert run("rebalance", "--limit", "1K", typed="y\n", at=url).exit_code == 0
     assert source.commands == [od.MovePod("etcd-1", to="b1", limit=1024)]

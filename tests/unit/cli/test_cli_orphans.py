@@ -62,6 +62,12 @@ def test_scripts_name_it_twice(served: tuple[Source, str], more: list[str]) -> N
     assert [given.target for given in served[0].commands] == [NAME]
 
 
+def test_a_dry_run_frees_nothing(served):
+    both = "--free", NAME, "--confirm", NAME
+    assert ("is freed" in run(served, *both, "--dry-run").stdout, served[0].commands) == (True, [])
+    assert (run(served, *both).exit_code, len(served[0].commands)) == (0, 1)
+
+
 def test_what_is_foreign_is_freed_only_with_its_owner(served: tuple[Source, str]) -> None:
     both = ("--apply", FOREIGN, "--yes-destroy", FOREIGN)
     refused = run(served, *both)

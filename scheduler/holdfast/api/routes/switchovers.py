@@ -30,7 +30,7 @@ class SwitchoverBody(TypedDict):
     before: Annotated[str, Example("")]
     began: Annotated[float, Example(1767225600.0)]
     ended: Annotated[float | None, Example(1767225603.0)]
-    message: Annotated[str, Example("db-1 leads primary, and db-0 no longer does")]
+    message: Annotated[str, Example("db-1 leads primary now, instead of db-0")]
 
 
 class SwitchoversBody(TypedDict):
@@ -42,7 +42,7 @@ class SwitchoversBody(TypedDict):
 class BegunBody(TypedDict):
     """`switchover` is null if the instance leads already."""
 
-    message: Annotated[str, Example("db-0 hands the lead of primary to db-1")]
+    message: Annotated[str, Example("db-0 hands primary over to db-1")]
     switchover: SwitchoverBody | None
 
 

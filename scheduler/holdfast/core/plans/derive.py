@@ -15,6 +15,7 @@ from holdfast.core.instances.pod_plans import (
 )
 from holdfast.core.plans.backup_runs import outcome, result_words, run_id, step_of
 from holdfast.core.plans.finished import Finished
+from holdfast.core.records.leading import leads
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import ONE_BY_ONE, Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, surplus
@@ -472,7 +473,7 @@ def _as_leader(situation: PlanInputs, step: Step) -> Step:
     """Have a step that waits at the end of its phase say why."""
     if step.message or step.status is not Status.PENDING or step.pod not in situation.leads:
         return step
-    return replace(step, message=f"it leads {situation.leads[step.pod]}, so it is updated last")
+    return replace(step, message=f"it {leads(situation.leads[step.pod])}, so it is updated last")
 
 
 def aim_of(situation: PlanInputs, phase: PhaseSpec, orders: PlanOverrides, run: bool) -> Aim:

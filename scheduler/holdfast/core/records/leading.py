@@ -26,6 +26,11 @@ class UpdateOrder:
     last: tuple[str, ...] = ()
 
 
+def leads(endpoint: str) -> str:
+    """Return what messages say of the leader of an endpoint, which is often named `leader`."""
+    return "is the leader" if endpoint == "leader" else f"leads {endpoint}"
+
+
 class SwitchoverState(StrEnum):
     RUNNING = "running"
     DONE = "done"
@@ -63,7 +68,8 @@ class Switchover:
     @property
     def words(self) -> str:
         """What it does, for messages."""
-        return f"{self.former} hands the lead of {self.endpoint} to {' or '.join(self.candidates)}"
+        what = "leadership" if self.endpoint == "leader" else self.endpoint
+        return f"{self.former} hands {what} over to {' or '.join(self.candidates)}"
 
 
 @dataclass(frozen=True, slots=True)

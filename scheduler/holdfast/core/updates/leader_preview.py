@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from holdfast.core.plans.leader_last import keeps_its_order
+from holdfast.core.records.leading import leads
 from holdfast.core.view import View
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.instance_names import type_of
@@ -39,6 +40,6 @@ def _stays(pod: InstancePreview) -> bool:
 
 
 def _why(endpoints: list[EndpointSpec], moves: bool) -> str:
-    leads = f"it leads {', '.join(each.name for each in endpoints)}"
-    order = f"last, because {leads}" if moves else f"{leads}, but the plan's `steps` set the order"
+    why = f"it {leads(', '.join(each.name for each in endpoints))}"
+    order = f"last, because {why}" if moves else f"{why}, but the plan's `steps` set the order"
     return f"{order}; it hands over first" if any(e.switchover for e in endpoints) else order

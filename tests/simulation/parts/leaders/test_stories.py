@@ -154,7 +154,7 @@ def test_maintenance_stops_the_leader_last_and_hands_over_to_an_instance_that_st
 def test_the_leader_hands_over_shortly_before_a_window_of_mesos():
     world = sound("60:window_for_leader:450", patience=300.0)
     assert when(world, "accepted maintenance") < 100
-    assert 210 <= when(world, "hands the lead") <= 300
+    assert 210 <= when(world, "hands primary over") <= 300
     assert (results(world), stopped(world)) == (["done"], [])
 
 

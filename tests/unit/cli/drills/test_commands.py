@@ -70,6 +70,15 @@ def test_without_really_nothing_is_ordered(drill, source):
     assert "watch" not in done.stdout
 
 
+def test_a_fault_needs_the_name_of_the_service(drill, source):
+    line = f"run freeze-task --confirm {source.view.service.name},etcd-1"
+    for wrong in ("other", "etcd-1"):
+        assert drill(f"run freeze-task --confirm {wrong}").exit_code == 2
+    assert (drill(f"{line} --really --dry-run").exit_code, source.commands) == (0, [])
+    assert drill(line).exit_code == 0
+    assert source.commands[0].only_copy == ("etcd-1",)
+
+
 def test_one_drill_is_followed_to_its_verdict(drill, source):
     done = drill("run freeze-task --really --instance etcd-1 --for 1m --only-copy etcd-1")
     assert source.commands == [od.RunDrill("freeze-task", "etcd-1", 60, ("etcd-1",))]

@@ -190,11 +190,27 @@ def typed(served, monkeypatch):
     return run
 
 
+@pytest.mark.parametrize("strategy", ["serial", "parallel"])
+def test_a_rolling_restart_takes_one_at_a_time_and_the_leader_last(typed, served, strategy):
+    other = "  web: {count: 1, tasks: {ui: {goal: RUNNING, cmd: ui, cpus: 0.1, memory: 32}}}\n"
+    phases = f"{{nodes: {{pod: db, strategy: {strategy}}}, web: {{pod: web}}}}"
+    text = SVC_YML.replace("endpoints:", f"{other}endpoints:")
+    served[0].world = world = Led(f"{text}plans: {{deploy: {{phases: {phases}}}}}")
+    assert typed("pod", "restart", "db").exit_code == 0
+    assert typed("pod", "restart", "db").exit_code == 5
+    for _ in range(60):
+        world.round()
+        assert len(world.running()) >= 3
+    assert world.names_launched() == ["db-1-server", "db-2-server", "db-0-server"]
+    assert (len(world.leaders), world.status()) == (2, Status.COMPLETE)
+
+
 def test_the_command_waits_for_the_proof(typed):
+    assert "db-1 is the leader after" in typed("switchover", "--to", "db-1", "--dry-run").output
     result = typed("switchover", "--to", "db-2")
     assert (result.exit_code, result.output.splitlines()) == (
         0,
-        ["db-0 hands the lead of primary to db-2", "db-2 leads primary, and db-0 no longer does"],
+        ["db-0 hands primary over to db-2", "db-2 leads primary now, instead of db-0"],
     )
     again = typed("switchover", "primary", "--to", "db-2", "--json")
     assert (again.exit_code, json.loads(again.output)["switchover"]) == (0, None)

@@ -20,6 +20,7 @@ from holdfast.core.instances.requirement import Reason
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.orders import SwitchOver
 from holdfast.core.records.causes import Cause
+from holdfast.core.records.leading import leads
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.role import Role
@@ -68,14 +69,14 @@ class LeaderRules:
             return None
         first = islice((name for name in ahead if name not in later), 3)
         names = ", ".join(first) + (f" and {count - 3} more" if count > 3 else "")
-        return f"it leads {self.known.leads[pod.name]}, so it stops last, after {names}"
+        return f"it {leads(self.known.leads[pod.name])}, so it stops last, after {names}"
 
     def role(self, pod: Pod, tasks: Container[str], now: float) -> Reason | None:
         """An instance that may lead waits until that is known."""
         for spec, role in self._concerned(pod, tasks):
             if role.doubt and now < role.since + ROLE_SECONDS:
                 text = (
-                    f"it waits to know who leads {spec.name}: {role.doubt}; then it goes on anyway"
+                    f"it waits to know who {leads(spec.name)}: {role.doubt}; then it goes on anyway"
                 )
                 return Reason(text, role.since + ROLE_SECONDS)
         return None
@@ -90,7 +91,7 @@ class LeaderRules:
             verdicts = self.successors.judged(role, now, going)
             fit, unheard = having(verdicts, Fitness.FIT), having(verdicts, Fitness.UNHEARD)
             if not fit and unheard and self._is_patient(spec, (pod.name, *unheard), now):
-                return f"it leads {spec.name}, and waits until {unheard[0]} says that it follows"
+                return f"it {leads(spec.name)}, and waits until {unheard[0]} says that it follows"
             if names := fit or having(verdicts, Fitness.STOPS_LATER):
                 self._waits.pop(spec.name, None)
                 begun = self.switchovers.begin(spec, pod.name, names, why.text, now)
@@ -143,11 +144,11 @@ class LeaderRules:
             raise Conflict(f"{text}. {UNCHANGED}. Repeat the command when it has ended")
         if role.leader is None:
             raise Conflict(
-                f"it is not known who leads {spec.name}: {role.doubt}. {UNCHANGED}. A switchover"
+                f"it is not known who {leads(spec.name)}: {role.doubt}. {UNCHANGED}. A switchover"
                 " needs a leader that answers: type `holdfast status`"
             )
         if to == role.leader:
-            return Outcome.UNCHANGED, f"{to} leads {spec.name} already; nothing was changed"
+            return Outcome.UNCHANGED, f"{to} {leads(spec.name)} already; nothing was changed"
         self._require_leader(role.leader, spec, reconciled)
         candidates = _chosen(self.successors.judged(role, now), to, updates)
         return Outcome.DONE, self.switchovers.begin(spec, role.leader, candidates, "", now).words

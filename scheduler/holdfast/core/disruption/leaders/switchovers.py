@@ -12,7 +12,7 @@ from holdfast.core.disruption.leaders.known import KnownRoles
 from holdfast.core.effects import RunSwitchover
 from holdfast.core.events import SwitchoverEnded
 from holdfast.core.outbox import Outbox
-from holdfast.core.records.leading import Switchover, SwitchoverState, with_switchover
+from holdfast.core.records.leading import Switchover, SwitchoverState, leads, with_switchover
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.roles.role import FRESH_SECONDS, Role
 from holdfast.printable import printable
@@ -112,7 +112,7 @@ class Switchovers:
         if watch.runs and not is_late:
             return False
         if role.leader in each.candidates and self._has_given_up(each, role):
-            text = f"{role.leader} leads {each.endpoint}, and {each.former} no longer does"
+            text = f"{role.leader} {leads(each.endpoint)} now, instead of {each.former}"
             self._end(each, role.leader, text, now, SwitchoverState.DONE)
             return True
         settled = watch.ended is not None and now - watch.ended >= SETTLE_SECONDS
