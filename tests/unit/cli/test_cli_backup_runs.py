@@ -75,7 +75,10 @@ def test_it_waits_for_backups_that_began_after_it_and_prints_their_ids(world, th
 @pytest.mark.parametrize("method", ["snapshot: stop"])
 def test_it_waits_for_the_servers_that_the_backup_has_stopped(world, then, run):
     world.order(od.Verb.PLAN_START, PLAN, by="ann")
-    left = then(lambda: succeed(world, 0), lambda: succeed(world, 1), tuple, tuple, world.settle)
+    for index in (0, 1):
+        started(world, index)
+        end_with(world, task(index), 0, f"backup 1a2b3c4d of db-{index}: 5 bytes")
+    left = then(lambda: None, lambda: None, world.settle)
     assert (run("backup", "now", "--watch", "--timeout", "9").exit_code, left) == (0, [])
 
 
@@ -85,7 +88,7 @@ def test_a_run_says_why_it_waits(world, then, run):
     world.order(od.Verb.PLAN_START, PLAN, by="ann")
     world.settle(2)
     then()
-    assert "db-1" in run("backup", "runs").stdout.splitlines()[1].partition("waiting")[2]
+    assert "waiting  it has its turn when db-1 serves again" in run("backup", "runs").stdout
 
 
 def test_bytes_rate_and_time_left_are_shown_now_and_then(world, then, run, monkeypatch):
