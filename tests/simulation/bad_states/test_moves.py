@@ -151,6 +151,16 @@ def test_a_host_is_emptied_by_one_command_that_can_be_repeated(stage, operator):
     assert operator.run("holdfast maintenance show").output == "No host is in maintenance.\n"
 
 
+def test_a_drain_without_a_target_is_shown_as_blocked(stage, operator):
+    install(stage)
+    for agent in json.loads(operator.run("holdfast agents --json").stdout)["agents"]:
+        if agent["host"] != host_of(stage):
+            operator.type(f"holdfast maintenance start {agent['host']}")
+    operator.run(f"holdfast maintenance start {host_of(stage)} --move --timeout 15")
+    shown = operator.run("holdfast maintenance show").output
+    assert " blocked " in shown, shown
+
+
 def test_a_host_whose_name_cannot_be_checked_is_not_called_empty(stage, operator):
     install(stage)
     result = operator.run("holdfast maintenance start typo --move")

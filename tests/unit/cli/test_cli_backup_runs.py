@@ -75,9 +75,8 @@ def test_it_waits_for_backups_that_began_after_it_and_prints_their_ids(world, th
 @pytest.mark.parametrize("method", ["snapshot: stop"])
 def test_it_waits_for_the_servers_that_the_backup_has_stopped(world, then, run):
     world.order(od.Verb.PLAN_START, PLAN, by="ann")
-    for index in (0, 1):
-        started(world, index)
-        end_with(world, task(index), 0, f"backup 1a2b3c4d of db-{index}: 5 bytes")
+    for index in (0, 0, 1, 1):  # each checks the repository before its server stops
+        succeed(world, index)
     left = then(lambda: None, lambda: None, world.settle)
     assert (run("backup", "now", "--watch", "--timeout", "9").exit_code, left) == (0, [])
 
