@@ -22,6 +22,12 @@ def is_type(api: Connection, name: str) -> bool:
     return not name.rpartition("-")[2].isdecimal() and bool(instances_of(api, name))
 
 
+def _tasks_of(step: dict[str, Any]) -> list[str]:
+    """Return the full names of the tasks of a step such as `db-0:[server, proxy]`."""
+    pod, _, tasks = step["name"].partition(":")
+    return [f"{pod}-{task.strip()}" for task in tasks.strip("[]").split(",")]
+
+
 def start(api: Connection, pod_type: str) -> Reply:
     """Start the rolling restart. Raises Refused."""
     plan = api.get("plans", PLAN, good=PLAN_STATUSES).data
@@ -30,14 +36,16 @@ def start(api: Connection, pod_type: str) -> Reply:
             "The deploy plan is unfinished or paused, so a rolling restart cannot start. Nothing"
             " was changed. `holdfast plan show deploy` shows what the plan waits for."
         )
+    instances = instances_of(api, pod_type)
+    tasks = {task["name"]: task.get("status") for each in instances for task in each["tasks"]}
     steps = [
         (phase["name"], watched.pod_of(step))
         for phase in plan["phases"]
         for step in phase["steps"]
-        if watched.pod_of(step).rpartition("-")[0] == pod_type
+        if any(tasks.get(name) not in (None, "FINISHED") for name in _tasks_of(step))
     ]
     if not steps:
-        raise Refused(f"The deploy plan has no step for {pod_type}. Restart each instance by name.")
+        raise Refused(f"The deploy plan starts no server of {pod_type}. Restart each instance.")
     names = ", ".join(dict.fromkeys(pod for _, pod in steps))
     text = f"The scheduler restarts {names} on the same volumes, within max-unavailable."
     confirmation.end_dry_run(text)

@@ -17,6 +17,7 @@ from holdfast_cli.errors import NotFound
 from holdfast_cli.main import main
 from tests.unit.cli import test_cli_no_effect as no_effect
 from tests.unit.cli.test_cli_commands import broken
+from tests.unit.core.world import FINISHES, World
 from tests.unit.made_up_backups import backup_of, manifest_of
 
 live, scheduler = no_effect.live, no_effect.scheduler
@@ -164,6 +165,33 @@ def test_several_volumes_are_destroyed_only_if_each_is_named_and_unused(live, se
     assert sent == []
     assert live.run(f"volumes destroy --retired --confirm {one},{two}").exit_code == 0
     assert set(live.world.core.ledger.intents) == {one, two}
+
+
+@pytest.mark.parametrize("volume", ["", "volume: {path: data, type: ROOT, size: 100}"])
+def test_a_rolling_restart_covers_all_phases_and_repeats_no_finished_step(live, volume):
+    text = f"""
+name: db
+pods:
+  db:
+    count: 1
+    min-ready-secs: 0
+    {volume}
+    tasks:
+      init: {{goal: ONCE, cmd: init, cpus: 0.1, memory: 32}}
+      server: {{goal: RUNNING, cmd: serve, cpus: 0.1, memory: 32}}
+      proxy: {{goal: RUNNING, essential: false, cmd: proxy, cpus: 0.1, memory: 32}}
+plans:
+  deploy:
+    phases:
+      one: {{pod: db, steps: [{{default: [[init]]}}]}}
+      two: {{pod: db, steps: [{{default: [[server]]}}]}}
+      three: {{pod: db, steps: [{{default: [[proxy]]}}]}}
+"""
+    live.world = World(loads(text, source="svc.yml", read_template=str, environment={}))
+    live.world.behaviour["init"] = FINISHES
+    live.world.settle(20).forget()
+    assert live.run("pod restart db").exit_code == 0
+    assert live.world.settle(20).names_launched() == ["db-0-server", "db-0-proxy"]
 
 
 def test_only_the_generated_part_of_an_id_can_be_cut():
