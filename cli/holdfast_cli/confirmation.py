@@ -77,7 +77,7 @@ def end_dry_run(explanation: str | Callable[[], str], *names: str) -> None:
     if not is_dry_run():
         return
     text = explanation if isinstance(explanation, str) else explanation()
-    if _is_json():
+    if not output.is_for_people():
         output.show_document({"dry_run": True, "message": text, "confirm": names})
     else:
         click.echo(f"{text}\nDry run: nothing was changed.")
@@ -124,7 +124,7 @@ def ask_for_ids(explanations: Mapping[str, str], question: str) -> None:
 @contextmanager
 def asking(*names: str) -> Iterator[None]:
     """Surround questions. If nobody can answer them, print the command with these names."""
-    if _is_json():
+    if not output.is_for_people():
         refuse("--json asks nothing", *names)
     try:
         yield
@@ -163,7 +163,3 @@ def how(*names: str) -> str:
     if names or not changes:
         changes.append(f"with {shlex.join(confirm)}" if names else "without --confirm")
     return f"To go ahead, repeat the command {' and '.join(changes)}."
-
-
-def _is_json() -> bool:
-    return bool(click.get_current_context().params.get("as_json"))

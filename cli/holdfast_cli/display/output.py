@@ -3,10 +3,9 @@
 import functools
 import json
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Concatenate, NoReturn, ParamSpec
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec
 
 import click
 from click.core import ParameterSource
@@ -243,7 +242,6 @@ def orders(command: Callable[Concatenate[Connection, P], Reply]) -> Callable[...
     @functools.wraps(command)
     def run(api: Connection, /, *args: P.args, **kwargs: P.kwargs) -> None:
         as_json = bool(kwargs.pop("as_json"))
-        may_ask(not as_json)
         reply = command(api, *args, **kwargs)
         if as_json:
             show_json(reply)
@@ -258,63 +256,14 @@ def show_message(reply: Reply) -> None:
     click.echo(reply.data["message"])
 
 
-def may_ask(yes: bool) -> None:
-    """Set whether the running command may ask a person."""
-    click.get_current_context().meta[_MAY_ASK] = yes
-
-
 def is_for_people() -> bool:
     """Return whether a person, not a program, reads the output of the running command."""
-    return bool(click.get_current_context().meta[_MAY_ASK])
-
-
-_MAY_ASK = f"{__name__}.may_ask"
-
-
-def confirm(explanation: str, question: str, option: str) -> None:
-    """Ask a person to agree, or end the command. Scripts give `option` instead."""
-    with _asking(explanation, option):
-        agreed = click.confirm(question)
-    if not agreed:
-        leave()
-
-
-def confirm_by_name(explanation: str, question: str, what: str, name: str, option: str) -> None:
-    """Ask a person to type the name of what is lost for good, or end the command."""
-    with _asking(explanation, option):
-        typed = click.prompt(question, default="", show_default=False)
-    if typed.strip() != name:
-        click.echo(f"The {what} does not match. Nothing was changed.")
-        raise click.exceptions.Exit(1)
-
-
-@contextmanager
-def _asking(explanation: str, option: str) -> Iterator[None]:
-    needs_person(option)
-    click.echo(explanation)
-    try:
-        yield
-    except click.Abort:
-        if not sys.stdin.isatty():
-            click.echo(f"\nNobody answered: confirm with {option}. Nothing was changed.", err=True)
-        raise
+    return not click.get_current_context().params.get("as_json")
 
 
 def is_at_terminal() -> bool:
     """Return whether a person would see a question, and could answer it."""
     return sys.stdin.isatty() and sys.stdout.isatty()
-
-
-def needs_person(option: str) -> None:
-    """Raises click.UsageError if nobody can be asked. Scripts give `option` instead."""
-    if not click.get_current_context().meta[_MAY_ASK]:
-        raise click.UsageError(f"--json asks nothing: confirm with {option}; nothing was changed")
-
-
-def leave() -> NoReturn:
-    """End the command because the user has not agreed."""
-    click.echo("Nothing was changed.")
-    raise click.exceptions.Exit(1)
 
 
 def warn(problem: object) -> None:

@@ -216,7 +216,6 @@ def orders(
             as_json, watch = bool(kwargs.pop("as_json")), bool(kwargs.pop("watch"))
             timeout: Any = kwargs.pop("timeout")
             check(watch, timeout)
-            output.may_ask(not as_json)
             reply = command(api, *args, **kwargs)
             show_answer(reply, as_json, watch)
             if watch:

@@ -17,7 +17,7 @@ from holdfast_cli.errors import NotFound
 from holdfast_cli.main import main
 from tests.unit.cli import test_cli_no_effect as no_effect
 from tests.unit.cli.test_cli_commands import broken
-from tests.unit.core.world import FINISHES, World
+from tests.unit.core.world import ENDS, World
 from tests.unit.made_up_backups import backup_of, manifest_of
 
 live, scheduler = no_effect.live, no_effect.scheduler
@@ -49,12 +49,15 @@ DRY_RUNS = {
     "backup delete 1a2b --yes-last db-0": "1a2b3c4d of db-0",
     "backup delete 1a2b --confirm db-0": "1a2b3c4d of db-0",
     "restore latest --yes --watch": "1a2b3c4d: db-0 stops",
+    "update start svc.yml --yes": "db would get",
+    "update force-restart": "db-0:[server]",
+    "update force-complete db": "count as complete",
     "certificates rotate": "next step",
     "uninstall --yes-uninstall db": "destroyed",
 }
 ELSEWHERE = {
     *("recover", "rebalance", "orphans", "switchover", "drill run", "service remove"),
-    *("run", "storage accept"),
+    *("run", "storage accept", "update rollback"),
 }
 """These need another state, so their own tests have the dry run."""
 HARMLESS = {
@@ -188,7 +191,7 @@ plans:
       three: {{pod: db, steps: [{{default: [[proxy]]}}]}}
 """
     live.world = World(loads(text, source="svc.yml", read_template=str, environment={}))
-    live.world.behaviour["init"] = FINISHES
+    live.world.behaviour["init"] = ENDS
     live.world.settle(20).forget()
     assert live.run("pod restart db").exit_code == 0
     assert live.world.settle(20).names_launched() == ["db-0-server", "db-0-proxy"]

@@ -79,7 +79,7 @@ CASES = (
     Case("plan resume deploy db", AS_ASKED, "the whole plan waits", ("plan pause deploy",)),
     Case("plan restart repair", REFUSED, "type `holdfast plan start repair`"),
     Case("plan restart recovery", AS_ASKED, "no instance needs recovery"),
-    Case("plan force deploy db", AS_ASKED, "deploy db is complete already"),
+    Case("plan force-complete deploy db", AS_ASKED, "deploy db is complete already"),
     Case("plan force backup-nightly db", REFUSED, "backup-nightly has no run"),
     Case("pod restart db-2", UNKNOWN, "There is no pod instance 'db-2'"),
     Case("pod replace dv-1 --yes", UNKNOWN, "Did you mean 'db-1'?"),
