@@ -328,14 +328,16 @@ class Connection:
     def _check_service(self) -> None:
         """Raises NotFound unless the scheduler runs the service. An only service has no prefix."""
         scheduler = self.of_scheduler()
-        found = self.of_service(self._service).get("version", good=(200, 404))
+        found = self.of_service(self._service).get("uninstall", good=(200, 404))
         if found.status == 404:
             only = scheduler.get("uninstall", good=(200, 404)).data.get("service")
             if only and scheduler.named(only).url != self.url:
                 raise NotFound(
                     f"The scheduler at {scheduler.url} runs {only}, not {self._service}."
                 )
-            self._service = "" if only else self._service
+            if not only:
+                raise NotFound(f"{found.data.get('message', '')} Choose the service with -s NAME.")
+            self._service = ""
         self._is_service_checked = True
 
     def _find_leader(self) -> None:

@@ -171,7 +171,7 @@ def test_suggested_commands_need_the_same_options(url, source):
 
 def test_the_default_service_does_not_narrow_maintenance(many):
     holdfast(f"context add a --url {many} -s gone")
-    assert "gone" in holdfast("pod list", 4)
+    assert "with -s NAME" in holdfast("pod list", 4)
     holdfast("maintenance show")
     holdfast("service list")
     assert "/team/etcd.prod" in holdfast("describe -s /team/etcd.prod")

@@ -90,6 +90,10 @@ def test_global_options_work_anywhere(words, of_root, of_command):
     assert of_command.items() <= context.params.items()
 
 
+def test_the_plugin_takes_the_service_anywhere():
+    assert parsed("dcos holdfast pod list -s db").find_root().params["service"] == "db"
+
+
 def test_a_misplaced_global_option_is_an_error(run):
     assert "'--url' requires an argument" in run("status", "--url").stderr
     assert run("run", "etcd", "--version", "3").exit_code == 2
