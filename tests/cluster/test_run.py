@@ -41,7 +41,9 @@ def test_one_command_leads_to_a_first_value(environment: Mapping[str, str]) -> N
     (page,) = re.findall(r"The web page: (\S+)\nTo give commands there, log in as", told)
     assert holdfast(environment, "--url", page, "connect", "--", "ping") == "PONG\n"
     machines = holdfast(environment, "--url", page, "agents")
-    assert (machines.count(" active "), machines.count("the service is DOWN")) == (4, 1), machines
+    assert (machines.count(" active "), machines.count("the service would be down")) == (4, 1), (
+        machines
+    )
     (secret,) = re.findall(r"The secret password is in (\S+)\.$", told, re.MULTILINE)
     login = {**environment, "REDISCLI_AUTH": Path(secret).read_text()}
     (first,) = re.findall(r"redis-cli .*", told)

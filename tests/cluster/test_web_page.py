@@ -40,6 +40,6 @@ def test_a_failing_deployment_tells_its_cause(one_agent: Cluster, tmp_path: Path
         page.order("Restart app-0")
         page.see("running", "CPUs\n0", "Memory\n", "Volume data")
         browser.find_element(By.LINK_TEXT, "Machines").click()
-        page.see("Zone a 1 machine", "app-0", "the service is DOWN", "Free: ")
+        page.see("Zone a 1 machine", "app-0", "the service would be down", "Free: ")
         browser.find_element(By.LINK_TEXT, "Events").click()
         page.see("pod restart app-0", "anonymous")

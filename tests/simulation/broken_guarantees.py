@@ -25,11 +25,13 @@ FULL = 0.9
 
 class Broken(NamedTuple):
     """A guarantee that does not hold, the `least` severity that a condition must have for it, and
-    for how many `seconds` it may go unnoticed although every status was acknowledged."""
+    for how many `seconds` it may go unnoticed although every status was acknowledged. `down` is
+    the instance that does not serve because of it."""
 
     text: str
     least: Severity = INFO
     seconds: float = 0.0
+    down: str = ""
 
 
 class Machines:
@@ -130,9 +132,8 @@ class Machines:
         home = next((a for a in self._world.agents if held and a.hostname == held.hostname), None)
         if home is not None and not home.reachable:
             planned = self._is_untold(pod) or self._is_planned(name, home)
-            yield Broken(
-                f"{name} is on {home.hostname}, out of reach", INFO if planned else WARNING
-            )
+            text = f"{name} is on {home.hostname}, out of reach"
+            yield Broken(text) if planned else Broken(text, WARNING, down=name if servers else "")
             return
         places = [(agent, executor) for agent, executor in places if agent.reachable]
         if len(places) > 1:
@@ -147,13 +148,14 @@ class Machines:
             if self._loops(full_name) and not self._is_planned(name, home) and not moves:
                 yield Broken(f"{full_name} is in a crash loop", WARNING)
             elif task is None or task.state != "TASK_RUNNING" or task.ready is False:
-                yield Broken(f"{full_name} is not ready")
+                yield Broken(f"{full_name} is not ready", down="" if tasks else name)
             elif "health_check" in task.info and not task.healthy:
                 yield Broken(f"{full_name} has not passed its health check")
             elif _work(self._launched_as(task), spec.name) != _work(asked, spec.name):
                 yield Broken(f"{full_name} runs with another definition")
             elif (full_name, READINESS) in places[0][0].reports.failing:
-                yield Broken(f"{full_name} is no longer ready", WARNING, REPORT_SECONDS)
+                down = name if spec.name in asked.vital_tasks else ""
+                yield Broken(f"{full_name} is no longer ready", WARNING, REPORT_SECONDS, down)
         for task in tasks.values():
             if self._warns(task):
                 yield Broken(f"{task.id} warns", WARNING, REPORT_SECONDS)

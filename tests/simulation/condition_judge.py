@@ -4,17 +4,20 @@ HEALTHY: without a condition every guarantee holds, once Mesos has been able to 
 loop or an outage has a warning or worse at every moment. OVER: after all has healed, each condition
 has a cause that lasts, and a check's warning ends with the next report. NORMAL: without a fault
 there is nothing but `info`. SOUND: no rule raises, `since` is a time in the past, and each command
-can be typed.
+can be typed. SERVED: clients are said to be served only while enough instances really serve, and
+are always said to be served if there is no condition.
 """
 
 from collections.abc import Iterator, Sequence
 
 from holdfast.core.conditions import summary
+from holdfast.core.conditions.availability import State, availability
 from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.view import View
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec, Strategy
 from holdfast_executor.contract.features import VOLUME_USE
 from tests.command_lines import refusal
@@ -123,7 +126,27 @@ class ConditionJudge:
                 self._violate("SOUND", f"{why}: {_told(condition)}")
             if self._world.faultless and not self._is_normal(view, condition):
                 self._violate("NORMAL", f"nothing has failed, and there is {_told(condition)}")
+        self._judge_availability(view, found, broken)
         return found
+
+    def _judge_availability(self, view, found, broken) -> None:
+        if (said := availability(view, found)) is None:
+            return
+        if not found and said.state is not State.SERVING and not view.link.awaits_master:
+            self._violate("SERVED", f"there is no condition, but the status is '{said}'")
+        if said.state not in (State.SERVING, State.DEGRADED):
+            return
+        if not view.connected:
+            self._violate("SERVED", f"the scheduler has no master, but says '{said}'")
+        known = self._world.clock.now - NEWS_SECONDS
+        heard = max(self._deaf, self._world.schedulers[-1].subscribed_at)
+        down = {e.down for e in broken if e.down and max(self._since[e.text], heard) <= known}
+        for spec in view.service.pods if view.deployed == view.target_id else ():
+            lost = sorted(name for name in down if type_of(name) == spec.type)
+            least = spec.min_serving_copies
+            needed = spec.count if least is None or said.state is State.SERVING else max(least, 1)
+            if lost and spec.keeps_data and spec.count - len(lost) < needed:
+                self._violate("SERVED", f"{lost} do not serve, but the status is '{said}'")
 
     def _is_normal(self, view: View, condition: Condition) -> bool:
         if condition.code in _OF_A_START and view.at - view.begun < NEWS_SECONDS:

@@ -5,7 +5,15 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.conditions import backups, checks, cluster, instances, plans, summary
+from holdfast.core.conditions import (
+    availability,
+    backups,
+    checks,
+    cluster,
+    instances,
+    plans,
+    summary,
+)
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.records.backups import FindingKind
 from holdfast.core.tasks import reports
@@ -93,6 +101,14 @@ def names_a_command_that_does_not_exist(patch):
     patch.setattr(instances, "RECOVER", "holdfast recover --all")
 
 
+def counts_a_lost_instance_as_serving(patch):
+    patch.setattr(availability, "_is_ready", lambda view, spec, pod: True)
+
+
+def takes_shards_for_replicas(patch):
+    patch.setattr(availability, "_effect", lambda *given: availability.Next.TOLERATED)
+
+
 PLANTED = [
     (believes_a_forced_step, "forced", "HEALTHY"),
     (overlooks_a_task_that_is_not_essential, "helper", "HEALTHY"),
@@ -106,6 +122,8 @@ PLANTED = [
     (has_a_rule_that_raises, "requests", "SOUND"),
     (does_not_know_since_when, "outage", "SOUND"),
     (names_a_command_that_does_not_exist, "outage", "SOUND"),
+    (counts_a_lost_instance_as_serving, "outage", "SERVED"),
+    (takes_shards_for_replicas, "outage", "SERVED"),
 ]
 
 

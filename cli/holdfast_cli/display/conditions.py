@@ -19,10 +19,10 @@ WIDTH = 80
 SHOWN_OF_A_CODE = 3
 
 _COLOURS = {
-    "healthy": "green",
-    **dict.fromkeys(("info", "changing", "uninstalled"), "cyan"),
-    **dict.fromkeys(("warning", "attention"), "yellow"),
-    **dict.fromkeys(("error", "failing", "critical"), "red"),
+    **dict.fromkeys(("healthy", "serving"), "green"),
+    **dict.fromkeys(("info", "changing", "uninstalled", "starting"), "cyan"),
+    **dict.fromkeys(("warning", "attention", "degraded", "unknown"), "yellow"),
+    **dict.fromkeys(("error", "failing", "critical", "impaired", "outage"), "red"),
 }
 _EXIT_CODES = {"attention": EXIT_ATTENTION, "failing": EXIT_TROUBLE, "critical": EXIT_TROUBLE}
 
@@ -33,7 +33,7 @@ def exit_code(body: Body) -> int:
 
 
 def coloured(text: str, word: str) -> str:
-    """Return the text in the colour of that severity or verdict."""
+    """Return the text in the colour of that severity, verdict or availability."""
     return click.style(text, fg=_COLOURS.get(word), bold=True)
 
 
@@ -125,9 +125,14 @@ def addressed(body: Body, api: Connection) -> Body:
 
 
 def _cut(found: list[str], longest: int | None) -> list[str]:
+    """Keep the subject at the start, and the end, where an error message has its cause."""
     if longest is None or len(found) <= longest:
         return found
-    return [*found[: longest - 1], "    ... `holdfast conditions` shows the rest"]
+    return [
+        *found[:2],
+        "    ... (`holdfast conditions` shows the whole text)",
+        *found[3 - longest :],
+    ]
 
 
 def _command(condition: Body, indent: str) -> Iterator[str]:

@@ -13,7 +13,7 @@ from holdfast_cli.client.connection import Connection
 from holdfast_cli.client.outage import reading
 from holdfast_cli.display import conditions, output, paging, replicated
 from holdfast_cli.display.conditions import WIDTH, Body, coloured, folded
-from holdfast_cli.errors import Failure, Trouble, Unreachable
+from holdfast_cli.errors import Failure, NotFound, Trouble, Unreachable
 
 INSTANCES, ENTRIES = 10, 4
 """So many instances fit on the screen, and so many entries of each other list."""
@@ -23,11 +23,11 @@ SERVICES = 50
 CONDITION_LINES = 16
 """Beyond so many, further conditions are only named."""
 
-TEXT_LINES = 5
-"""A text that quotes much output of a task is cut."""
+TEXT_LINES = 8
+"""A text that quotes much output of a task is cut in the middle."""
 
-NARROWEST = 15
-"""A column is not cut below the width of an IPv4 address."""
+NARROWEST, NARROWEST_ZONE = 15, 5
+"""A column is not cut below the width of an IPv4 address. Zones differ in their last letters."""
 
 _LACKING = {"lost": "NONE LEFT", "some": "only of some instances"}
 """The words for a `coverage` of backups, the worst first."""
@@ -36,15 +36,17 @@ WATCH_SECONDS, ANSWER_SECONDS = 2.0, 10.0
 
 
 @click.command()
+@click.argument("service", required=False)
 @click.option(
     "--all", "whole", is_flag=True, help="List all, not only 10 instances or 50 services."
 )
 @paging.options
-@click.option("--watch", is_flag=True, help="Keep it up to date until Ctrl-C.")
+@click.option("-w", "--watch", is_flag=True, help="Keep it up to date until Ctrl-C.")
 @output.json_option
 @click.pass_context
 def status(
     context: click.Context,
+    service: str | None,
     whole: bool,
     limit: int | None,
     offset: int,
@@ -60,7 +62,7 @@ def status(
     For a scheduler started with --multi, shows a line for each service. --match looks at names,
     states, roles, agents, zones and verdicts.
     """
-    api: Connection = context.obj
+    api: Connection = context.obj if service is None else _of_service(context.obj, service)
     query = paging.chosen(None if whole or as_json else INSTANCES, limit, offset, match).query
     if "limit" in query:  # only the scheduler knows whether it has many services
         query["services"] = str(SERVICES if limit is None else limit)
@@ -73,6 +75,19 @@ def status(
     else:
         click.echo("\n".join(screen(reply.data)))
     context.exit(conditions.exit_code(reply.data))
+
+
+def _of_service(api: Connection, name: str) -> Connection:
+    """Return the connection to that service, whether its scheduler runs one service or many."""
+    from holdfast.service.instance_names import service_key
+
+    scheduler = api.of_scheduler()
+    only = conditions.ask(scheduler, "status", {"limit": "1", "services": "1"}).data.get("service")
+    if only is None:
+        return scheduler.of_service(service_key(name))
+    if service_key(only) != service_key(name):
+        raise NotFound(f"There is no service {name!r}. This scheduler runs only {only}.")
+    return scheduler
 
 
 def _watch(api: Connection, query: dict[str, str], as_json: bool) -> None:
@@ -124,6 +139,8 @@ def _lasting(value: Any) -> Any:
 
 def screen(body: Body) -> Iterator[str]:
     """Yield the lines for a service, or for a framework of many."""
+    if served := body.get("availability"):  # since 0.17.0
+        yield from (coloured(line, served["state"]) for line in folded(served["text"], WIDTH))
     summary, moment = body["summary"], output.moment(body["at"])
     room = WIDTH - len(summary) - len(moment)
     if room > 1:
@@ -131,6 +148,7 @@ def screen(body: Body) -> Iterator[str]:
     else:
         yield from (coloured(line, body["verdict"]) for line in folded(summary, WIDTH))
         yield moment
+    yield from _warnings(body)
     yield from _conditions(body)
     if "services" in body:
         yield from _services(body)
@@ -158,6 +176,17 @@ def screen(body: Body) -> Iterator[str]:
     work = [each["text"] for each in body["work"]]
     yield from _section("In progress", _some(work, "holdfast status --json"))
     yield from _section("Connect", _ways_to_connect(body))
+
+
+def _warnings(body: Body, service: str = "") -> Iterator[str]:
+    for text in _served(body).get("warnings", ()):
+        yield ""
+        for line in folded(f"Warning: {service}{text}.", WIDTH, "", "  "):
+            yield coloured(line, "warning")
+
+
+def _served(body: Body) -> Body:
+    return body.get("availability") or {}
 
 
 def _conditions(body: Body) -> Iterator[str]:
@@ -202,13 +231,17 @@ def _instances(body: Body) -> Iterator[str]:
             each["role"] or "-",
             each["zone"] or "-",
             each["agent"] or "-",
-            _fullest(each["volumes"], body["at"]),
+            _fullest(each["volumes"]),
         )
         for each in body["instances"]
     ]
-    yield from _table(
-        ("instance", "state", "ready", "role", "zone", "agent", "volume"), rows, ("zone", "agent")
-    )
+    headings = ("instance", "state", "ready", "role", "zone", "agent", "volume")
+    table = list(_table(headings, rows, ("volume", "agent", "zone")))
+    yield from table
+    volumes = (volume for each in body["instances"] for volume in each["volumes"])
+    measured = [each["used_as_of"] for each in volumes if each.get("used_as_of")]
+    if measured and "VOLUME" in table[0]:
+        yield f"* last measured up to {output.age(body['at'] - min(measured))} ago"
     if body["left_out"]:
         yield from _rest(body["left_out"], body.get("states", {}))
 
@@ -221,15 +254,15 @@ def _rest(left_out: int, counts: Mapping[str, int]) -> Iterator[str]:
         yield from folded(f"In all: {words}", WIDTH, "", "  ")
 
 
-def _fullest(volumes: Sequence[Body], now: float) -> str:
-    """Return the use of the volume that is fullest."""
+def _fullest(volumes: Sequence[Body]) -> str:
+    """Return the use of the volume that is fullest, with an asterisk if a use is outdated."""
     if not volumes:
         return "-"
     fullest = max(volumes, key=_filled)
     size, used = fullest["size_mb"], fullest["used_mb"]
     share = "?" if used is None else f"{_filled(fullest):.0%}"
-    age = output.outdated(fullest.get("used_as_of"), now)
-    return f"{share} of {_size(size)}{age}{f' +{len(volumes) - 1}' if volumes[1:] else ''}"
+    mark = "*" if any(each.get("used_as_of") for each in volumes) else ""
+    return f"{share} of {_size(size)}{mark}{f' +{len(volumes) - 1}' if volumes[1:] else ''}"
 
 
 def _filled(volume: Body) -> float:
@@ -255,18 +288,23 @@ def _table(
     }
     widths = _fitted({name: max(map(len, cells)) for name, cells in columns.items()}, spare)
     for number, cells in enumerate(zip(*(columns[name] for name in widths), strict=True)):
-        sized = zip(cells, widths.values(), strict=True)
-        line = "  ".join(c.ljust(w) if len(c) <= w else f"{c[: w - 1]}~" for c, w in sized).rstrip()
+        line = "  ".join(map(_cell, widths, cells, widths.values())).rstrip()
         yield line if number else click.style(line, bold=True)
+
+
+def _cell(heading: str, text: str, width: int) -> str:
+    if len(text) <= width:
+        return text.ljust(width)
+    return f"~{text[1 - width :]}" if heading == "zone" else f"{text[: width - 1]}~"
 
 
 def _fitted(widths: dict[str, int], spare: Sequence[str]) -> dict[str, int]:
     fitted, spare = dict(widths), [name for name in spare if name in widths]
     while spare and sum(fitted.values()) + 2 * (len(fitted) - 1) > WIDTH:
-        widest = max(spare, key=fitted.__getitem__)
-        if fitted[widest] <= NARROWEST:
+        wide = [n for n in spare if fitted[n] > (NARROWEST_ZONE if n == "zone" else NARROWEST)]
+        if not wide:
             return _fitted({n: width for n, width in widths.items() if n != spare[0]}, spare)
-        fitted[widest] -= 1
+        fitted[max(wide, key=fitted.__getitem__)] -= 1
     return fitted
 
 
@@ -336,11 +374,16 @@ def _services(body: Body) -> Iterator[str]:
         return
     order = ("critical", "failing", "attention", "changing", "healthy", "uninstalled")
     services = sorted(body["services"], key=lambda each: order.index(each["verdict"]))
-    headings = ("service", "verdict", "ready", "leader", "backup", "conditions")
+    headings = ("service", "clients", "health", "ready", "leader", "backup", "conditions")
     rows = [_service(each) for each in services]
     yield from _table(headings, rows, ("backup", "leader", "conditions"))
     if body.get("left_out"):
         yield from _rest(body["left_out"], body["verdicts"])
+    affected = [each for each in services if _served(each).get("state", "serving") != "serving"]
+    texts = [f"{each['service']}: {_served(each)['text']}" for each in affected]
+    yield from _section("Clients", _some(texts, "holdfast status SERVICE"))
+    for each in services:
+        yield from _warnings(each, f"{each['service']}: ")
     if any(each["conditions"] for each in services):
         yield "\n`holdfast conditions` explains the conditions."
 
@@ -351,6 +394,7 @@ def _service(body: Body) -> tuple[str, ...]:
     no_backups = "none" if body.get("without_backups") else "-"
     return (
         body["service"],
+        _served(body).get("state", "-"),
         body["verdict"],
         f"{ready} of {count}" if body["pods"] else "-",
         ",".join(dict.fromkeys(filter(None, body["leaders"].values()))) or "-",

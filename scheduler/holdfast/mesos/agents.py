@@ -51,15 +51,15 @@ class Agents:
         self._listed: tuple[float, Future[tuple[Machine, ...]]] | None = None
         self._lister = ThreadPoolExecutor(1, "machines")
 
-    def machines(self) -> Future[tuple[Machine, ...]]:
+    def machines(self, max_age: float = 0.0) -> Future[tuple[Machine, ...]]:
         """Return the master's answer about its agents, which may be NoInventory.
 
-        Everybody who asks meanwhile, or soon after, gets the same.
+        Everybody who asks meanwhile, soon after, or within `max_age` seconds, gets the same.
         """
         now = time.monotonic()
         with self._lock:
             last = self._listed
-            if last is None or (last[1].done() and now >= last[0] + LISTED_SECONDS):
+            if last is None or (last[1].done() and now >= last[0] + max(max_age, LISTED_SECONDS)):
                 asked = self._lister.submit(ask_machines, self._access, self._master_url())
                 last = self._listed = now, asked
             return last[1]

@@ -64,7 +64,9 @@ def test_a_bad_state_is_named_by_status_and_notified_until_it_is_mended(state, o
             mend()
         stage.until(lambda: (key, Status.RESOLVED) in [(e.key, e.status) for e in stage.told])
         stage.until(lambda: not stage.codes())
-        assert operator.run("holdfast status").output.startswith("sim is healthy")
+        shown = operator.run("holdfast status").output
+        assert shown.startswith("Serving: ")
+        assert "\nsim is healthy" in shown
 
 
 @pytest.mark.slow

@@ -57,7 +57,7 @@ class ListedAgents(ToldAgents):
         super().__init__()
         self._known = {"agents": agents, "recovered_agents": recovered}
 
-    def machines(self):
+    def machines(self, max_age=0.0):
         future = Future()
         future.set_result(tuple(parse_machines(self._known)))
         return future

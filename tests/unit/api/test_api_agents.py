@@ -93,7 +93,7 @@ def test_the_check_says_the_same_also_for_many_services():
     without = by_host(http)["host-1"]["without_it"]
     assert without["down"] == ["db: etcd-0", "/team/etcd.prod: etcd-0"]
     assert without["text"] == (
-        "a service is DOWN: db: 1 of 3 instances of etcd would serve, which is no majority"
+        "a service would be down: db: 1 of 3 instances of etcd would serve, which is no majority"
     )
     check = http.get("/v1/maintenance/check?hosts=host-1").json()
     assert (check["service_down"], check["outages"]) == (True, without["outages"])

@@ -200,7 +200,7 @@ def test_a_reader_sees_no_buttons_and_no_output(
         page = Page(browser, url)
         for place in PLACES:
             page.open(place)
-            page.see("etcd", "may only read")
+            page.see("etcd", "Read-only access")
             page.see({"": "6 of 9", "instance/etcd-4": "512 MB"}.get(place, ""))
             assert page.buttons() == []
         assert "listening" not in page.text
@@ -208,7 +208,7 @@ def test_a_reader_sees_no_buttons_and_no_output(
         login = browser.find_element(By.LINK_TEXT, "Log in").get_attribute("href")
         browser.get(str(login).replace("//", "//ann:right@"))
         page.see("ann", "declined 2 offers")
-        assert "may only read" not in page.text
+        assert "Read-only access" not in page.text
         page.open("instance/etcd-4")
         page.order("Restart etcd-4")
     assert source.by == ["ann"]
@@ -297,7 +297,8 @@ def test_many_services_are_shown_in_pages(browser: Chrome) -> None:
 def test_what_is_well_is_calm(page: Page, source: Source) -> None:
     source.view = healthy()
     page.open()
-    page.see("No conditions", "3 of 3", "Leader of primary\netcd-1", "test restore passed")
+    page.see("No conditions", "3 of 3", "Leader\netcd-1", "test restore passed")
+    page.see("Serving: 3 of 3")
     assert (page.verdict(), page.conditions()) == ("healthy", [])
     assert page.browser.title == "Overview · etcd"
     assert page.buttons() == []

@@ -26,8 +26,9 @@ def test_the_list_fits_80_columns(run, with_master):
     assert max(map(len, shown.splitlines())) <= 80
     words = " ".join(shown.split())
     assert (
-        "host-1 zone-1 active 3 4096 MB 10240 MB instances: etcd-0 without it: the service is DOWN:"
-        " 1 of 3 instances of etcd would serve, which is no majority host-2 zone-2 unreachable"
+        "host-1 zone-1 active 3 4096 MB 10240 MB instances: etcd-0 without it: the service"
+        " would be down: 1 of 3 instances of etcd would serve, which is no majority"
+        " host-2 zone-2 unreachable"
     ) in words
     assert f"{LONG} zone-4 active 3 4096 MB 10240 MB host-7" in words
     assert words.endswith("kept: 1 unused volume")

@@ -78,13 +78,15 @@ def test_the_verdict_is_first_and_sets_the_exit_code(run, source, command, chang
     shown, for_programs = run(command), run(command, "--json")
     answer = json.loads(for_programs.stdout)
     assert (answer["verdict"], shown.exit_code, for_programs.exit_code) == (verdict, code, code)
-    assert shown.stdout.startswith(answer["summary"])
+    first = f"{answer['availability']['text']} " if command == "status" else ""
+    assert " ".join(shown.stdout.split()).startswith(first + answer["summary"])
     for each in answer["conditions"]:
         assert f"{each['severity'].upper()} {each['code']}, for " in shown.stdout
 
 
 def test_a_healthy_service(body):
-    lines = screen(body)
+    first, *lines = screen(body)
+    assert first == "Serving: 3 of 3 running (no readiness check); one failure may affect clients"
     assert lines[0].split() == ["/team/etcd.prod", "is", "healthy", "2023-11-14", "22:14:20", "UTC"]
     assert lines[2:5] == [
         "Ready: etcd 3 of 3",
@@ -95,7 +97,7 @@ def test_a_healthy_service(body):
 
 
 @pytest.mark.parametrize("name", ["etcd-0", "journal-node-of-the-east-100"])
-def test_long_names_fit_and_only_the_place_is_cut(body, name):
+def test_long_names_fit_and_the_zone_stays(body, name):
     volume = {"size_mb": 2 * 1024**2, "used_mb": 1024**2}
     changes = {"name": name, "state": "unreachable", "role": "follower", "volumes": [volume]}
     body["instances"][0] |= {**changes, "agent": HOST, "zone": "europe-north-1-zone-a"}
@@ -103,8 +105,29 @@ def test_long_names_fit_and_only_the_place_is_cut(body, name):
     lines = screen(body)
     (row,) = (line for line in lines if line.startswith(f"{name} "))
     assert row.split()[:4] == [name, "unreachable", "yes", "follower"]
-    assert row.endswith("50% of 2 TB")
+    assert row.split()[4].endswith("-a")
     assert "2023-11-14 22:14:20 UTC" in lines
+
+
+def test_an_outage_keeps_all_columns(body):
+    volume = {"size_mb": 1024, "used_mb": 122, "used_as_of": body["at"] - 64}
+    changes = {"state": "unreachable", "role": "follower", "agent": "127.172.100.111"}
+    body["instances"][0] |= {**changes, "volumes": [volume]}
+    lines = screen(body)
+    assert any(line.endswith("zone-1  127.172.100.111  12% of 1 GB*") for line in lines)
+    assert any(line.startswith("* last measured up to ") for line in lines)
+
+
+def test_a_long_failure_keeps_its_cause(body):
+    text = f"db-0: Failed to launch: {'/a-long-path' * 80}: Operation not permitted"
+    body["conditions"] = [listed(Code.INSTANCE_CRASHING, "db-0", text=text)]
+    assert "Operation not permitted" in " ".join(" ".join(screen(body)).split())
+
+
+def test_the_service_can_be_named(run):
+    assert run("status", "/team/etcd.prod").stdout == run("status").stdout
+    wrong = run("status", "redis")
+    assert (wrong.exit_code, "runs only /team/etcd.prod" in wrong.stderr) == (4, True)
 
 
 def test_of_a_thousand_instances_ten_are_shown_and_all_on_request(run, source):
@@ -152,7 +175,7 @@ def test_the_whole_list_has_the_command_of_each_subject():
 
 
 def test_many_services_have_a_line_each_and_the_worst_is_first(body):
-    services = [{**body, "service": f"/a-team/a-long-name-of-a-service-{n}"} for n in range(30)]
+    services = [{**body, "service": f"/a-team/a-long-service-name-{n}"} for n in range(30)]
     services[20] |= {
         "verdict": "attention",
         "leaders": {"primary": "journal-node-100"},
@@ -161,7 +184,7 @@ def test_many_services_have_a_line_each_and_the_worst_is_first(body):
     }
     rows = [line for line in screen({**body, "services": services}) if line.startswith("/a-team")]
     assert len(rows) == 30
-    assert rows[0].split()[:5] == [services[20]["service"], "attention", "3", "of", "3"]
+    assert rows[0].split()[:4] == [services[20]["service"], "serving", "attention", "3"]
     assert "api-certificate" in rows[0]
     assert "holdfast service add" in screen({**body, "services": []})[-1]
 

@@ -53,7 +53,9 @@ class WithoutBody(TypedDict):
     down: Annotated[list[str], Example(["hello-0"])]
     service_down: Annotated[bool, Example(True)]
     outages: list[OutageBody]
-    text: Annotated[str, Example("the service is DOWN: hello-0 is the only instance of hello")]
+    text: Annotated[
+        str, Example("the service would be down: hello-0 is the only instance of hello")
+    ]
 
 
 class AgentBody(TypedDict):
@@ -227,7 +229,7 @@ def _without(serving: Mapping[str, Serving], there: Mapping[str, list[str]]) -> 
     service_down = any(each["service_down"] for each in outages)
     text = "; ".join(each["text"] for each in outages)
     if service_down:
-        text = f"{'the' if '' in there else 'a'} service is DOWN: {text}"
+        text = f"{'the' if '' in there else 'a'} service would be down: {text}"
     elif not text:
         text = "the other instances serve" if down else "nothing that serves is there"
     return {"down": down, "service_down": service_down, "outages": outages, "text": text}

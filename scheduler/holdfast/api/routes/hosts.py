@@ -23,15 +23,18 @@ MASTER_SECONDS = 5.0
 CATCH_UP_SECONDS = 3.0
 
 
-async def ask_for_machines(context: Context) -> tuple[Sequence[Machine] | None, str | None]:
+async def ask_for_machines(
+    context: Context, timeout: float | None = None, max_age: float = 0.0
+) -> tuple[Sequence[Machine] | None, str | None]:
     """Return the agents of the master, or else why it has not told them."""
+    timeout = timeout or MASTER_SECONDS
     try:
-        asked = asyncio.shield(asyncio.wrap_future(context.agents.machines()))
-        return await asyncio.wait_for(asked, MASTER_SECONDS), None
+        asked = asyncio.shield(asyncio.wrap_future(context.agents.machines(max_age)))
+        return await asyncio.wait_for(asked, timeout), None
     except NoInventory as problem:
         return None, str(problem)
     except TimeoutError:
-        return None, f"the Mesos master has not answered within {MASTER_SECONDS:g} s"
+        return None, f"the Mesos master has not answered within {timeout:g} s"
 
 
 def with_disconnected(

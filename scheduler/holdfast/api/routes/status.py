@@ -1,13 +1,13 @@
 """The route for everything that an operator wants to see first."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, NotRequired
 
 from fastapi import Query, Response
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, documented, new_router, ok
+from holdfast.api.answers import Example, documented, example_of, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.conditions import (
     ConditionsBody,
@@ -20,6 +20,7 @@ from holdfast.api.routes.conditions import (
 from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.drill_bodies import DrillStatusBody, drill_status
 from holdfast.api.routes.endpoints import OwnAnswer
+from holdfast.api.routes.hosts import ask_for_machines
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
 from holdfast.api.routes.services import path_of
 from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
@@ -28,7 +29,6 @@ from holdfast.api.routes.volume_bodies import used_as_of
 from holdfast.api.routes.work import WorkBody, work_in_progress
 from holdfast.api.server.paging import (
     NUMBER,
-    WHOLE,
     Match,
     Offset,
     Page,
@@ -36,10 +36,12 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.core.backups.faults import last_made
+from holdfast.core.conditions.availability import State, availability
 from holdfast.core.conditions.checks import still_ready
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.summary import Verdict, of_service
 from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.moves.zone_majority import crowded, zone_warnings
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.pods import Volume
@@ -47,6 +49,8 @@ from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import Leaders, Undecided
+from holdfast.mesos.machines import AgentState
+from holdfast.mesos.messages import Offer
 from holdfast.service.instance_names import type_of
 from holdfast.service.schedule import next_time
 
@@ -127,13 +131,26 @@ class EndpointStatusBody(TypedDict):
     ready: Annotated[int, Example(1)]
 
 
+class AvailabilityBody(TypedDict):
+    """Whether clients are served. `state` is `serving`, `degraded`, `starting`, `impaired`,
+    `unknown` or `outage`. In the first two, `next_failure` is `tolerated`, `unknown`,
+    `may-stop-writes`, `stops-writes` or `stops-service`; else null. `warnings` name the zones that
+    have a majority, if moves can change that. They do not change the verdict."""
+
+    state: Annotated[str, Example("degraded")]
+    next_failure: Annotated[str | None, Example("stops-writes")]
+    text: Annotated[str, Example("Degraded: serving with 2 of 3; one more failure stops writes")]
+    warnings: Annotated[list[str], Example([])]
+
+
 class ServiceSummaryBody(ConditionsBody):
     """`at` is when all this was so, by the scheduler's clock. `leaders` has the instance that gets
     the clients of each endpoint with a `role`. `without_backups` are the pod types that have
     volumes and no `backups`. From the start of an uninstall these, `pods`, `leaders` and `backups`
-    are empty."""
+    are empty. `availability` is null then, and for a service without servers."""
 
     service: Annotated[str, Example("hello-world")]
+    availability: Annotated[AvailabilityBody | None, Example(example_of(AvailabilityBody))]
     at: Annotated[float, Example(1800001000.0)]
     pods: list[PodCountBody]
     leaders: Annotated[dict[str, str | None], Example({"primary": "hello-0"})]
@@ -195,7 +212,7 @@ _WORST_FIRST = (
 )
 
 
-def status_body(context: Context, page: Page = WHOLE) -> tuple[StatusBody, int]:
+def status_body(context: Context, page: Page, agents: Sequence[Offer]) -> tuple[StatusBody, int]:
     """Return the status of the service of the request, and how many instances pass the filters."""
     view, found = context.view, of_request(context)
     states, stays = _states(view), view.uninstalling is None
@@ -208,7 +225,7 @@ def status_body(context: Context, page: Page = WHOLE) -> tuple[StatusBody, int]:
     has_drills = stays and (view.service.drills or view.drills)
     drills: DrilledBody = {"drills": drill_status(view)} if has_drills else {}
     body: StatusBody = {
-        **_summary(view, found, states),
+        **_summary(view, found, states, agents),
         "instances": [_instance(view, name, states[name]) for name in states if name in shown],
         "left_out": len(states) - len(shown),
         "states": Counter(state.value for state in states.values()),
@@ -238,7 +255,9 @@ def _ranked(view: View, found: Found, states: Mapping[str, PodState], page: Page
     return [name for name in order if name in states and (not page.filters or is_admitted(name))]
 
 
-def framework_status_body(context: Context, page: Page = WHOLE) -> tuple[FrameworkStatusBody, int]:
+def framework_status_body(
+    context: Context, page: Page, agents: Sequence[Offer]
+) -> tuple[FrameworkStatusBody, int]:
     """Return the status of a framework of many services, and how many of them pass the filters."""
     name, whole, vitals = context.framework.name, context.source.view, context.vitals()
     views = whole.services
@@ -253,7 +272,7 @@ def framework_status_body(context: Context, page: Page = WHOLE) -> tuple[Framewo
         ranked.sort(key=lambda each: _WORST_FIRST.index(verdicts[each]))
     services: list[HostedSummaryBody] = [
         {
-            **_summary(views[each], by_service[each], _states(views[each])),
+            **_summary(views[each], by_service[each], _states(views[each]), agents),
             "path": path_of(each),
             "held": each in whole.held,
         }
@@ -281,7 +300,29 @@ def _states(view: View) -> dict[str, PodState]:
     return {name: state for name, state in states.items() if state is not PodState.UNPLACED}
 
 
-def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> ServiceSummaryBody:
+def _availability(view: View, found: Found, agents: Sequence[Offer]) -> AvailabilityBody | None:
+    if (result := availability(view, [each for _, each in found])) is None:
+        return None
+    return {
+        "state": result.state.value,
+        "next_failure": result.next_failure,
+        "text": str(result),
+        "warnings": list(zone_warnings(view, agents)) if result.state is State.SERVING else [],
+    }
+
+
+async def _agents_for_moves(context: Context) -> list[Offer]:
+    """Return the active agents, if a zone has a majority. A slow master must not delay the status,
+    and a page that polls must not load the master."""
+    if not any(view.connected and any(crowded(view)) for view in context.views.values()):
+        return []
+    machines, _ = await ask_for_machines(context, timeout=1.0, max_age=30.0)
+    return [each.free for each in machines or () if each.state is AgentState.ACTIVE]
+
+
+def _summary(
+    view: View, found: Found, states: Mapping[str, PodState], agents: Sequence[Offer]
+) -> ServiceSummaryBody:
     def ready(pod_type: str, count: int) -> int:
         names = (f"{pod_type}-{index}" for index in range(count))
         return sum(_is_ready(view, name, states[name]) for name in names)
@@ -291,6 +332,7 @@ def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> Servic
     if view.uninstalling is not None:
         return {
             "service": view.service.name,
+            "availability": None,
             "at": view.at,
             **verdict,
             "pods": [],
@@ -301,6 +343,7 @@ def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> Servic
     backed_up = {pod.type for pod, _ in view.service.backups.values()}
     return {
         "service": view.service.name,
+        "availability": _availability(view, found, agents),
         "at": view.at,
         **verdict,
         "pods": [
@@ -422,7 +465,8 @@ async def show_status(context: Current, own: OwnAnswer, page: Paged) -> Response
     connect."""
     if own is not None:
         return own
-    return await context.computed(lambda: counted(*status_body(context, page)))
+    agents = await _agents_for_moves(context)
+    return await context.computed(lambda: counted(*status_body(context, page, agents)))
 
 
 @of_framework.get("/status", responses=documented(ok(FrameworkStatusBody), 400))
@@ -431,4 +475,5 @@ async def show_framework_status(
 ) -> Response:
     """Show the verdict on all services, and a summary of each."""
     page = Page(services, offset, match)
-    return await context.computed(lambda: counted(*framework_status_body(context, page)))
+    agents = await _agents_for_moves(context)
+    return await context.computed(lambda: counted(*framework_status_body(context, page, agents)))

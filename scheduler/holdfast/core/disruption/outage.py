@@ -1,7 +1,7 @@
 """Tells what a service loses while some of its instances are down, also if no data is lost."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from holdfast.core.disruption.disruption_budget import wanted
@@ -26,6 +26,31 @@ class Outage:
     code: Loss
     service_down: bool
     text: str
+
+
+def loss_with(spec: PodSpec, left: int) -> Loss | None:
+    """Return what a pod type has lost while only `left` of its instances serve."""
+    least, majority = spec.min_serving_copies or 0, spec.count // 2 + 1
+    if left == 0:
+        return Loss.LAST_INSTANCE
+    if left < majority and (spec.lost_majority or majority <= least):
+        return Loss.MAJORITY
+    return Loss.COPIES if left < least else None
+
+
+def members(spec: PodSpec, deployed: ServiceSpec | None, pods: Mapping[str, Pod]) -> PodSpec:
+    """Return the pod type without the instances that an update has yet to add: no quorum counts
+    them. `deployed` is the last definition that was deployed completely."""
+    if deployed is None:
+        return spec
+    before = next((each.count for each in deployed.pods if each.type == spec.type), 0)
+    added = (pods.get(f"{spec.type}-{index}") for index in range(before, spec.count))
+    count = max((pod.index + 1 for pod in added if pod and pod.was_installed), default=before)
+    if count >= spec.count:
+        return spec
+    least = spec.min_serving_copies
+    is_majority = least == spec.count // 2 + 1
+    return replace(spec, count=count, min_serving_copies=count // 2 + 1 if is_majority else least)
 
 
 class Serving:
@@ -63,27 +88,29 @@ class Serving:
     def _of_type(self, spec: PodSpec, taken: list[str]) -> Iterator[Outage]:
         staying = self._staying.get(spec.type, frozenset())
         left = len(staying) - sum(name in staying for name in taken)
-        least, majority = spec.min_serving_copies or 0, spec.count // 2 + 1
+        loss = loss_with(spec, left)
         serve = f"{left} of {spec.count} instances of {spec.type} would serve"
-        if left == 0:
+        if loss is Loss.LAST_INSTANCE:
             only = f"{taken[0]} is the only instance of {spec.type}"
             text = only if spec.count == 1 else f"no instance of {spec.type} would serve"
-            yield Outage(Loss.LAST_INSTANCE, self._is_needed(spec), text)
+            yield Outage(Loss.LAST_INSTANCE, is_needed(self._service, spec), text)
             return
-        if left < majority <= least:
+        if loss is Loss.MAJORITY:
             yield Outage(Loss.MAJORITY, True, f"{serve}, which is no majority")
             return
-        if left < least:
-            yield Outage(Loss.COPIES, left < majority, f"{serve}; min-serving-copies is {least}")
+        if loss is Loss.COPIES:
+            text = f"{serve}; min-serving-copies is {spec.min_serving_copies}"
+            yield Outage(Loss.COPIES, 2 * left <= spec.count, text)
         for endpoint, role in self._roles.items():
             if role.leader in taken:
                 leads = "leads" if endpoint == "leader" else f"leads {endpoint}"
                 text = f"{role.leader} {leads}: its clients wait until another one leads"
                 yield Outage(Loss.LEADER, False, text)
 
-    def _is_needed(self, spec: PodSpec) -> bool:
-        """Return False for a pod of tools: without data and ports, beside one that has some."""
-        return _has_data_or_ports(spec) or not any(map(_has_data_or_ports, self._service.pods))
+
+def is_needed(service: ServiceSpec, spec: PodSpec) -> bool:
+    """Return False for a pod of tools: without data and ports, beside one that has some."""
+    return _has_data_or_ports(spec) or not any(map(_has_data_or_ports, service.pods))
 
 
 def _has_data_or_ports(spec: PodSpec) -> bool:

@@ -67,8 +67,9 @@ class Proposal:
     unmended: tuple[Unmended, ...]
 
 
-def propose(view: View, agents: Sequence[Offer]) -> Proposal:
-    """Return the moves for all pod types. `agents` are the active ones, with their free room."""
+def propose(view: View, agents: Sequence[Offer], only: Sequence[PodSpec] = ()) -> Proposal:
+    """Return the moves for all pod types, or `only` for these. `agents` are the active ones, with
+    their free room."""
     upkeep = view.upkeep
     closed = {*upkeep.cordons, *view.evacuations}
     closed.update(a.hostname for a in upkeep.answers.values() if not a.window.over(view.at))
@@ -76,7 +77,7 @@ def propose(view: View, agents: Sequence[Offer]) -> Proposal:
     moves: list[Proposed] = []
     unmended: list[Unmended] = []
     room: Room = {}
-    for spec in view.service.pods if view.uninstalling is None else ():
+    for spec in (only or view.service.pods) if view.uninstalling is None else ():
         search = _Search(view, spec, pools, room)
         best = search.best()
         moves += best.moves

@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from math import inf
 
 from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.outage import members
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import NEW_DATA
 from holdfast.core.instances.copies import has_copy, only_copy
@@ -170,7 +171,7 @@ class Assessment:
             *(self._lost, self._replicated_since, self._writers),
             self.disaster and len(failures).bit_length(),  # decisions quote its size
             [only_copy(spec, self._serving(spec)) is None for spec in specs],
-            [lost_majority(spec, failures, self._replacing) for spec in specs],
+            [lost_majority(spec, failures, self._replacing) for spec in self._quorums().values()],
         )
         counts_others = not self.disaster and any(spec.replacement for spec in specs)
         if counts_others or shared != self._shared:
@@ -193,6 +194,7 @@ class Assessment:
             self._writers,
             self._replicated_since,
             awaits_operator(self._ledger.orders),
+            self._quorums(),
         )
         for name in names:
             if name in failures:
@@ -202,6 +204,12 @@ class Assessment:
             else:
                 self.verdicts = self.verdicts.without(name)
                 self._set_deadline(name, None)
+
+    def _quorums(self) -> dict[str, PodSpec]:
+        ledger = self._ledger
+        deployed = ledger.configs.get(ledger.deployed or "")
+        specs = (spec for spec in ledger.service.pods if spec.lost_majority)
+        return {spec.type: members(spec, deployed, ledger.pods) for spec in specs}
 
     def _put(self, decision: RecoveryDecision, now: float) -> None:
         if decision == self.verdicts.get(decision.pod):

@@ -8,6 +8,7 @@ from itertools import islice
 
 from holdfast.core.disruption.advice import replace_command
 from holdfast.core.disruption.disruption_budget import exceeds
+from holdfast.core.disruption.outage import Loss, loss_with
 from holdfast.core.instances.copies import only_copy
 from holdfast.core.records.overrides import AFTER_REBUILD
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
@@ -62,6 +63,7 @@ class RecoveryInputs:
     how many instances serve, by pod type. `writers` says of instances who may still write to their
     external volumes, and what to do about it. `replicated` has those with replicated volumes, and
     since when their storage can be used. `rebuilt` says that pauses and closed hosts were lost.
+    `members` has the pod types without the instances that have yet to join.
     """
 
     failures: Mapping[str, Failure]
@@ -75,6 +77,7 @@ class RecoveryInputs:
     writers: Mapping[str, str] = field(default_factory=dict)
     replicated: Mapping[str, float] = field(default_factory=dict)
     rebuilt: bool = False
+    members: Mapping[str, PodSpec] = field(default_factory=dict)
 
 
 def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
@@ -96,7 +99,8 @@ def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDeci
         return _with_replicas(name, spec, situation)
     if cause is FailureCause.UNREACHABLE and name not in situation.writers:
         failure = situation.failures[name]
-        if why := lost_majority(spec, situation.failures, situation.replacing):
+        quorum = situation.members.get(spec.type, spec)
+        if why := lost_majority(quorum, situation.failures, situation.replacing):
             choice = Choice.WAIT if spec.replacement is None else Choice.ASK
             why = f"{_state(name, situation)}. {why}"
             return RecoveryDecision(name, choice, why, failure.since, cause=cause, can_join=False)
@@ -114,10 +118,10 @@ def lost_majority(
         name in replacing.get(spec.type, ()) or (name in failures and failures[name].cause in _LOST)
         for name in (f"{spec.type}-{index}" for index in range(spec.count))
     )
-    if 2 * lost < spec.count:
+    if not lost or loss_with(spec, spec.count - lost) in (None, Loss.COPIES):
         return ""
     return (
-        f"{lost} of {spec.count} instances of {spec.type} are lost or still empty, and a"
+        f"{lost} of {spec.count} instances of {spec.type} are lost, drained or still empty, and a"
         " replacement cannot join without a majority. Bring the agents back. If they are lost for"
         f" good: {spec.lost_majority.rstrip('.')}"
     )
@@ -150,7 +154,7 @@ def _with_replicas(name: str, spec: PodSpec, situation: RecoveryInputs) -> Recov
     return decided(Choice.FAILOVER, f"{state}; it will have been down for {after} s", since + after)
 
 
-_LOST = (FailureCause.UNREACHABLE, FailureCause.MARKED_GONE)
+_LOST = (FailureCause.UNREACHABLE, FailureCause.MARKED_GONE, FailureCause.DRAINED)
 
 _STATES = {
     FailureCause.MARKED_GONE: "agent {host} was marked gone in Mesos",

@@ -46,7 +46,11 @@ def test_instances_that_one_survivor_can_fill_are_replaced():
 
 def test_an_empty_instance_counts_as_lost_and_one_that_restarts_does_not():
     (spec,) = databases(lost_majority=WAY).pods
-    for cause, is_lost in ((FailureCause.MARKED_GONE, True), (FailureCause.DOWN, False)):
+    for cause, is_lost in (
+        (FailureCause.MARKED_GONE, True),
+        (FailureCause.DRAINED, True),
+        (FailureCause.DOWN, False),
+    ):
         failures = {"db-0": Failure(cause=cause, since=0.0, agent_id="a", host="h", lost=is_lost)}
         assert bool(lost_majority(spec, failures, {"db": {"db-1"}})) is is_lost
 

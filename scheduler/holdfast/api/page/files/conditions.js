@@ -12,6 +12,17 @@ const UNFOLDED = 6;
 export const verdict = (word) =>
   el("span.badge", { "data-verdict": word, "data-severity": VERDICTS[word] }, word === "attention" ? "needs attention" : word);
 
+const AVAILABILITY = { serving: "good", starting: "info", degraded: "warning", unknown: "warning", impaired: "error", outage: "error" };
+
+// Whether clients are served, and what the next failure would do.
+export const served = ({ availability: one }) =>
+  one &&
+  el(
+    "div.served",
+    el("p.state", { "data-severity": AVAILABILITY[one.state], "data-availability": one.state }, one.text),
+    one.warnings.map((text) => el("p.state", { "data-severity": "warning" }, "Warning: ", prose(sentence(text)))),
+  );
+
 // The worst severity of each instance that has a condition, the worst first.
 export function severities(conditions) {
   const found = new Map();

@@ -15,11 +15,16 @@ export async function load(_argument, { choices }) {
 
 export function show({ events, next }, page) {
   const { kind = "", events: limit = PAGE } = page.choices;
+  // A command is also logged as a decision, with fewer facts.
+  const shown = events.filter((one) => kind || one.kind !== "decision" || !one.text.startsWith("operator: "));
   return card(
     ["Events", picker("Kind of events", Object.entries(KINDS), kind, (kind) => page.chooseAndLoad({ kind }))],
-    events.length ? table(["Time", "By", "Event"], events.map(eventRow)) : el("p.quiet", "There are no such events."),
+    shown.length ? table(["Time", "By", "Event"], shown.map(eventRow)) : el("p.quiet", "There are no such events."),
     Boolean(next) && limit < MOST && el("button", { type: "button", onclick: () => page.chooseAndLoad({ events: MOST }) }, "Show older events"),
   );
 }
 
-const eventRow = (one) => row(one.id, moment(one.at), one.by ?? "scheduler", [one.what && [el("code", one.what), " "], prose(one.text)]);
+// The audit log stores `holdfast exec` and `holdfast connect` as "pod exec".
+const typed = (what) => what.replace(/^pod exec /, "exec ");
+
+const eventRow = (one) => row(one.id, moment(one.at), one.by ?? "scheduler", [one.what && [el("code", typed(one.what)), " "], prose(one.text)]);

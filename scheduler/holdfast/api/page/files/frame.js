@@ -1,6 +1,6 @@
 // What the page of a service and the list of services share: loading, the head and the foot.
 import { OWN_URL, ask, keep, totalOf } from "./api.js";
-import { merged, total, verdict } from "./conditions.js";
+import { merged, served, total, verdict } from "./conditions.js";
 import { el, render } from "./dom.js";
 import { problem } from "./layout.js";
 import { about } from "./paging.js";
@@ -70,13 +70,13 @@ async function askStatus(query) {
 
 const head = (name, word, summary, page) => [
   el("div.top", el("span.brand", "Holdfast"), OWN_URL && el("a", { href: "../../../" }, "All services"), page.caller && who(page.caller)),
-  el("div.line", el("h1", name), el("p.verdict", { role: "status" }, word && verdict(word)), !page.problem && el("p.summary", summary)),
+  el("div.line", el("h1", name), !page.problem && page.status && served(page.status), el("p.verdict", { role: "status" }, word && verdict(word)), !page.problem && el("p.summary", summary)),
 ];
 
 function who({ name, role }) {
   const isKnown = name !== "anonymous";
   const mayRead = role !== "operator";
-  return el("p.who", isKnown && `${name} `, mayRead && "may only read ", !isKnown && mayRead && el("a", { href: `v1/login${location.hash}` }, "Log in"));
+  return el("p.who", [isKnown && name, mayRead && "Read-only access"].filter(Boolean).join(" · "), !isKnown && mayRead && [" · ", el("a", { href: `v1/login${location.hash}` }, "Log in")]);
 }
 
 const unreached = (page) => problem(page.problem.message, page.at && [" This page is as of ", moment(page.at), "."]);

@@ -34,7 +34,7 @@ export function show(_loaded, page) {
   const zones = Map.groupBy(shown, (one) => [one.zone ? `Zone ${one.zone}` : "No zone", hasRegions && one.region].filter(Boolean).join(", region "));
   return [
     heading(count(totalOf(machines.body), "machine"), field),
-    master_error && problem("The master does not answer, so machines may be missing: ", prose(master_error)),
+    master_error && problem("The master does not respond, so machines may be missing: ", prose(master_error)),
     el("div.zones", [...zones.keys()].sort((a, b) => b.startsWith("Zone") - a.startsWith("Zone") || a.localeCompare(b)).map((name) => zone(name, zones.get(name), known, page))),
     page.choices.machines && !shown.length && el("p.quiet", "No machine matches the filter."),
     pager("machines", machines.body, page),

@@ -96,7 +96,7 @@ function tiles({ pods, leaders, instances, backups, storages = [], drills, condi
     pods.map((pod) => tile(`Pod ${pod.type}`, `${pod.ready} of ${pod.count}`, "ready")),
     led.map(([name, endpoints]) => {
       const agent = instances.find((one) => one.name === name)?.agent;
-      return tile(`Leader of ${endpoints.join(", ")}`, name ? instanceLink(name) : "none", agent && `on ${agent}`);
+      return tile(led.length > 1 ? `Leader (${endpoints.join(", ")})` : "Leader", name ? instanceLink(name) : "none", agent && `on ${agent}`);
     }),
     storages.map((one) => tile(`Storage ${one.name}`, el("a", { href: "#/volumes" }, health(one, conditions)), copies(one))),
     backups.map((one) => tile(`Backup ${one.name}`, el("a", { href: "#/backups" }, one.last_backup ? `${age(one.last_backup)} ago` : lacking(one)), testRestore(one))),
@@ -119,5 +119,5 @@ const progress = ({ kind, name, instance, since, done, total, text }) =>
     "li",
     { key: `${kind} ${name} ${instance}` },
     el("div.line", el("span.cause", prose(text)), since > 0 && el("span.since", `for ${age(since)}`)),
-    total > 0 && bar(done / total, `${Math.min(100, Math.floor((100 * done) / total))} %`),
+    total > 0 && done > 0 && bar(done / total, `${Math.min(100, Math.floor((100 * done) / total))} %`),
   );

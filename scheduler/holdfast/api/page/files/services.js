@@ -1,6 +1,6 @@
 // All services of a framework, the worst verdict first; each has a page of its own.
 import { HERE } from "./api.js";
-import { VERDICTS, conditionList, total, verdict } from "./conditions.js";
+import { VERDICTS, conditionList, served, total, verdict } from "./conditions.js";
 import { command } from "./copy.js";
 import { el } from "./dom.js";
 import { start } from "./frame.js";
@@ -15,10 +15,10 @@ function show(page) {
   const all = status.services.length + status.left_out;
   const services = status.services.map((one) => ({ ...one, path: one.path.slice(1) })).sort((a, b) => rank(a) - rank(b));
   const pages = pager("services", status, page);
-  const [field] = filter("services", "Filter services", "Name, verdict", page);
+  const [field] = filter("services", "Filter services", "Name, health", page);
   const tally = Object.entries(status.verdicts).map(([word, number]) => `${number} ${word}`);
   const list = all
-    ? table(["Service", "Verdict", "Ready", "Last backup", "Conditions"], services.map(serviceRow))
+    ? table(["Service", "Clients", "Health", "Ready", "Last backup", "Conditions"], services.map(serviceRow))
     : [el("p", "This scheduler has no services. To list the ready-made ones:"), command("holdfast run")];
   return {
     name: count(all, "service"),
@@ -51,6 +51,7 @@ const serviceRow = (one) =>
   row(
     one.service,
     el("a.name", { href: one.path }, one.service),
+    served(one),
     verdict(one.verdict),
     one.pods.map((pod) => el("div.whole", `${pod.ready} of ${pod.count} `, quiet(pod.type))),
     one.backups.map((backup) => el("div.whole", backup.last_backup ? `${age(backup.last_backup)} ago ` : `${lacking(backup)} `, quiet(backup.name))),

@@ -47,7 +47,7 @@ function sizes(used, size) {
 // It has the colour of the worst condition whose subject it is.
 export function volumeBar({ path, size_mb, used_mb, used_as_of, filled }, instance, conditions) {
   if (!isKnown(used_mb)) return quiet(`${megabytes(size_mb)}, not measured`);
-  const outdated = used_as_of ? [quiet(` (${age(used_as_of)} ago)`)] : [];
+  const outdated = used_as_of ? [" ", el("span.quiet.whole", `(${age(used_as_of)} ago)`)] : [];
   return bar(filled ?? used_mb / size_mb, [...sizes(used_mb, size_mb), ...outdated], severityOf(`volume ${path} of ${instance}`, conditions));
 }
 

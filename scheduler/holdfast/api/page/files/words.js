@@ -29,14 +29,12 @@ export function bytes(size) {
   return `${+(size / 1000 ** power).toFixed(power ? 1 : 0)}\u00a0${["bytes", "kB", "MB", "GB", "TB"][power]}`;
 }
 
-const TIME = new Intl.DateTimeFormat([], { timeStyle: "medium" });
-const DAY = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: "medium" });
-
-// When something was or will be, in the reader's time; `seconds` since the epoch.
+// When something was or will be, in UTC as `holdfast status` shows it; `seconds` since the epoch.
 export function moment(seconds) {
   const date = new Date(seconds * 1000);
-  const isToday = date.toDateString() === new Date().toDateString();
-  return el("time", { datetime: date.toISOString() }, (isToday ? TIME : DAY).format(date));
+  const [day, time] = date.toISOString().split(/[T.]/);
+  const isToday = new Date().toISOString().startsWith(day);
+  return el("time", { datetime: date.toISOString(), title: date.toString() }, `${isToday ? "" : `${day} `}${time} UTC`);
 }
 
 export const age = (seconds) => duration(Date.now() / 1000 - seconds);
