@@ -112,4 +112,4 @@ def test_the_report_follows_the_evidence_and_the_policy(tmp_path):
         scheduler.start()
         wait_until("it leads again", leads)
         wait_for(unchecked, outside, *((n, "valid-policy", "fail") for n in ("customers", "web")))
-        assert "the former policy stays in force" in holdfast(customers, "compliance", fails=True)
+        assert "the previous policy stays in force" in holdfast(customers, "compliance", fails=True)

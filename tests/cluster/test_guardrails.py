@@ -214,7 +214,7 @@ def _a_bad_file_leaves_the_former_in_force(site):
     for options, words in ((None, "policy.yml"), (site.options[:2], "without --policy")):
         site.scheduler.kill()
         site.start(options)
-        assert "the former policy stays in force" in site.condition("policy-unusable", words)
+        assert "the previous policy stays in force" in site.condition("policy-unusable", words)
         assert "(guardrail repositories)" in site.update(TO="archive-us", fails=True)
     site.scheduler.kill()
     site.write_policy(wait=False)

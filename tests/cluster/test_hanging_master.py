@@ -34,7 +34,7 @@ def test_guards_refuse_health_fails_and_the_scheduler_still_answers_and_stops(tm
                 service.url, "pod", "restart", "node-0", fails=True
             )
             wait_until("it says so", lambda: health().status_code == 503)
-            assert "master does not answer" in health().text
+            assert "master does not respond" in health().text
             service.post("pod/node-0/restart?force=true")  # its KILL gets no answer
             service.post("plans/recovery/interrupt")
             service.send(signal.SIGTERM)

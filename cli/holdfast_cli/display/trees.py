@@ -97,7 +97,7 @@ def hints(name: str, body: Mapping[str, Any]) -> Iterator[str]:
             yield f"{name} is due, but suspended. To let it run: {_command('resume', name)}"
         else:
             waits = triggers["waits"].removeprefix("it waits ")
-            yield f"{name} is due, and starts by itself{f'. It waits: {waits}' if waits else ''}."
+            yield f"{name} is due and will start{f'. It waits: {waits}' if waits else ''}."
     elif body["interrupted"] and name not in BUILT_IN:
         yield f"{name} is not running. To start it: {_command('start', name)}"
         if any(step["status"] != "PENDING" for step in steps) and not _is_between_runs(body):

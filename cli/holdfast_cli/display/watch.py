@@ -318,7 +318,7 @@ def watch(
 
 def _over(name: str, plan: Plan) -> bool:
     if plan["errors"]:
-        kept = ". The former definition stays in use" if name in DEFINES else ""
+        kept = ". The previous definition stays in use" if name in DEFINES else ""
         errors = "; ".join(each.rstrip(". ") for each in plan["errors"])
         raise Trouble(f"{name} has errors: {errors}{kept}.")
     return bool(plan["status"] == "COMPLETE")

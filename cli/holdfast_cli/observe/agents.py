@@ -39,12 +39,12 @@ def agents(api: Connection, host: str | None) -> output.Shown:
 def _show(body: dict[str, Any], host: str | None) -> None:
     if body["master_error"]:
         _say(
-            f"The Mesos master does not answer: {body['master_error']}. Below is what the records"
-            " know: machines without anything of the service, and all room, are missing."
+            f"The Mesos master does not respond: {body['master_error']}. Below is the scheduler"
+            " state, which lacks unused machines and free capacity."
         )
         click.echo()
     if not body["agents"]:
-        _say(f"The records have nothing on {host}." if host else "No agent is known.")
+        _say(f"The service has nothing on {host}." if host else "No agent is known.")
     elif host:
         for number, agent in enumerate(body["agents"]):
             click.echo("\n" if number else "", nl=False)

@@ -106,5 +106,5 @@ def _launched(api: Connection, pod: str | None, quietly: bool) -> Iterator[tuple
     for instance in instances:
         name, former = instance["name"], instance.get("former_tasks")
         if former and not quietly:
-            click.echo(f"{name} is not launched yet. This is from the former instance.", err=True)
+            click.echo(f"{name} is not launched yet. This is from the previous instance.", err=True)
         yield name, former or [task["name"] for task in instance["tasks"] if task["id"]]

@@ -157,16 +157,16 @@ def _show(body: dict[str, Any]) -> None:
         click.echo(f"{text[0].upper()}{text[1:]}.")
     if body["recovered"]:
         click.echo()
-        click.echo("These are well, and failed within the last day.")
+        click.echo("These instances run again, but failed within the last day.")
         rows = ((each["name"], causes.told(each["cause"])) for each in body["recovered"])
         output.show_table(("pod", "reason"), rows)
     if body["quarantined"]:
         click.echo(
-            f"Quarantined resources, which no record explains: {body['quarantined']}."
+            f"Quarantined resources, which the scheduler state lacks: {body['quarantined']}."
             " `holdfast orphans` lists them."
         )
     if body["retired_volumes"]:
         click.echo(
-            f"Former volumes, kept with their data: {body['retired_volumes']}."
+            f"Retired volumes, kept with their data: {body['retired_volumes']}."
             " `holdfast volumes list` lists them."
         )

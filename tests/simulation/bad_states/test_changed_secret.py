@@ -28,7 +28,7 @@ def test_the_condition_names_the_secret_and_the_way_back(stage, secret):
     secret.write_text("the second password")
     text = crashing(stage)
     assert DIFFERS in text
-    assert "put the former value back, and type `holdfast pod restart db-0`" in text
+    assert "put the old value back, and type `holdfast pod restart db-0`" in text
     assert "second" not in text
 
     secret.write_text("the first password\n")

@@ -40,7 +40,7 @@ def test_a_watch_waits_for_the_run_and_does_not_advise_to_start_it(stage, operat
     assert (record(stage).run.number, record(stage).open) == (2, None)
     assert "not running" not in result.output
     assert "job PENDING, 0 of 1 steps complete" in result.output
-    assert "job is due, and starts by itself" in result.output
+    assert "job is due and will start" in result.output
 
 
 def test_a_watch_does_not_end_while_a_suspended_plan_is_due(stage, operator, file):

@@ -138,7 +138,7 @@ def test_a_state_has_one_condition_which_never_gives_the_data_up(case):
     assert (found.code, found.severity) == (code, severity)
     words = f"{found.text} {found.data} {found.command}"
     assert "replace" not in words
-    assert "on that agent, out of reach" not in words
+    assert "on the unreachable agent" not in words
 
 
 @pytest.mark.parametrize(
@@ -180,7 +180,7 @@ def test_a_pending_failover_says_when_it_happens_or_why_it_cannot():
 def test_a_lost_instance_whose_volume_is_missing_is_promised_no_data():
     found = conditions(made.with_image(made.lost(WELL), "vol0", ImageState(None, None)))
     lost = next(each for each in found if each.code is Code.AGENT_UNREACHABLE)
-    assert "out of reach or lost" in lost.data
+    assert "unreachable or lost" in lost.data
 
 
 def test_a_volume_that_another_framework_has_taken_is_not_called_missing():

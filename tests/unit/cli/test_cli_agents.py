@@ -43,5 +43,5 @@ def test_one_host_has_its_volumes(run, with_master):
 
 def test_without_the_master_it_says_so_and_shows_the_records(run):
     shown = run("agents").stdout
-    assert shown.startswith("The Mesos master does not answer: not connected")
+    assert shown.startswith("The Mesos master does not respond: not connected")
     assert "host-1  zone-1  unknown  -          -    -\n  instances:  etcd-0\n" in shown

@@ -466,7 +466,7 @@ def test_what_waits_is_no_reason_to_say_that_all_is_well(run: Run, source: Sourc
     told = [line.split() for line in shown.splitlines()]
     assert ["pod", "etcd-2", "unplaced", "it", "waits", "until", "an", "offer", "fits"] in told
     assert ["plan", "deploy", "WAITING", "etcd-1:[member]:", "why"] in told
-    assert "Quarantined resources, which no record explains: 2." in shown
+    assert "Quarantined resources, which the scheduler state lacks: 2." in shown
     source.view = replace(all_well(), connected=False)
     assert "No command of `recover` helps. The service is disconnected" in run("recover").stdout
     assert source.commands == []

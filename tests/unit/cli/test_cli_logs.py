@@ -70,7 +70,7 @@ def test_a_former_instance_is_shown_until_the_new_one_is_launched() -> None:
         source = Source(replace(view, pods={"etcd-0": instance}))
         with serving(single_app(source, agents=agents)) as url:
             result = CliRunner().invoke(main, ["--url", url, "logs", "etcd-0", "--stdout"])
-        return result.stdout, "former instance" in result.stderr
+        return result.stdout, "previous instance" in result.stderr
 
     assert shown(new) == ("on agent-1\n", True)
     assert shown(pod(0, reservation=pod(4).reservation)) == ("on agent-5\n", False)

@@ -38,9 +38,9 @@ def of_cluster(view: View) -> Iterator[Condition]:
         yield condition(Code.RECORDS_OUTDATED, SERVICE, view.link.changed, text, command)
     if own := [each for each in view.quarantined.values() if each.owner is None]:
         hosts = some(sorted({each.hostname for each in own}))
-        text = f"reserved resources that no record explains are kept on {hosts}"
+        text = f"reserved resources that the scheduler state lacks are kept on {hosts}"
         if any(each.kind == "volume" for each in own):
-            text += f". If the records are outdated, {WAY_BACK}"
+            text += f". If the scheduler state is outdated, {WAY_BACK}"
         since = min(each.since for each in own)
         severity = INFO if view.at - since < QUARANTINE_SECONDS else None
         yield condition(Code.QUARANTINED, SERVICE, since, text, "holdfast orphans", severity)
@@ -78,7 +78,7 @@ def _overdue(view: View, overdue: Mapping[str, float]) -> Condition:
     text = f"{some(names)} may be down: there has been no report for {duration(view.at - heard)}."
     if leaders:
         text += f" The clients still go to the leader {some(leaders)}, so writes may hang."
-    text += " Check that the agent runs, that its disk answers, and that it reaches the master"
+    text += " Check that the agent runs, that its disk responds, and that it reaches the master"
     lost_one = view.at - OVERDUE_SECONDS - EVERY_SECONDS  # one report may get lost
     severity = INFO if heard > lost_one else None
     if any(overdue[name] <= lost_one for name in leaders):

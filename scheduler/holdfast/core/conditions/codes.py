@@ -30,9 +30,9 @@ _UNTOUCHED = "The data is not affected."
 _UNDONE = "The data is kept, but the work of the plan is not done."
 _UNREPAIRED = "The data is kept, but no failed task restarts."
 _OLDER = "If the data is lost now, only an older backup brings it back, if there is one."
-_UNKNOWN = "Nobody knows whether the backups can be restored."
+_UNKNOWN = "It is unknown whether the backups can be restored."
 _AT_THE_SOURCE = "The data is where it was, and only there. That machine must stay."
-_NO_WRITES = "Writes fail once there is no room, and some servers then damage their files."
+_NO_WRITES = "Writes fail once there is no free space, and some servers then damage their files."
 _NO_ATTACH = (
     "The data is kept, but no instance starts or fails over. Reads and writes of those that run"
     " may hang."
@@ -72,14 +72,14 @@ class Code(StrEnum):
     RECORDS_OUTDATED = (
         "records-outdated",
         WARNING,
-        "has outdated records",
+        "has outdated scheduler state",
         "Their data is kept, but they are not restarted and not backed up.",
     )
     RECORDS_NOT_COPIED = (
         "records-not-copied",
         WARNING,
-        "cannot back up its records",
-        "The data is not affected. If ZooKeeper is lost, only older records can be restored.",
+        "cannot back up its state",
+        "The data is not affected. If ZooKeeper is lost, only an older state can be restored.",
     )
     STANDBY_MISSING = (
         "standby-missing",
@@ -161,7 +161,7 @@ class Code(StrEnum):
         "No write is known to be lost, but a real failure of this kind may not go well.",
     )
     DRILL_LATE = "drill-late", WARNING, "has had no drill for too long", _UNTOUCHED
-    DRILL_RUNNING = "drill-running", INFO, "is under way", "Its fault ends by itself."
+    DRILL_RUNNING = "drill-running", INFO, "is under way", "Its fault ends automatically."
 
     # Instances.
     DISASTER = (
@@ -186,7 +186,7 @@ class Code(StrEnum):
         "agent-unreachable",
         ERROR,
         "is down",
-        "Its volumes are on that agent, out of reach. If it is replaced, it starts EMPTY.",
+        "Its volumes are on the unreachable agent. If it is replaced, it starts EMPTY.",
     )
     UPDATE_FAILING = (
         "update-failing",
@@ -269,7 +269,7 @@ class Code(StrEnum):
         "move-not-started",
         ERROR,
         "is down",
-        "The new agent has all its data. The former volume is kept until you destroy it.",
+        "The new agent has all its data. The old volume is kept until you destroy it.",
     )
 
     # Endpoints.
@@ -277,7 +277,7 @@ class Code(StrEnum):
         "leader-disputed",
         CRITICAL,
         "has a disputed leader",
-        "Two instances may take writes, and those of one of them may be lost.",
+        "This may be a split brain: two instances may accept writes, and some may be lost.",
     )
     LEADER_MISSING = "leader-missing", ERROR, "has no leader", "Clients cannot write."
     LEADER_UNKNOWN = "leader-unknown", WARNING, "has no known leader", _UNTOUCHED
@@ -291,7 +291,7 @@ class Code(StrEnum):
         "on-change-fails",
         WARNING,
         "cannot announce its addresses",
-        "Clients may be sent to a former address or a former leader.",
+        "Clients may be sent to an old address or a previous leader.",
     )
 
     # Certificates.
@@ -341,7 +341,7 @@ class Code(StrEnum):
         "volume-vanished",
         CRITICAL,
         "has vanished",
-        "Its data is out of reach or lost. No task starts on an empty folder in its place.",
+        "Its data is unreachable or lost. No task starts on an empty directory in its place.",
     )
     VOLUME_KEY_MISSING = (
         "volume-key-missing",
@@ -397,7 +397,7 @@ class Code(StrEnum):
     QUARANTINED = (
         "quarantined",
         WARNING,
-        "has resources without a record",
+        "has orphaned resources",
         "They are kept, and may hold data that no instance uses.",
     )
 
@@ -419,8 +419,8 @@ class Code(StrEnum):
     STORAGE_UNCHECKED = (
         "storage-unchecked",
         WARNING,
-        "does not answer",
-        "Nobody knows whether the volumes are there, and have all their copies.",
+        "does not respond",
+        "It is unknown whether the volumes are there, and have all their copies.",
     )
     STORAGE_UNSAFE = (
         "storage-unsafe",
@@ -450,7 +450,7 @@ class Code(StrEnum):
         "volume-missing",
         CRITICAL,
         "is missing",
-        "Its data is out of reach or lost. No task starts on an empty volume in its place.",
+        "Its data is unreachable or lost. No task starts on an empty volume in its place.",
     )
     VOLUME_HANGS = (
         "volume-hangs",
@@ -468,7 +468,7 @@ class Code(StrEnum):
         "volume-unsafe",
         WARNING,
         "is not safe",
-        "The data is kept, but a failover may not cut the former agent off for good.",
+        "The data is kept, but a failover may not cut the old agent off for good.",
     )
     CLAIM_DAMAGED = (
         "claim-damaged",
@@ -554,7 +554,7 @@ class Code(StrEnum):
         "repository-filling",
         WARNING,
         "is nearly full",
-        "The backups are kept, but new ones fail once there is no room.",
+        "The backups are kept, but new ones fail once there is no free space.",
     )
     REPOSITORY_UNCHECKED = "repository-unchecked", WARNING, "is not checked", _UNKNOWN
     REPOSITORY_SETTINGS = (
@@ -566,6 +566,6 @@ class Code(StrEnum):
     NOT_RESTORED = (
         "not-restored",
         WARNING,
-        "runs without its former data",
-        "Its former data is only on its retired volume and in older backups.",
+        "runs without its previous data",
+        "Its previous data is only on its retired volume and in older backups.",
     )

@@ -25,7 +25,7 @@ def of_credentials(vitals: Vitals, begun: float, now: float) -> Iterator[Conditi
     invalid = vitals.credentials_invalid
     if invalid is not None and now - invalid >= INVALID_SECONDS:
         text = (
-            "the file of --api-credentials is invalid: its former content stays in use, and no"
+            "the file of --api-credentials is invalid: its old content stays in use, and no"
             " scheduler can start with it. The scheduler's log names the mistake"
         )
         yield condition(Code.CREDENTIALS_INVALID, SCHEDULER, invalid, text, "")

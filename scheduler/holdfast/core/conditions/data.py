@@ -71,11 +71,11 @@ def _loss(view: View, code: Code, subject: Subject, pods: Sequence[Pod]) -> str:
     ]
     if lost:
         return (
-            f"The data on {', '.join(lost)} is lost: its key was shredded. Restore newer records or"
+            f"The data on {', '.join(lost)} is lost: its key was shredded. Restore newer state or"
             " a backup, or replace the instance."
         )
     if subject.about in (About.INSTANCE, About.POD) and any(_lacks_volume(view, p) for p in pods):
-        return "The data of a vanished volume is out of reach or lost. A replacement starts EMPTY."
+        return "The data of a vanished volume is unreachable or lost. A replacement starts EMPTY."
     if subject.about is About.INSTANCE or code in (Code.TOO_MANY_DOWN, Code.DISASTER):
         if missing := [id_ for pod in pods for id_ in missing_images(view, pod)]:
             return f"The storage does not have volume {', '.join(missing)}."

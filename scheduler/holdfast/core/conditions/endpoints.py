@@ -62,7 +62,7 @@ def _of_leader(
     elif role.leader is None and view.deployed is not None and spec.pod is not None:
         names = [f"{spec.pod}-{index}" for index in range(view.service.pod(spec.pod).count)]
         last = f"; {role.elected} was the last" if role.elected else ""
-        text = f"{subject}: no instance says that it leads{last}"
+        text = f"{subject}: no instance is the leader{last}"
         # An update that adds a role may also add the program that answers it.
         is_new = role.elected is None and view.deployed != view.target_id
         if is_new or all(name in planned for name in names):

@@ -56,7 +56,7 @@ def of_guardrails(view: View) -> Iterator[Condition]:
         text = some(list(dict.fromkeys(each.message for each in found)), NAMED, ". ", ". ")
         if commands:
             typed = some([f"`{each}`" for each in commands], NAMED, last=", ")
-            text += f". To mend it, type {typed}"
+            text += f". To fix it, type {typed}"
         first = next(iter(commands), "holdfast compliance")
         subject = Subject(About.GUARDRAIL, rule)
         names = sorted({name for each in found for name in each.instances})
@@ -67,7 +67,9 @@ def of_policy_file(views: Collection[View], now: float) -> Iterator[Condition]:
     """Yield the condition that the file of `--policy` is not in force."""
     known = next((view.policy_in_force for view in views), None)
     if known is not None and known.trouble and now - known.since >= TROUBLE_SECONDS:
-        result = "no policy is in force" if known.site.lost else "the former policy stays in force"
+        result = (
+            "no policy is in force" if known.site.lost else "the previous policy stays in force"
+        )
         text = f"{result}: {known.trouble}"
         yield condition(Code.POLICY_UNUSABLE, SCHEDULER, known.since, text, "")
 

@@ -228,7 +228,7 @@ class _Instance:
             since = view.upkeep.cordons[held.hostname].at
         elif is_away and serviced:
             text, command = (
-                f"{name} is down while its agent is serviced",
+                f"{name} is down while its agent is in maintenance",
                 "holdfast maintenance show",
             )
         elif is_away and why:

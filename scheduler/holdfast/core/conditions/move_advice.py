@@ -39,7 +39,7 @@ def move_advice(view: View, name: str) -> list[str]:
                 "set a larger `size` in svc.yml and " if volume.kind is VolumeKind.MOUNT else ""
             )
             found.append(
-                f"Volume {volume.path} cannot grow on {host}: its disk is short of room. To take"
+                f"Volume {volume.path} cannot grow on {host}: its disk is short of space. To take"
                 f" its data to another disk, {larger}type {command}."
             )
     return found

@@ -74,7 +74,7 @@ def _not_started(view: View, move: Move) -> Condition:
     if left := retired_by(view, move):
         host = move.source_host
         first = f"`holdfast maintenance end {host}`, then " if source_closed(view, move) else ""
-        back = "the former volume" if move.storage else host
+        back = "the old volume" if move.storage else host
         text += f". To return to {back}, type {first}`holdfast volumes restore {left[0]}`"
     command = f"holdfast logs {move.pod}"
     return _of_move(view, move, Code.MOVE_NOT_STARTED, move.since, text, command)

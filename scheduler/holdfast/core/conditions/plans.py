@@ -43,7 +43,7 @@ def of_definition(view: View) -> Iterator[Condition]:
     """Yield what keeps svc.yml from being carried out."""
     errors = view.refused or [e for plan in view.plans if not plan.has_runs for e in plan.errors]
     if errors:
-        text = f"svc.yml was refused, and the former one stays: {'; '.join(errors)}"
+        text = f"svc.yml was refused, and the previous one stays: {'; '.join(errors)}"
         command = "holdfast plan show deploy"
         yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
     for text in view.waiting_commands():
@@ -60,7 +60,7 @@ def of_plans(view: View, others: Collection[Condition]) -> Iterator[Condition]:
         text = f"no failed task restarts: {paused_words([RECOVERY])}"
         yield condition(Code.RECOVERY_PAUSED, subject, view.begun, text, command)
     elif recovery is not None and recovery.rebuilt and (held := ", ".join(_held_back(view))):
-        text = f"the records were rebuilt, so this work waits for an operator: {held}"
+        text = f"the scheduler state was rebuilt, so this work waits for an operator: {held}"
         yield condition(Code.PLAN_WAITING, Subject(About.SERVICE), view.begun, text, command)
     for plan in unfinished(view):
         if not plan.has_runs and not (plan.name == RECOVERY and plan.interrupted):
@@ -106,7 +106,7 @@ def _lack(view: View, step: Step) -> str:
         if pod is None or task is None or not (task.running or task.reached):
             return f"{name} has not started"
         if task_changed(view.launched_as(pod, task), wanted, name):
-            return f"{name} has a former definition"
+            return f"{name} has an old definition"
     return ""
 
 

@@ -194,7 +194,7 @@ def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Co
         return
     since = max(running, _answers_since(view, volume.storage))
     if claim.epoch > epoch:
-        means = "Its writes fail. Another scheduler may run this service, or its records are old"
+        means = "Its writes fail. Another scheduler may run this service, or its state is stale"
     elif view.replicas.storages[volume.storage].at > running + INSPECTION_LOST_SECONDS:
         means = "A failover would not cut it off. Restart it, so that it enters the claim again"
     else:

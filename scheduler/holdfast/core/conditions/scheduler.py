@@ -57,7 +57,7 @@ def _of_process(
         )
     elif (silence := vitals.master_silence) >= SILENCE_SECONDS:
         text = (
-            "the Mesos master does not answer: tasks keep running, but their states may be"
+            "the Mesos master does not respond: tasks keep running, but their states may be"
             " outdated, and no failed one restarts. Check the master, and the network to it"
         )
         yield condition(Code.MESOS_DISCONNECTED, SCHEDULER, now - silence, text, "holdfast events")
@@ -107,10 +107,10 @@ def _of_records_copy(vitals: Vitals, now: float) -> Iterator[Condition]:
         return
     at, failing = vitals.records_copy
     if failing is not None:
-        since, text = failing.since, f"the scheduler cannot back up its records: {failing.why}"
+        since, text = failing.since, f"the scheduler cannot back up its state: {failing.why}"
     elif now - at >= COPY_SECONDS:
         since = at + COPY_SECONDS
-        text = f"the scheduler has not backed up its records for {duration(now - at)}. Read its log"
+        text = f"the scheduler has not backed up its state for {duration(now - at)}. Read its log"
     else:
         return
     yield condition(Code.RECORDS_NOT_COPIED, SCHEDULER, since, text, "holdfast backup list")

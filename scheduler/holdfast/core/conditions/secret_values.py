@@ -49,7 +49,7 @@ def _differs(view: View, pod: Pod, path: str, running: dict[int, set[str]]) -> s
     if own is None or not others:
         return ""
     names = sorted({name for number in others for name in running[number]})
-    first = "If that is the cause, put the former value back, and"
+    first = "If that is the cause, put the old value back, and"
     if view.shortage.versions[path][-1].number in others:
         first = "The secret has their value now: if that is the cause,"
     return (

@@ -69,9 +69,9 @@ def _away(
 
 def _unchecked(view: View, subject: Subject, seen: StorageSeen) -> Condition:
     heard = seen.at or view.begun
-    text, since = f"{subject} has not answered yet", heard
+    text, since = f"{subject} has not responded yet", heard
     if seen.at:
-        text = f"{subject} has not answered for {duration(view.at - heard)}"
+        text = f"{subject} has not responded for {duration(view.at - heard)}"
         since += FRESH_SECONDS
     if view.at - heard < UNCHECKED_SECONDS and not seen.began:
         return condition(Code.STORAGE_UNCHECKED, subject, since, text, "", INFO)
@@ -156,7 +156,7 @@ def breaches_in_storage(view: View) -> Iterator[Breach]:
         seen = known.storages.get(storage)
         least = {Rule.MIN_COPIES: rails.rules.min_copies, Rule.MIN_ZONES: rails.rules.min_zones}
         if seen is None or seen.pool is None:
-            text = f"storage {storage} has not told how it keeps its copies"
+            text = f"storage {storage} has not reported how it keeps its copies"
             yield from (Breach(rule, text, unknown=True) for rule in least if least[rule])
 
 

@@ -29,8 +29,8 @@ def _of_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator[Cond
         text = f"{subject} is late: {_missed(trigger, record, view.at)}{_cause(view, record)}"
         yield condition(Code.PLAN_LATE, subject, times[trigger], text, show)
     if record.suspended is not None:
-        text = f"{subject} does not start by itself, since `holdfast plan {record.suspended}`"
-        text += "" if record.run else " or a rebuild of the records"
+        text = f"{subject} does not start automatically, since `holdfast plan {record.suspended}`"
+        text += "" if record.run else " or a rebuild of the state"
         resume = f"holdfast plan resume {plan.name}"
         yield condition(Code.PLAN_SUSPENDED, subject, record.suspended_at, text, resume)
     if (run := record.open) is not None and run.timed_out:

@@ -37,7 +37,7 @@ DESTROY_SECONDS = 24 * 3600.0
 
 _FAULTS = {
     volume_use.READ_ONLY: (Code.VOLUME_READ_ONLY, "its file system is read-only"),
-    volume_use.DENIED: (Code.VOLUME_READ_ONLY, "its folder refuses writes"),
+    volume_use.DENIED: (Code.VOLUME_READ_ONLY, "its directory refuses writes"),
     volume_use.VANISHED: (Code.VOLUME_VANISHED, "it is no longer there"),
 }
 _OTHER_FAULT = (Code.VOLUME_IO_ERROR, "its file system gives errors")
@@ -122,7 +122,7 @@ def _not_destroyed(view: View) -> Iterator[Condition]:
 def _stored_fault(volume: AnyVolume, known: Measured | None) -> Fault | None:
     """Return that the volume has vanished, or a fault that an earlier scheduler has heard of."""
     if volume.vanished is not None:
-        error = "its folder is missing or empty"
+        error = "its directory is missing or empty"
         if known and known.fault and known.fault.kind == volume_use.VANISHED:
             error = known.fault.error
         return Fault(volume_use.VANISHED, volume.vanished, error)
@@ -141,7 +141,7 @@ def _fault_of_disk(view: View, pod: Pod, volume: AnyVolume, fault: Fault) -> Con
         then = f"Set back its owner, mode or attributes on {host}"
     elif volume.vanished is not None:
         then += (
-            ". Mount the disk or put the folder back. If the data is lost, use `holdfast restore`"
+            ". Mount the disk or return the directory. If the data is lost, use `holdfast restore`"
             f" or {replace_command(pod.name, has_check(view.service, pod.type))}"
         )
     return affecting(view, code, subject, fault.since, f"{subject}: {what}{error}. {then}", LIST)
@@ -184,7 +184,7 @@ def _silent_executor(
     text = (
         f"{subject} was not measured for {duration(view.at - since)}, because its executor is"
         f" silent. {pod.name} may have died during a write that hangs, which Mesos does not notice."
-        f" If its server does not answer, type `holdfast pod failover {pod.name} --force`"
+        f" If its server does not respond, type `holdfast pod failover {pod.name} --force`"
     )
     data = "What was synced is in the storage."
     return affecting(view, Code.VOLUME_UNMEASURED, subject, since, text, command, data=data)
@@ -212,7 +212,7 @@ def _unmeasured(
         since = known.probed
         if now < known.heard + SILENT_SECONDS and known.heard > known.probed + NEW_EXECUTOR_SECONDS:
             severity = ERROR
-            why = f"its {'storage' if volume.storage else 'disk'} does not answer"
+            why = f"its {'storage' if volume.storage else 'disk'} does not respond"
     elif known.fault is not None:
         return None
     elif now >= known.count_expires:

@@ -128,7 +128,7 @@ def test_a_disk_that_hangs_is_an_error_and_a_count_that_rests_is_nothing():
     assert world.minutes(1, counted_ago=30_000.0, count_due=-400.0) == ["warning volume-unmeasured"]
     assert world.minutes(1, probed_ago=120.0) == []
     assert world.minutes(1, probed_ago=310.0) == ["error volume-unmeasured"]
-    assert "its disk does not answer" in world.conditions()[0].text
+    assert "its disk does not respond" in world.conditions()[0].text
 
 
 def test_a_lost_agent_gives_its_volumes_no_condition():

@@ -30,7 +30,7 @@ export async function ask(path, { method = "GET", seconds = ANSWER_SECONDS } = {
     answer = await fetch(`${HERE}v1/${path}`, { cache: "no-cache", method, signal: AbortSignal.timeout(seconds * 1000) });
     text = await answer.text();
   } catch (error) {
-    const what = error.name === "TimeoutError" ? `has not answered within ${seconds} s` : "cannot be reached";
+    const what = error.name === "TimeoutError" ? `has not responded within ${seconds} s` : "cannot be reached";
     const order = method === "GET" ? "" : " See under Events whether the command was carried out.";
     throw new Problem(`The scheduler ${what}. Tasks keep running.${order}`);
   }
@@ -39,7 +39,7 @@ export async function ask(path, { method = "GET", seconds = ANSWER_SECONDS } = {
   try {
     body = JSON.parse(text);
   } catch {
-    throw new Problem(`A proxy answered instead of the scheduler (${answer.status}).`, answer.status);
+    throw new Problem(`A proxy responded instead of the scheduler (${answer.status}).`, answer.status);
   }
   // The state of a service or plan that has a problem is no success to HTTP, and an answer all the same.
   if (!answer.ok && !("status" in body)) throw new Problem(body.message, answer.status);

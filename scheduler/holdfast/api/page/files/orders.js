@@ -16,7 +16,7 @@ export const restart = (pod) => ({
 export const failOver = (pod) => ({
   ...{ verb: "Fail over", target: pod, command: ["pod", "failover", pod], canForce: true },
   path: `pod/${part(pod)}/failover`,
-  forces: "Also if Mesos says that it runs, or its storage does not answer",
+  forces: "Also if Mesos says that it runs, or its storage does not respond",
   text: "It starts on another agent, with its data. What it has written without a sync is lost, as in a power cut.",
 });
 
@@ -62,8 +62,8 @@ export const startPlan = forPlan("Start", "start", "start", "It begins at its fi
 export const stopPlan = forPlan("Stop", "stop", "stop", "Its one-off tasks end. The next start begins at the first step.");
 export const pausePlan = forPlan("Pause", "interrupt", "pause", "No new steps start; running ones finish.");
 export const resumePlan = forPlan("Resume", "continue", "resume", "It goes on. Where canaries wait, the next one starts.");
-export const suspendTriggers = forPlan("Pause", "interrupt", "pause", "It does not start by itself until you resume it. Running steps finish.");
-export const resumeTriggers = forPlan("Resume", "continue", "resume", "It starts by itself again: at once, if it is due.");
+export const suspendTriggers = forPlan("Pause", "interrupt", "pause", "It does not start automatically until you resume it. Running steps finish.");
+export const resumeTriggers = forPlan("Resume", "continue", "resume", "It starts automatically again, and immediately if it is due.");
 export const restartPlan = forPlan("Restart", "restart", "restart", "Its tasks are launched again, in turn.");
 export const forcePlan = forPlan("Force", "forceComplete", "force", "It counts as complete, whatever its tasks do.");
 
