@@ -108,7 +108,9 @@ def _states(bodies: list[dict[str, Any]]) -> None:
 
 def _message(body: dict[str, Any]) -> str:
     """Return the verdict in place of a message that the conditions below it repeat."""
-    repeated = any(each["text"] in body["message"] for each in body.get("conditions", ()))
+    # Both may introduce the same reason with different words.
+    ends = (each["text"][-conditions.WIDTH :] for each in body.get("conditions", ()))
+    repeated = any(end in body["message"] for end in ends)
     return str(body["summary" if repeated else "message"])
 
 

@@ -107,6 +107,19 @@ def _refuse_silence(
         raise Refused(f"{told} Nothing was changed. You can wait for its agent. {how}")
 
 
+def _without_reasons(body: dict[str, Any]) -> dict[str, Any]:
+    """Return the response with conditions that do not repeat the reasons in the tables."""
+    shown = {each["action"].split()[-1]: each["why"] for each in body["actions"]}
+    shown |= {each["name"]: each["reason"] for each in body["waiting"]}
+    found = [
+        {**each, "text": each["text"].replace(reason, "see the reason above")}
+        if (reason := shown.get(each["instance"]))
+        else each
+        for each in body.get("conditions", ())
+    ]
+    return {**body, "conditions": found}
+
+
 def _show(body: dict[str, Any]) -> None:
     if body["status"] == "uninstalling":
         click.echo(
@@ -150,7 +163,7 @@ def _show(body: dict[str, Any]) -> None:
             else "No command is needed"
         )
         click.echo(f"{how}. The service is {body['status']}: {body['message']}.")
-    conditions.show(conditions.without_advice(body, ["holdfast recover"]))
+    conditions.show(conditions.without_advice(_without_reasons(body), ["holdfast recover"]))
     told = {each["text"] for each in body.get("conditions", ())}
     for text in (each for each in body.get("restores", ()) if each not in told):
         click.echo()

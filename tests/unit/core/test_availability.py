@@ -101,6 +101,12 @@ def test_a_single_instance_needs_its_volume_and_its_agent():
     assert said(cut_off) == "Outage: 0 of 1 ready, unless unreachable agents still serve"
 
 
+def test_instances_on_one_machine_fail_together():
+    view = running("etcd")
+    beside = replace(view.pods["etcd-1"], reservation=view.pods["etcd-0"].reservation)
+    assert said(view, pods={**view.pods, "etcd-1": beside}).endswith("one failure stops writes")
+
+
 def test_ready_instances_need_exactly_one_leader():
     view = running("etcd")
     assert said(view, roles={"leader": RoleStatus(None)}).startswith("Outage: no leader")

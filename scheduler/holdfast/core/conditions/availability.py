@@ -4,6 +4,7 @@ The scheduler sends no requests as a client. It concludes from readiness checks,
 conditions, and says "may" wherever the definition does not tell how the instances share their work.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
@@ -32,7 +33,7 @@ class State(StrEnum):
 
 
 class Next(StrEnum):
-    """What the failure of another instance does. The worst is first."""
+    """What the failure of the machine with the most instances does. The worst is first."""
 
     STOPS_SERVICE = "stops-service"
     STOPS_WRITES = "stops-writes"
@@ -161,7 +162,8 @@ def _judged(view: View, spec: PodSpec, ready: Collection[str], count: str) -> Av
             return problem
     if left < spec.count and now is not Next.TOLERATED:
         return Availability(State.IMPAIRED, f"{share} ready; some requests may fail")
-    following = _effect(spec, left - 1, bool(endpoints))
+    hosts = Counter(held.hostname for name in ready if (held := view.pods[name].reservation))
+    following = _effect(spec, left - max(hosts.values(), default=1), bool(endpoints))
     if left < spec.count:
         return Availability(State.DEGRADED, f"serving with {share}", following)
     is_checked = any(spec.task(name).readiness_check for name in spec.vital_tasks)

@@ -25,6 +25,6 @@ export function show({ events, next }, page) {
 }
 
 // The audit log stores `holdfast exec` and `holdfast connect` as "pod exec".
-const typed = (what) => what.replace(/^pod exec /, "exec ");
+const typed = (what) => what.replace(/^pod exec (\S+).*/, "exec $1");
 
 const eventRow = (one) => row(one.id, moment(one.at), one.by ?? "scheduler", [one.what && [el("code", typed(one.what)), " "], prose(one.text)]);
