@@ -13,7 +13,7 @@ from holdfast_cli.client.connection import Connection
 from holdfast_cli.client.outage import reading
 from holdfast_cli.display import conditions, output, paging, replicated
 from holdfast_cli.display.conditions import WIDTH, Body, coloured, folded
-from holdfast_cli.errors import Failure, NotFound, Trouble, Unreachable
+from holdfast_cli.errors import Failure, Trouble, Unreachable
 
 INSTANCES, ENTRIES = 10, 4
 """So many instances fit on the screen, and so many entries of each other list."""
@@ -54,15 +54,15 @@ def status(
     watch: bool,
     as_json: bool,
 ) -> None:
-    """Show the verdict, conditions, instances, backups, work in progress and how to connect.
+    """Show whether clients are served, and the conditions, instances, backups and endpoints.
 
-    Exits with 0 if nobody is needed, 11 if the service needs attention, and 6 if something is down
+    Exits with 0 if all is well, 11 if the service needs attention, and 6 if something is down
     or waits for you. With --watch and --json it prints a line for each change.
 
-    For a scheduler started with --multi, shows a line for each service. --match looks at names,
-    states, roles, agents, zones and verdicts.
+    For a scheduler started with --multi, shows a line for each service, unless you name a SERVICE.
+    --match looks at names, states, roles, agents, zones and health.
     """
-    api: Connection = context.obj if service is None else _of_service(context.obj, service)
+    api: Connection = context.obj if service is None else context.obj.named(service)
     query = paging.chosen(None if whole or as_json else INSTANCES, limit, offset, match).query
     if "limit" in query:  # only the scheduler knows whether it has many services
         query["services"] = str(SERVICES if limit is None else limit)
@@ -75,19 +75,6 @@ def status(
     else:
         click.echo("\n".join(screen(reply.data)))
     context.exit(conditions.exit_code(reply.data))
-
-
-def _of_service(api: Connection, name: str) -> Connection:
-    """Return the connection to that service, whether its scheduler runs one service or many."""
-    from holdfast.service.instance_names import service_key
-
-    scheduler = api.of_scheduler()
-    only = conditions.ask(scheduler, "status", {"limit": "1", "services": "1"}).data.get("service")
-    if only is None:
-        return scheduler.of_service(service_key(name))
-    if service_key(only) != service_key(name):
-        raise NotFound(f"There is no service {name!r}. This scheduler runs only {only}.")
-    return scheduler
 
 
 def _watch(api: Connection, query: dict[str, str], as_json: bool) -> None:

@@ -188,3 +188,12 @@ def test_a_leader_without_reports_is_not_said_to_serve(led, missed, severity, of
     (found,) = of_cluster(replace(led, upkeep=replace(led.upkeep, overdue=overdue)))
     assert (found.code, found.severity) == (Code.TASKS_UNCONFIRMED, severity)
     assert ("the leader db-0, so writes may hang" in found.text) is of_leader
+
+
+def test_a_lost_agent_is_explained_once_and_status_says_who_serves(stage, operator):
+    stage.install(pod={"min-serving-copies": "majority"})
+    stage.agent().cut_off()
+    stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
+    assert operator.run("holdfast status").output.startswith("Degraded: serving with 2 of 3;")
+    for command in ("holdfast recover", "holdfast health"):
+        assert operator.run(command, "n").output.count("If it never comes back") == 1

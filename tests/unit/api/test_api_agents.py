@@ -63,7 +63,7 @@ def test_without_the_master_the_records_answer():
 def test_a_master_that_hangs_does_not_hold_up_the_answer(monkeypatch):
     monkeypatch.setattr(hosts, "MASTER_SECONDS", 0.01)
     silent, never = ListedAgents(), Future()
-    silent.machines = lambda: never
+    silent.machines = lambda max_age: never
     body = client(agents=silent).get("/v1/agents").json()
     assert "has not answered" in body["master_error"]
     assert body["agents"]

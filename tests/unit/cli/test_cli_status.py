@@ -16,8 +16,11 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, Goal, TaskSpec
 from holdfast_cli.display import conditions
 from holdfast_cli.observe import status
+from tests.unit.api.agents import ListedAgents
 from tests.unit.api.pictures import NOW, SERVICE, all_well, plan, pod, task, well
-from tests.unit.api.serving import app_of, serving
+from tests.unit.api.serving import app_of, serving, single_app
+from tests.unit.core.moves import test_rebalance
+from tests.unit.core.moves.test_zone_majority import SPREAD, quorum
 
 HOST = "ip-10-200-100-104.a-long-name-of-a-region.compute.internal"
 
@@ -124,10 +127,19 @@ def test_a_long_failure_keeps_its_cause(body):
     assert "Operation not permitted" in " ".join(" ".join(screen(body)).split())
 
 
+def test_a_zone_with_the_majority_is_a_warning_that_keeps_the_exit_code(run, source):
+    source.view = quorum("a1 a2 c1", SPREAD)
+    master = ListedAgents(*map(test_rebalance.listed, ("a1", "a2", "b1", "c1")))
+    with serving(single_app(source, agents=master)) as url:
+        result = run("status", at=url)
+    assert "Warning: zone a has 2 of 3" in result.stdout
+    assert result.exit_code == run("status").exit_code == 0
+
+
 def test_the_service_can_be_named(run):
     assert run("status", "/team/etcd.prod").stdout == run("status").stdout
     wrong = run("status", "redis")
-    assert (wrong.exit_code, "runs only /team/etcd.prod" in wrong.stderr) == (4, True)
+    assert (wrong.exit_code, "etcd.prod" in wrong.stderr) == (4, True)
 
 
 def test_of_a_thousand_instances_ten_are_shown_and_all_on_request(run, source):

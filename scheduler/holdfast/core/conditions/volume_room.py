@@ -53,8 +53,8 @@ class Room:
             return f"it is full: {room}" + (f", and {files}" if Short.INODES in short else "")
         if short.isdisjoint((Short.DISK, Short.INODES)) and self._known.free >= ENOUGH_MB:
             return (
-                f"its disk on {self._host} has {room}, but refused a write for lack of space. If you"
-                " have freed space, this ends within 2 min. If not, look at its quota"
+                f"its disk on {self._host} has {room}, but refused a write for lack of space. If"
+                " you have freed space, this ends within 2 min. If not, look at its quota"
             )
         lacks = [room] if Short.DISK in short or Short.INODES not in short else []
         lacks += [f"{files}, so it takes no more files"] if Short.INODES in short else []

@@ -74,6 +74,7 @@ def propose(view: View, agents: Sequence[Offer], only: Sequence[PodSpec] = ()) -
     closed = {*upkeep.cordons, *view.evacuations}
     closed.update(a.hostname for a in upkeep.answers.values() if not a.window.over(view.at))
     pools = [AgentPool([each]) for each in agents if each.hostname not in closed]
+    _free_retired(view, pools)
     moves: list[Proposed] = []
     unmended: list[Unmended] = []
     room: Room = {}
@@ -84,6 +85,17 @@ def propose(view: View, agents: Sequence[Offer], only: Sequence[PodSpec] = ()) -
         unmended += search.unmended(best)
         room = best.room
     return Proposal(tuple(moves), tuple(unmended))
+
+
+def _free_retired(view: View, pools: Sequence[AgentPool]) -> None:
+    """Count the ports, CPUs and memory as free that replaced instances hold on agents that have
+    returned unnoticed. The first offer of such an agent releases them, and a move asks for it."""
+    returned = {pool.agent_id: pool for pool in pools if pool.agent_id in view.away}
+    for held in (each.reservation for each in view.retired.values()):
+        if pool := returned.get(held.agent_id):
+            free = pool.free(held.pre_reserved_role)
+            free.give_back(held.certain)
+            pool.leave(free)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.moves.zone_majority import zone_warnings
+from holdfast.core.records.pods import Retired
 from holdfast.service.model import Constraint, Operator
 from tests.unit.core.moves.test_rebalance import UNIQUE, agents, moves, placed
 
@@ -23,6 +25,16 @@ def test_the_warning_names_rebalance_which_proposes_the_move():
     assert warning.startswith("zone a has 2 of 3 instances of etcd")
     assert warning.endswith(". Type `holdfast rebalance`")
     assert moves(view, free) == [("a2", "b1")]
+
+
+def test_a_returned_agent_is_a_target_before_its_old_reservation_is_released():
+    old = placed("b1").pods["etcd-0"]
+    old = replace(old, reservation=replace(old.reservation, cpus=8))
+    view = replace(quorum("a1 a2 c1", SPREAD), retired={"old": Retired("old", old, BY_ORDER, 0.0)})
+    *others, back = agents("a1 a2 c1 b1")
+    free = [*others, replace(back, resources=[e for e in back.resources if e.name != "cpus"])]
+    assert moves(view, free) == []
+    assert moves(replace(view, away={"b1": 0.0}), free) == [("a2", "b1")]
 
 
 def test_without_a_rule_for_zones_the_warning_names_the_rule():

@@ -37,6 +37,16 @@ def test_recover_and_the_conditions_name_the_way_out_instead(count, bearable, po
     assert not is_replaced(world)
 
 
+def test_instances_that_an_update_has_yet_to_add_make_no_majority():
+    world = deployed(databases(3, replacement=None, lost_majority=WAY), agents=3)
+    for name in ("db-0", "db-1"):
+        lost(world, name)
+    world.start(databases(5, replacement=None, lost_majority=WAY))
+    world.settle()
+    assert told(world)["actions"] == []
+    assert "2 of 3 instances of db are lost" in str(told(world))
+
+
 def test_instances_that_one_survivor_can_fill_are_replaced():
     world = deployed(databases(replacement=None, min_serving_copies=2), agents=4)
     for name in ("db-0", "db-1"):
