@@ -6,7 +6,8 @@ from enum import StrEnum
 
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory, ask_operator
-from holdfast.mesos.messages import Json, Offer
+from holdfast.mesos.messages import RESOURCE_ID, Json, Offer
+from holdfast.mesos.parse import parse_resource
 from holdfast.mesos.room import free_of
 
 
@@ -27,10 +28,12 @@ class AgentState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """An agent; `free` is what it could offer for new reservations."""
+    """An agent; `free` is what it could offer for new reservations. `reserved` has the ids of the
+    reservations that hold CPUs there."""
 
     state: AgentState
     free: Offer
+    reserved: frozenset[str] = frozenset()
 
 
 def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
@@ -67,7 +70,9 @@ def parse_machines(known: Json) -> Iterator[Machine]:
 
 
 def _machine(agent: Json) -> Machine:
-    return Machine(_state(agent), free_of(agent))
+    cpus = (each for each in agent.get("total_resources", ()) if each["name"] == "cpus")
+    ids = (parse_resource(each).labels.get(RESOURCE_ID) for each in cpus)
+    return Machine(_state(agent), free_of(agent), frozenset(filter(None, ids)))
 
 
 def _state(agent: Json) -> AgentState:

@@ -22,6 +22,9 @@ MASTER_SECONDS = 5.0
 
 CATCH_UP_SECONDS = 3.0
 
+Targets = tuple[list[Offer], set[str]]
+"""What the active agents have free, and the ids of the reservations on them."""
+
 
 async def ask_for_machines(
     context: Context, timeout: float | None = None, max_age: float = 0.0
@@ -35,6 +38,11 @@ async def ask_for_machines(
         return None, str(problem)
     except TimeoutError:
         return None, f"the Mesos master has not answered within {timeout:g} s"
+
+
+def move_targets(machines: Sequence[Machine]) -> Targets:
+    active = [each for each in machines if each.state is AgentState.ACTIVE]
+    return [each.free for each in active], {id_ for each in active for id_ in each.reserved}
 
 
 def with_disconnected(

@@ -10,7 +10,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, documented, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.endpoints import OwnAnswer
-from holdfast.api.routes.hosts import ask_for_machines
+from holdfast.api.routes.hosts import ask_for_machines, move_targets
 from holdfast.api.routes.move_bodies import MoveBody, move_body
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.server.bodies import bad_body, json_body, json_of
@@ -18,7 +18,6 @@ from holdfast.core import orders as od
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.moves.rebalance import Proposal, propose
 from holdfast.core.progress.moves import used_bytes
-from holdfast.mesos.machines import AgentState
 
 router = new_router("moves")
 
@@ -80,8 +79,7 @@ async def _proposal(context: Context) -> Proposal:
     if machines is None:
         text = f"The Mesos master did not list its agents: {error}. Nothing was changed."
         raise HTTPException(503, text)
-    active = [each.free for each in machines if each.state is AgentState.ACTIVE]
-    return await asyncio.to_thread(propose, context.view, active)
+    return await asyncio.to_thread(propose, context.view, *move_targets(machines))
 
 
 @router.get("/rebalance", responses=documented(ok(ProposalBody), 400, 503))

@@ -1,7 +1,7 @@
 """The route for everything that an operator wants to see first."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from typing import Annotated, NotRequired
 
 from fastapi import Query, Response
@@ -20,7 +20,7 @@ from holdfast.api.routes.conditions import (
 from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.drill_bodies import DrillStatusBody, drill_status
 from holdfast.api.routes.endpoints import OwnAnswer
-from holdfast.api.routes.hosts import ask_for_machines
+from holdfast.api.routes.hosts import Targets, ask_for_machines, move_targets
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
 from holdfast.api.routes.services import path_of
 from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
@@ -49,8 +49,6 @@ from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import Leaders, Undecided
-from holdfast.mesos.machines import AgentState
-from holdfast.mesos.messages import Offer
 from holdfast.service.instance_names import type_of
 from holdfast.service.schedule import next_time
 
@@ -212,7 +210,7 @@ _WORST_FIRST = (
 )
 
 
-def status_body(context: Context, page: Page, agents: Sequence[Offer]) -> tuple[StatusBody, int]:
+def status_body(context: Context, page: Page, agents: Targets) -> tuple[StatusBody, int]:
     """Return the status of the service of the request, and how many instances pass the filters."""
     view, found = context.view, of_request(context)
     states, stays = _states(view), view.uninstalling is None
@@ -256,7 +254,7 @@ def _ranked(view: View, found: Found, states: Mapping[str, PodState], page: Page
 
 
 def framework_status_body(
-    context: Context, page: Page, agents: Sequence[Offer]
+    context: Context, page: Page, agents: Targets
 ) -> tuple[FrameworkStatusBody, int]:
     """Return the status of a framework of many services, and how many of them pass the filters."""
     name, whole, vitals = context.framework.name, context.source.view, context.vitals()
@@ -300,28 +298,28 @@ def _states(view: View) -> dict[str, PodState]:
     return {name: state for name, state in states.items() if state is not PodState.UNPLACED}
 
 
-def _availability(view: View, found: Found, agents: Sequence[Offer]) -> AvailabilityBody | None:
+def _availability(view: View, found: Found, agents: Targets) -> AvailabilityBody | None:
     if (result := availability(view, [each for _, each in found])) is None:
         return None
     return {
         "state": result.state.value,
         "next_failure": result.next_failure,
         "text": str(result),
-        "warnings": list(zone_warnings(view, agents)) if result.state is State.SERVING else [],
+        "warnings": list(zone_warnings(view, *agents)) if result.state is State.SERVING else [],
     }
 
 
-async def _agents_for_moves(context: Context) -> list[Offer]:
+async def _agents_for_moves(context: Context) -> Targets:
     """Return the active agents, if a zone has a majority. A slow master must not delay the status,
     and a page that polls must not load the master."""
     if not any(view.connected and any(crowded(view)) for view in context.views.values()):
-        return []
+        return move_targets(())
     machines, _ = await ask_for_machines(context, timeout=1.0, max_age=30.0)
-    return [each.free for each in machines or () if each.state is AgentState.ACTIVE]
+    return move_targets(machines or ())
 
 
 def _summary(
-    view: View, found: Found, states: Mapping[str, PodState], agents: Sequence[Offer]
+    view: View, found: Found, states: Mapping[str, PodState], agents: Targets
 ) -> ServiceSummaryBody:
     def ready(pod_type: str, count: int) -> int:
         names = (f"{pod_type}-{index}" for index in range(count))

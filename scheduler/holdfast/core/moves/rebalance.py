@@ -4,7 +4,7 @@ Each move is tried with the placement that the core uses, after the moves before
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.moves.launch import borrowed
@@ -67,14 +67,16 @@ class Proposal:
     unmended: tuple[Unmended, ...]
 
 
-def propose(view: View, agents: Sequence[Offer], only: Sequence[PodSpec] = ()) -> Proposal:
+def propose(
+    view: View, agents: Sequence[Offer], reserved: Container[str] = (), only: Sequence[PodSpec] = ()
+) -> Proposal:
     """Return the moves for all pod types, or `only` for these. `agents` are the active ones, with
-    their free room."""
+    their free room. `reserved` has the ids of the reservations that hold CPUs on them."""
     upkeep = view.upkeep
     closed = {*upkeep.cordons, *view.evacuations}
     closed.update(a.hostname for a in upkeep.answers.values() if not a.window.over(view.at))
     pools = [AgentPool([each]) for each in agents if each.hostname not in closed]
-    _free_retired(view, pools)
+    _free_retired(view, pools, reserved)
     moves: list[Proposed] = []
     unmended: list[Unmended] = []
     room: Room = {}
@@ -87,12 +89,12 @@ def propose(view: View, agents: Sequence[Offer], only: Sequence[PodSpec] = ()) -
     return Proposal(tuple(moves), tuple(unmended))
 
 
-def _free_retired(view: View, pools: Sequence[AgentPool]) -> None:
-    """Count the ports, CPUs and memory as free that replaced instances hold on agents that have
-    returned unnoticed. The first offer of such an agent releases them, and a move asks for it."""
-    returned = {pool.agent_id: pool for pool in pools if pool.agent_id in view.away}
+def _free_retired(view: View, pools: Sequence[AgentPool], reserved: Container[str]) -> None:
+    """Count the ports, CPUs and memory as free that replaced instances still hold, as on an agent
+    that has returned. The agent's next offer releases them, and a move asks for it."""
+    by_host = {pool.hostname: pool for pool in pools}
     for held in (each.reservation for each in view.retired.values()):
-        if pool := returned.get(held.agent_id):
+        if held.resource_id in reserved and (pool := by_host.get(held.hostname)):
             free = pool.free(held.pre_reserved_role)
             free.give_back(held.certain)
             pool.leave(free)

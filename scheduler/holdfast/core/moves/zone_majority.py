@@ -1,7 +1,7 @@
 """Warns if one zone has the majority of a pod type, and moves can change that."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.disruption.outage import Loss, loss_with
@@ -26,7 +26,9 @@ def crowded(view: View) -> Iterator[tuple[PodSpec, dict[str, str | None]]]:
                 yield spec, zones
 
 
-def zone_warnings(view: View, agents: Sequence[Offer]) -> Iterator[str]:
+def zone_warnings(
+    view: View, agents: Sequence[Offer], reserved: Container[str] = ()
+) -> Iterator[str]:
     """Yield a warning for each `crowded` pod type that `rebalance` can fix with these agents."""
     for spec, zones in crowded(view):
         zone_of = {agent.hostname: agent.zone for agent in agents}
@@ -35,7 +37,8 @@ def zone_warnings(view: View, agents: Sequence[Offer]) -> Iterator[str]:
         spread = replace(spec, placement=(*spec.placement, _SPREAD))
         add_rule = 'Add the placement rule `["@zone", "SPREAD"]`, and type'
         for variant, advice in ((spec, "Type"), (spread, add_rule)):
-            moved = {m.pod: zone_of[m.target] for m in propose(view, agents, [variant]).moves}
+            moves = propose(view, agents, reserved, [variant]).moves
+            moved = {each.pod: zone_of[each.target] for each in moves}
             if not _critical_zone(spec, zones | moved):
                 zone = _critical_zone(spec, zones)
                 yield (

@@ -34,7 +34,7 @@ def test_a_returned_agent_is_a_target_before_its_old_reservation_is_released():
     *others, back = agents("a1 a2 c1 b1")
     free = [*others, replace(back, resources=[e for e in back.resources if e.name != "cpus"])]
     assert moves(view, free) == []
-    assert moves(replace(view, away={"b1": 0.0}), free) == [("a2", "b1")]
+    assert len(list(zone_warnings(view, free, {old.reservation.resource_id}))) == 1
 
 
 def test_without_a_rule_for_zones_the_warning_names_the_rule():
