@@ -28,10 +28,11 @@ class History:
     def ends_with(self, config: str) -> bool:
         return bool(self.revisions) and self.revisions[-1].config == config
 
-    def add(self, config: str, recipe: Recipe, cause: str, by: str = "") -> None:
-        """Add a revision. It gets its time when it is stored."""
+    def add(self, config: str, recipe: Recipe, cause: str, by: str | None = None) -> None:
+        """Add a revision. If it is known `by` whom, it gets the time at which it is stored."""
         number = self.revisions[-1].number + 1 if self.revisions else 1
-        self.revisions += (Revision(number, None, by, cause, config, ""),)
+        at = None if by is None else 0.0
+        self.revisions += (Revision(number, at, by or "", cause, config, ""),)
         self.amend(recipe)
 
     def amend(self, recipe: Recipe) -> None:
@@ -49,8 +50,7 @@ class History:
             return
         before = {each.number: each for each in self._written}
         self.revisions = self._written = tuple(
-            replace(each, at=now) if each.at is None and each.cause != FOUND else each
-            for each in self.revisions
+            replace(each, at=now) if each.at == 0.0 else each for each in self.revisions
         )
         for each in self.revisions:
             if before.pop(each.number, None) != each:

@@ -22,4 +22,4 @@ def test_every_folder_that_may_have_records_is_deleted_with_the_service(
 
     monkeypatch.setattr(load, "read_folder", note)
     load.open_ledger({}, service())
-    assert sorted([*read, DRILLS.removesuffix("/")]) == sorted(RECORD_FOLDERS)
+    assert sorted([*read, DRILLS.removesuffix("/"), "revisions"]) == sorted(RECORD_FOLDERS)
