@@ -12,6 +12,7 @@ import click
 from holdfast.inputs.env_file import env_line, read_env_file
 from holdfast.inputs.problems import InputError
 from holdfast.local_clusters import state_folder
+from holdfast_cli.display import output
 from holdfast_cli.errors import Failure, NotFound
 
 PLAYGROUND = "playground"
@@ -101,7 +102,7 @@ def _existing(name: str) -> Path:
 def _read(file: Path, keys: set[str], required: str) -> dict[str, str]:
     remedy = "Correct the file, or delete it."
     try:
-        values = read_env_file(file, regular=True)
+        values = read_env_file(file, output.warn, regular=True)
     except InputError as error:
         raise Failure(f"{error}. {remedy}") from None
     if unknown := values.keys() - keys:
