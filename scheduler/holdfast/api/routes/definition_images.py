@@ -81,12 +81,14 @@ async def with_former_images(
 
     def by_digest(pod: PodSpec) -> PodSpec:
         pin, name = pins.get(pod.type), (pod.image or "").partition("@")[0]
-        return replace(pod, image=f"{name}@{pin.index or pin.digest}" if pin else None, pin=None)
+        image = f"{name}@{pin.index or pin.digest}" if pin and pin.digest else pod.image
+        return replace(pod, image=image if pin else None, pin=None)
 
     asked = replace(spec, pods=tuple(map(by_digest, spec.pods)))
     checked, warnings = await with_checked_images(context, asked, False, is_preview)
     for type_, now in ((pod.type, pod.pin) for pod in checked.pods if pod.pin):
-        pins[type_] = replace(pins[type_], signed_by=now.signed_by, scanned_by=now.scanned_by)
+        renewed = replace(pins[type_], signed_by=now.signed_by, scanned_by=now.scanned_by)
+        pins[type_] = renewed if renewed.digest else now  # it ran by its tag
     return with_pins(spec, pins), warnings
 
 
