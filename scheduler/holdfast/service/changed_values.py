@@ -16,7 +16,13 @@ from holdfast.service.differences import field_name
 from holdfast.service.encode import with_all_keys
 from holdfast.service.model import ImagePin
 from holdfast.service.recipe import Recipe
-from holdfast.service.redact import NOT_SHOWN, looks_secret, precedes_secret, redacted
+from holdfast.service.redact import (
+    NOT_SHOWN,
+    looks_secret,
+    precedes_secret,
+    redacted,
+    without_private_keys,
+)
 from holdfast.service.settings.present import hiding_secrets
 from holdfast.service.settings.section import declared_in
 from holdfast.service.settings.values import values_of
@@ -79,8 +85,10 @@ def _diff(was: str, now: str, mask: Mask) -> Iterator[str]:
     if max(len(old), len(new)) > MOST_LINES or old == new:
         yield f"@@ {len(was)} -> {len(now)} characters @@"
         return
+    public = {line for text in (was, now) for line in without_private_keys(text).splitlines()}
     for line in list(unified_diff(old, new, n=0, lineterm=""))[2:]:
-        yield line if line[0] == "@" else f"{line[0]}{_shown(line[1:], mask)}"
+        shown = _shown(line[1:], mask) if line[1:] in public else NOT_SHOWN
+        yield line if line[0] == "@" else f"{line[0]}{shown}"
 
 
 def _shown(value: Any, mask: Mask | None) -> str | None:

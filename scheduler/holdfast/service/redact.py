@@ -13,6 +13,7 @@ NOT_SHOWN = credentials.NOT_SHOWN
 ZOOKEEPER = "FRAMEWORK_ZOOKEEPER"
 
 _AFTER_HOST = re.compile(r"://[^\s/?]*([/?]\S*)")
+_PRIVATE_KEY = re.compile(r"(?<=PRIVATE KEY-----)(?:(?!-----)[\w\s+/=:,\\-])+(?=-----END)")
 _KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
 """The characters that HTTP clients do not encode in a URL."""
 _PAIRS = frozenset(
@@ -76,9 +77,14 @@ def without_url_logins(text: str) -> str:
     return credentials.LOGIN.sub(NOT_SHOWN, text)
 
 
+def without_private_keys(text: str) -> str:
+    """Return the text with each line of a private key in PEM hidden."""
+    return _PRIVATE_KEY.sub(lambda key: re.sub(r"\S.*", NOT_SHOWN, key[0]), text)
+
+
 def without_logins(text: str, *, anywhere: bool = False) -> str:
     """Return the text without credentials: logins in URLs, `password=...` and the like, signatures
-    of URLs, and the values of `rendered`.
+    of URLs, private keys, and the values of `rendered`.
 
     Those values are hidden only in the path and query of URLs, because a password can also be the
     name of a service. `anywhere` is for commands and their output.
@@ -87,7 +93,7 @@ def without_logins(text: str, *, anywhere: bool = False) -> str:
     if known and not anywhere:
         edges = [edge for url in _AFTER_HOST.finditer(text) for edge in url.span(1)]
         known = [span for span in known if bisect(edges, span[0]) % 2]
-    return credentials.hidden(credentials.replaced(text, known))
+    return credentials.hidden(without_private_keys(credentials.replaced(text, known)))
 
 
 def _shown_value(value: str) -> str:

@@ -17,7 +17,7 @@ from holdfast.core.framework.config import framework_of
 from holdfast.core.updates import history
 from holdfast.daemon.starting import announced, hear
 from holdfast.service.image_pins import CheckedImages, kept_pins
-from holdfast.service.model import ImagePin
+from holdfast.service.model import ImageConfig, ImagePin
 from holdfast.state.memory import MemoryStore
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.dcos_plugin import cosmos
@@ -44,7 +44,8 @@ def resolve(spec, earlier, _policy, pull, **_keys):
         return CheckedImages()
     if pod.image not in REGISTRY:
         return CheckedImages(refused={pod.type: "is not in the registry"})
-    return CheckedImages({pod.type: ImagePin(REGISTRY[pod.image])})
+    config = ImageConfig(cmd=(pod.image,))
+    return CheckedImages({pod.type: ImagePin(REGISTRY[pod.image], config=config)})
 
 
 @pytest.fixture(scope="module")
@@ -307,3 +308,21 @@ def test_a_ready_made_service_gets_the_templates_that_a_setting_switches_on(many
     many.url += "/v1/service/redis"
     many.run("update start -o DRILLS=true")
     assert many.view.services["redis"].service.drills.probe.files
+
+
+def test_a_rollback_returns_to_an_image_that_runs_by_its_tag(single):
+    REGISTRY.update({"db:1": "", "db:2": ""})
+    for tag in (1, 2):
+        update_to(single, SVC_YML.replace("    tasks:", f"    image: db:{tag}\n    tasks:"))
+    single.run("update rollback")
+    assert single.view.services["db"].service.pods[0].image_reference == "db:1"
+
+
+def test_a_private_key_in_a_template_is_hidden(single):
+    for n in (1, 2):
+        key = f"-----BEGIN PRIVATE KEY-----\n{f'hunter{n}A' * 8}\n-----END PRIVATE KEY-----"
+        Path("db.conf").write_text(f"{key}\nsize {n}\n")
+        update_to(single, SVC_YML + CONFIG)
+    assert "hunter" not in single.run("describe")
+    said = single.run("update history --json")
+    assert ("hunter" in said, "+size 2" in said) == (False, True)
