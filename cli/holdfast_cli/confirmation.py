@@ -148,6 +148,8 @@ def how(*names: str) -> str:
     """Return a sentence with the running command as it goes ahead, confirmed by these names."""
     context = click.get_current_context()
     confirm = [word for name in names for word in ("--confirm", name)]
+    if names and (service := context.meta.get(output.SERVICE)):
+        confirm = ["-s", service, *confirm]
     words, rest = [], iter(context.meta.get(ARGUMENTS, ()))
     for word in rest:
         if word == "--confirm":

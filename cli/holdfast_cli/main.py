@@ -46,7 +46,7 @@ from holdfast_cli.operate.rebalance import rebalance
 from holdfast_cli.operate.recover import recover
 from holdfast_cli.operate.switchover import switchover
 from holdfast_cli.operate.update import update
-from holdfast_cli.options import connection_of, remind_of_options
+from holdfast_cli.options import connection_of, reminding_of_options
 from holdfast_cli.root import Root, service_option
 from holdfast_cli.start.completion import completes_context, completion
 from holdfast_cli.start.context import context as context_group
@@ -68,7 +68,7 @@ class _Root(Root):
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
-        with full_disk_explained():
+        with full_disk_explained(), reminding_of_options(ctx):
             return super().invoke(ctx)
 
     def resolve_command(
@@ -144,7 +144,6 @@ def main(context: click.Context, /, verbose: bool, **_connection: str | None) ->
         show_exchanges(paths=context.invoked_subcommand != notify.name)
     if context.invoked_subcommand not in (PLAYGROUND, DOCTOR, context_group.name):
         context.obj = connection_of(context)
-        remind_of_options(context)
 
 
 for _command in (

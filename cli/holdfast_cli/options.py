@@ -1,6 +1,8 @@
 """Makes the connection to the scheduler from the global options, variables and contexts."""
 
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,7 +10,13 @@ import click
 from click.core import ParameterSource
 
 from holdfast import local_clusters
-from holdfast_cli.client.connection import DEFAULT_URL, Access, Connection, access_for
+from holdfast_cli.client.connection import (
+    DEFAULT_URL,
+    Access,
+    Connection,
+    access_for,
+    authorization,
+)
 from holdfast_cli.contexts import store
 from holdfast_cli.contexts.store import Saved
 from holdfast_cli.display import output
@@ -16,7 +24,7 @@ from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure
 
 CREDENTIALS = ("token", "token_file", "user")
-SUGGEST_REPAIRS = ("status", "health", "conditions", "explain", "recover")
+SUGGEST_COMMANDS = ("status", "health", "conditions", "explain", "recover", "uninstall")
 FOR_ALL_SERVICES = ("maintenance", "agents", "orphans", "dns", "compliance", "version")
 """Commands that ignore a default service: a machine is not drained while others still use it."""
 
@@ -35,13 +43,34 @@ def connection_of(root: click.Context) -> Connection:
     return api if service is None else api.named(service)
 
 
-def remind_of_options(root: click.Context) -> None:
-    """Warn that a suggested command, pasted as it is, would go to the current context instead."""
-    options = {"context_name": "--context", "service": "-s"}
-    typed = [f"{options[key]} {root.params[key]}" for key in options if is_typed(root, key)]
-    if typed and root.invoked_subcommand in SUGGEST_REPAIRS and context_of(root):
-        text = f"Add `{' '.join(typed)}` to any suggested command."
-        root.call_on_close(lambda: click.echo(text, err=True))
+@contextmanager
+def reminding_of_options(root: click.Context) -> Iterator[None]:
+    """Surround a command. Warn if what it suggests, pasted as it is, would go somewhere else."""
+    try:
+        yield
+    except Failure as error:
+        if output.suggests_command(error.message) and (text := _reminder(root)):
+            error.message += f"\n{text}"
+        raise
+    except click.exceptions.Exit:
+        _remind(root)
+        raise
+    _remind(root)
+
+
+def _remind(root: click.Context) -> None:
+    has_suggested = root.invoked_subcommand in SUGGEST_COMMANDS or root.meta.get(output.SUGGESTED)
+    if has_suggested and (text := _reminder(root)):
+        click.echo(text, err=True)
+
+
+def _reminder(root: click.Context) -> str:
+    if root.obj is None or (name := context_of(root)) is None:
+        return ""
+    typed = ["--context", name] if is_typed(root, "context_name") else []
+    if (service := root.params["service"]) and service != store.load(name).service:
+        typed += ["-s", service]
+    return f"Add `{' '.join(typed)}` to any suggested command." if typed else ""
 
 
 def context_of(root: click.Context) -> str | None:
@@ -71,9 +100,12 @@ def _of_context(root: click.Context, name: str, saved: Saved) -> Access:
         saved = replace(saved, **_given_credentials(root))
     if is_typed(root, "ca") or not saved.ca:
         saved = replace(saved, ca=root.params["ca"] or "")
+    # The token of `dcos` is used only if all schedulers are below the URL of its cluster.
+    urls = saved.urls.split()
+    outside = (url for url in urls if not authorization(None, None, os.environ, url))
     return replace(
-        _access(saved.urls.split()[0], saved),
-        only_for=saved.urls.split(),
+        _access(next(outside, urls[0]), saved),
+        only_for=urls,
         elsewhere=f"The context is {name}: see `holdfast context list`.",
         login=f"Check the credentials of the context {name}: see `holdfast context add --help`.",
     )

@@ -18,6 +18,9 @@ from holdfast_cli.errors import Failure, NotFound
 PLAYGROUND = "playground"
 """The context of `holdfast run`. It is the current one unless the user has chosen another."""
 
+NONE = "-"
+"""In place of the current context: commands go to the default URL, also beside a playground."""
+
 _NAME = re.compile(r"\w[\w.-]{0,62}")
 
 
@@ -46,7 +49,8 @@ def current() -> str | None:
     """Return the name of the context that commands use by default."""
     file = _folder() / "current"
     name = _read(file, {"CONTEXT"}, "CONTEXT")["CONTEXT"] if os.path.exists(file) else PLAYGROUND
-    return None if name == PLAYGROUND and not os.path.exists(_file(name)) else name
+    is_gone = name == PLAYGROUND and not os.path.exists(_file(name))
+    return None if is_gone or name == NONE else name
 
 
 def load(name: str) -> Saved:

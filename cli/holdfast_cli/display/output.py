@@ -50,6 +50,9 @@ _COLOUR_OF = {word.upper(): colour for colour, words in _COLOURS.items() for wor
 SENTENCES = ("reason", "message", "description")
 """Headings of columns that hold sentences."""
 
+SUGGESTED, SERVICE = f"{__name__}.suggested", f"{__name__}.service"
+"""Keys of `Context.meta`: whether a command was suggested, and which of many services is shown."""
+
 FOR_ONE_SERVICE = ("as_json", "watch", "follow", "leader", "yes_without_quorum")
 """Options with which a command cannot be run for one service after the other."""
 
@@ -195,6 +198,7 @@ def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Call
             for number, name in enumerate(names):
                 if not pod or having[1:]:
                     click.secho(f"\n== {name}" if number else f"== {name}", bold=True)
+                click.get_current_context().meta[SERVICE] = name
                 try:
                     command(api.of_service(name), *args, **kwargs)
                 except NotFound as problem:
@@ -254,6 +258,12 @@ def orders(command: Callable[Concatenate[Connection, P], Reply]) -> Callable[...
 def show_message(reply: Reply) -> None:
     """Print the scheduler's answer to a command."""
     click.echo(reply.data["message"])
+    if suggests_command(reply.data["message"]):
+        click.get_current_context().meta[SUGGESTED] = True
+
+
+def suggests_command(text: str) -> bool:
+    return "`holdfast " in text
 
 
 def is_for_people() -> bool:

@@ -62,7 +62,10 @@ def status(
     For a scheduler started with --multi, shows a line for each service, unless you name a SERVICE.
     --match looks at names, states, roles, agents, zones and health.
     """
-    api: Connection = context.obj if service is None else context.obj.named(service)
+    api: Connection = context.obj
+    if service is not None:
+        api = api.named(service)
+        context.find_root().params["service"] = service  # suggested commands need it as -s
     query = paging.chosen(None if whole or as_json else INSTANCES, limit, offset, match).query
     if "limit" in query:  # only the scheduler knows whether it has many services
         query["services"] = str(SERVICES if limit is None else limit)

@@ -13,6 +13,14 @@ from holdfast_cli.options import connection_of
 VARIABLE = "_HOLDFAST_COMPLETE"
 SHELLS = ("bash", "zsh", "fish")
 
+_NO_SPACE = """\
+_holdfast_words() {
+    _holdfast_completion "$@"
+    [[ ${COMPREPLY[0]-} != *= ]] || compopt -o nospace
+}
+complete -o nosort -F _holdfast_words holdfast"""
+"""Wraps click's function: with a space after `-o NAME=`, the setting would get an empty value."""
+
 Completer = Callable[[click.Context, click.Parameter, str], list[str]]
 
 
@@ -30,6 +38,8 @@ def completion(context: click.Context, shell: str) -> None:
     kind = get_completion_class(shell)
     assert kind is not None
     click.echo(kind(context.find_root().command, {}, "holdfast", VARIABLE).source())
+    if shell == "bash":
+        click.echo(_NO_SPACE)
 
 
 def completes(path: str) -> Completer:

@@ -17,7 +17,7 @@ from holdfast import local_clusters
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
 from holdfast.ready_made import SUMMARIES, SvcYml
-from holdfast_cli.client.connection import Connection, access_for
+from holdfast_cli.client.connection import DEFAULT_URL, Connection, access_for
 from holdfast_cli.contexts import store
 from holdfast_cli.data.storage import CONF_ENDPOINT
 from holdfast_cli.display import output, watched
@@ -243,6 +243,8 @@ def _framework(root: click.Context, directory: Path | None) -> tuple[Connection,
                     " give --directory in place of a URL."
                 ) from None
             click.echo("No scheduler for many services answers there.")
+            # A scheduler of one service has answered, and scripts without a URL are meant for it.
+            store.use(store.NONE if isinstance(error, NotFound) else store.PLAYGROUND)
     playground = playground_module("commands")
     directory = (directory or playground.default_directory()).absolute()
     click.echo(f"Using the playground in {directory}.")
@@ -278,7 +280,7 @@ def _select(root: click.Context, api: Connection, key: str, folder: Path | None)
     click.echo(f"The context playground now leads to {key}. For another service, add -s NAME.")
     if (other := overriding_variable() or store.current()) == store.PLAYGROUND:
         return "holdfast"
-    click.echo(f"Commands without `--context playground` still use {other}.")
+    click.echo(f"Commands without `--context playground` still use {other or DEFAULT_URL}.")
     return "holdfast --context playground"
 
 

@@ -3,16 +3,20 @@
 import shlex
 import shutil
 import socket
+import subprocess
 import threading
 from contextlib import ExitStack
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
+import click
 import pytest
 from click.shell_completion import ShellComplete
 from click.testing import CliRunner
 
+from holdfast_cli import confirmation
 from holdfast_cli.client import connection
 from holdfast_cli.contexts import store
+from holdfast_cli.display import output
 from holdfast_cli.main import main
 from holdfast_cli.options import connection_of
 from tests.unit.api.many import ManySource
@@ -223,3 +227,55 @@ def test_names_are_completed(many, words, offered):
     holdfast(f"context add a --url {many} -s etcd")
     found = ShellComplete(main, {}, "holdfast", "").get_completions(words.split(), "")
     assert offered in [each.value for each in found]
+
+
+def test_a_playground_does_not_take_the_commands_of_a_scheduler_at_the_default_url(
+    playground, url, source, standby, monkeypatch
+):
+    option = next(p for p in main.params if p.name == "url")
+    monkeypatch.setattr("holdfast_playground.commands.default_directory", lambda: playground)
+    monkeypatch.setattr(option, "default", url)
+    said = holdfast("run hello-world")
+    assert current_api().url == url
+    assert "--context playground status" in said
+    monkeypatch.setattr(option, "default", standby[1])
+    holdfast("run hello-world -o FRAMEWORK_NAME=third")
+    assert current_api().url.endswith("/third")
+
+
+def test_the_token_of_dcos_does_not_go_to_a_standby_outside_its_cluster(servers, standby):
+    holdfast(f"context add a --url {standby[1]}/service/db --url {servers[0].url}")
+    holdfast("pod list --json", DCOS_URL=standby[1], DCOS_ACS_TOKEN="admin")
+    assert set(servers[0].seen) == {("GET", None)}
+    inside = servers[1].url
+    holdfast(f"context add a --replace --url {inside}/service/a --url {inside}/service/b")
+    holdfast("pod list --json", DCOS_URL=inside, DCOS_ACS_TOKEN="admin")
+    assert set(servers[1].seen) == {("GET", "token=admin")}
+
+
+@pytest.mark.parametrize("words", ["status", "volumes grow none 1 --dry-run -s"])
+def test_a_suggestion_for_another_than_the_default_service_says_so(many, words):
+    for default, is_told in (("other", True), ("team/etcd.prod", False)):
+        holdfast(f"context add a --replace --url {many} -s {default}")
+        said = CliRunner().invoke(main, [*words.split(), "team/etcd.prod"]).output
+        assert ("Add `-s team/etcd.prod` to any suggested" in said) == is_told
+
+
+def test_the_command_that_confirms_for_one_of_many_services_chooses_it(many, monkeypatch):
+    @click.command()
+    @confirmation.options("the service")
+    @click.pass_obj
+    @output.of_each_service
+    def repair(api):
+        confirmation.end_dry_run("", api.get("recover").data["service"])
+
+    monkeypatch.setitem(main.commands, "repair", repair)
+    holdfast(holdfast(f"repair --dry-run --url {many}").rpartition("    holdfast ")[2])
+
+
+@pytest.mark.parametrize(("word", "options"), [("NODE_COUNT=", "-o nospace\n"), ("status", "")])
+def test_bash_puts_no_space_between_a_setting_and_its_value(word, options):
+    stand_ins = f'env() {{ echo plain,{word}; }}; compopt() {{ echo "$@"; }}'
+    tab = "set -- $(complete -p holdfast); ${@: -2}"
+    script = "\n".join((holdfast("completion bash"), stand_ins, tab))
+    assert subprocess.check_output(["bash", "-c", script], text=True) == options
