@@ -49,19 +49,12 @@ def reminding_of_options(root: click.Context) -> Iterator[None]:
     try:
         yield
     except Failure as error:
-        if output.suggests_command(error.message) and (text := _reminder(root)):
-            error.message += f"\n{text}"
+        root.meta[output.SUGGESTED] = output.suggests_command(error.message)
         raise
-    except click.exceptions.Exit:
-        _remind(root)
-        raise
-    _remind(root)
-
-
-def _remind(root: click.Context) -> None:
-    has_suggested = root.invoked_subcommand in SUGGEST_COMMANDS or root.meta.get(output.SUGGESTED)
-    if has_suggested and (text := _reminder(root)):
-        click.echo(text, err=True)
+    finally:
+        suggests = root.meta.get(output.SUGGESTED, root.invoked_subcommand in SUGGEST_COMMANDS)
+        if suggests and (text := _reminder(root)):
+            click.echo(text, err=True)
 
 
 def _reminder(root: click.Context) -> str:
