@@ -75,5 +75,5 @@ def test_readers_get_no_secret_and_operators_their_text(tmp_path):
     plain = document_of(ONE_OF_MANY)["paths"]
     paths = [whole, *(PATH + path for path in plain if "{" not in path and "stream" not in path)]
     secret = hosted.environment["PLAIN"]  # the stacks of threads have these lines
-    assert len([path for path in paths if secret in get(path, "operator").text]) == 2
+    assert len([path for path in paths if secret in get(path, "operator").text]) == 3
     assert not [path for path in paths if secret in get(path, "read-only").text]
