@@ -40,6 +40,7 @@ nav:
       - understand/choosing-volumes.md
       - understand/glossary.md
       - understand/limits.md
+      - understand/questions.md
   - Install:
       - Checking a cluster: install/doctor.md
       - Installing: install/installing.md
