@@ -9,11 +9,10 @@ from holdfast.service.differences import differences
 from holdfast.service.drills import schedule
 from holdfast.service.drills.scenarios import KEYS_OF
 from holdfast.service.encode import to_json
-from holdfast.service.hosted import Hosted
+from holdfast.service.hosted import Hosted, files_of
 from holdfast.service.load import ServiceError, load
 from holdfast.service.model import DrillSchedule, Fault, Hits, ProbeFile
 from holdfast.service.update_preview import NOTHING, preview_update
-from holdfast_cli.start.definition import _templates
 from tests.unit.service.definitions import model, only
 
 TASK = {"goal": "RUNNING", "cmd": "run", "cpus": 1, "memory": 32}
@@ -143,7 +142,7 @@ def test_files_are_no_templates_are_bounded_and_reach_a_scheduler_of_many(tmp_pa
     (file := tmp_path / "s" / "svc.yml").write_text(text({"files": ["../shared.py"]}))
     spec = load(file, {})
     assert spec.drills.probe.files == (ProbeFile("../shared.py", "f'{{#'"),)
-    assert Hosted("s", file.read_text(), {}, dict(_templates(spec))).read() == spec
+    assert Hosted("s", file.read_text(), {}, dict(files_of(spec))).read() == spec
     (tmp_path / "shared.py").write_text("é" * 33_000)
     with pytest.raises(ServiceError, match="66000 bytes; at most 65536"):
         load(file, {})

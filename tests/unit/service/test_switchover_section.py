@@ -5,9 +5,9 @@ import pytest
 from holdfast import ready_made
 from holdfast.service.encode import from_json, to_json
 from holdfast.service.extra_model import SwitchoverSpec
+from holdfast.service.hosted import files_of
 from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
-from holdfast_cli.start.definition import _templates
 
 SVC_YML = """\
 name: data
@@ -35,7 +35,7 @@ def test_the_input_is_no_template_and_is_stored_and_sent_with_the_definition(tmp
     assert spec.endpoints[0].switchover == SwitchoverSpec("python3 -", 120, "hand.py", "{{#open")
     assert from_json(to_json(spec)) == spec
     assert to_json(spec)["requires"] == ["switchover"]
-    assert dict(_templates(spec)) == {"hand.py": "{{#open"}
+    assert dict(files_of(spec)) == {"hand.py": "{{#open"}
 
 
 def test_an_endpoint_without_one_is_stored_as_before(tmp_path):
