@@ -23,6 +23,7 @@ from typing import NamedTuple
 from holdfast_executor.contract.downloads import ENV_CACHE_DIR, ENV_CACHE_MB
 from holdfast_executor.downloads import RENEW_SECONDS
 from holdfast_executor.downloads.proof import MB
+from holdfast_executor.linux.descriptors import closing_fd
 
 USUAL_DIR = "/var/tmp"
 USUAL_MB = 10_240
@@ -162,8 +163,7 @@ class Cache:
     @contextlib.contextmanager
     def lock(self, key: str, on_wait: Callable[[], None]) -> Iterator[bool]:
         """Hold the lock of a key; yield False without it if its holder is stuck. Raises OSError."""
-        file = self._open(f"{key}.lock", os.O_RDWR | os.O_CREAT)
-        try:
+        with closing_fd(self._open(f"{key}.lock", os.O_RDWR | os.O_CREAT)) as file:
             if not _wait_for(file, on_wait):
                 yield False
                 return
@@ -173,8 +173,6 @@ class Cache:
                 yield True
             finally:
                 self._held.remove(file)
-        finally:
-            os.close(file)
 
     def show_progress(self) -> None:
         """Tell those who wait for a lock of this process that it is at work."""

@@ -6,6 +6,8 @@ import os
 import shutil
 from collections.abc import Mapping
 
+from holdfast_executor.linux.descriptors import folder_fd
+
 MODE = 0o755
 
 
@@ -17,8 +19,7 @@ def new_name() -> str:
 def write(folder: str, files: Mapping[str, str]) -> None:
     """Make the folder with these files, and follow no link. Raises OSError and ValueError."""
     os.mkdir(folder, 0o700)
-    opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
+    with folder_fd(folder, os.O_NOFOLLOW) as opened:
         if os.fstat(opened).st_uid != os.geteuid():
             raise OSError("another user has replaced their folder")
         for name, text in files.items():
@@ -29,8 +30,6 @@ def write(folder: str, files: Mapping[str, str]) -> None:
                 stream.write(text.encode())
                 os.fchmod(file, MODE)
         os.fchmod(opened, MODE)
-    finally:
-        os.close(opened)
 
 
 def remove(folder: str) -> None:

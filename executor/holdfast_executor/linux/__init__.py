@@ -1,1 +1,1 @@
-"""Reads mounts, processes and free space from Linux. Every program for agents contains it."""
+"""Mounts, processes, descriptors and free space on Linux. Every program for agents contains it."""

@@ -7,6 +7,7 @@ import os
 import re
 from typing import Iterable
 
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.transfer.holes import BLOCK
 
 _EXT4, _XFS, _BTRFS, _TMPFS = 0xEF53, 0x58465342, 0x9123683E, 0x01021994
@@ -28,11 +29,8 @@ def are_known(paths: Iterable[bytes]) -> bool:
 
 def flush(path: bytes) -> None:
     """Write all changes on the file system of a folder to its disk. Raises OSError."""
-    folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
+    with folder_fd(path) as folder:
         _check(_libc.syncfs(folder), path)
-    finally:
-        os.close(folder)
 
 
 class Flusher:

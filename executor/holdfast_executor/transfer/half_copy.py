@@ -6,6 +6,7 @@ import os
 from typing import Sequence
 
 from holdfast_executor.contract.transfer import HALF_COPY_MARK, NOT_EMPTY
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.transfer import entries, target_files
 from holdfast_executor.transfer.faults import Failed, cannot_read, cannot_store, shown
 from holdfast_executor.transfer.inventory import NOT_DATA
@@ -51,8 +52,5 @@ def unmark(root: bytes) -> None:
 
 
 def _sync(root: bytes) -> None:
-    folder = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
-    try:
+    with folder_fd(root) as folder:
         os.fsync(folder)
-    finally:
-        os.close(folder)

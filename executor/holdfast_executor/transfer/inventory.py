@@ -16,6 +16,7 @@ from typing import Iterable, Sequence
 
 from holdfast_executor.contract.restore_mark import OF_THE_DISK
 from holdfast_executor.contract.transfer import HALF_COPY_MARK, Proof
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.transfer import entries
 from holdfast_executor.transfer.entries import (
     CHECKSUM,
@@ -169,8 +170,7 @@ class Inventory:
         for stored in self._learned.pop(folder, ()):
             known.update(marshal.loads(stored))
         now = time.time_ns()
-        opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-        try:
+        with folder_fd(folder, os.O_NOFOLLOW) as opened:
             own = entries.read_attributes(folder, os.fstat(opened))
             listing = {ITSELF: (b"", own, b"", b"", b"")}
             names = sorted(os.listdir(folder))
@@ -197,8 +197,6 @@ class Inventory:
                     first_names[found.st_dev, found.st_ino] = folder + b"/" + name
                 listing[name] = entry
                 self._count(found, entry, now)
-        finally:
-            os.close(opened)
         self.reader.check()
         return listing
 

@@ -11,6 +11,7 @@ import stat
 import time
 from typing import NamedTuple
 
+from holdfast_executor.linux.descriptors import closing_fd
 from holdfast_executor.transfer import entries, file_systems, holes, target_files
 from holdfast_executor.transfer.entries import (
     ATTRIBUTES,
@@ -192,11 +193,8 @@ def _sync_each(root: bytes, paths: list[bytes]) -> None:
     try:
         file_systems.flush(root)  # much faster than to write the files one by one
         for path in paths:
-            file = entries.open_file(path)
-            try:
+            with closing_fd(entries.open_file(path)) as file:
                 os.fdatasync(file)
-            finally:
-                os.close(file)
     except OSError as error:
         raise cannot_store(path, error) from None
 

@@ -6,6 +6,7 @@ import os
 import stat
 
 from holdfast_executor.contract.transfer import CANNOT_COPY
+from holdfast_executor.linux.descriptors import closing_fd
 from holdfast_executor.transfer import disk, entries, holes
 from holdfast_executor.transfer.entries import Attributes
 from holdfast_executor.transfer.faults import Failed, shown
@@ -54,28 +55,19 @@ def create_special(path: bytes, wanted: Attributes) -> None:
 
 def resize(path: bytes, size: int) -> None:
     """Cut a file, or create it as one hole."""
-    file = entries.open_file(path, os.O_WRONLY | os.O_CREAT)
-    try:
+    with closing_fd(entries.open_file(path, os.O_WRONLY | os.O_CREAT)) as file:
         os.ftruncate(file, size)
-    finally:
-        os.close(file)
 
 
 def shape(path: bytes, found: os.stat_result, wanted: bytes) -> None:
     """Give a regular file the holes of the source."""
-    file = entries.open_file(path)
-    try:
+    with closing_fd(entries.open_file(path)) as file:
         if holes.find(file, found.st_size) == wanted:
             return
-    finally:
-        os.close(file)
     disk.require(path, found.st_size - holes.total(wanted) - found.st_blocks * 512)
     open_up(path)
-    file = entries.open_file(path, os.O_RDWR)
-    try:
+    with closing_fd(entries.open_file(path, os.O_RDWR)) as file:
         holes.make(file, found.st_size, wanted)
-    finally:
-        os.close(file)
 
 
 def settle(path: bytes, packed: bytes, found: os.stat_result | None = None) -> None:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import os
 
+from holdfast_executor.linux.descriptors import folder_fd
+
 GROUP_AND_OTHERS = 0o077
 PASS_THROUGH = 0o011
 
@@ -18,16 +20,13 @@ def close_to_others(folder: str, keeps_mode: bool = False) -> None:
     user becomes the owner of the folder. If several users own data in it, they can pass through the
     folder, but only root can list or lock it. With `keeps_mode` nobody loses access.
     """
-    opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
+    with folder_fd(folder) as opened:
         found = os.fstat(opened)
         users = _users(opened) if found.st_uid == 0 else set()
         if len(users) == 1:
             os.fchown(opened, users.pop(), -1)
         mode = found.st_mode & 0o7777 & ~(0 if keeps_mode else GROUP_AND_OTHERS)
         os.fchmod(opened, mode | PASS_THROUGH if users else mode)
-    finally:
-        os.close(opened)
 
 
 def _users(folder: int) -> set[int]:

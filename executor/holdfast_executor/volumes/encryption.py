@@ -14,6 +14,7 @@ from holdfast_executor.contract.causes import (
     Causes,
 )
 from holdfast_executor.contract.encryption import SUBFOLDER, VolumeKey, identifier_of
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.preparation import StartingTask, Step, TaskPlan
 from holdfast_executor.volumes import disk_support, fscrypt
 from holdfast_executor.volumes.keyring import Keyring
@@ -90,7 +91,7 @@ class Encryption(Step):
         if wanted.key is None or identifier_of(wanted.key) != wanted.identifier:
             what = "no key" if wanted.key is None else "a wrong key"
             raise _Refused(KEY_REFUSED, f"has got {what}. Its data is unchanged")
-        with fscrypt.opened(path) as folder:
+        with folder_fd(path) as folder:
             found = fscrypt.policy_of(folder)
             is_unused = wanted.new and not os.listdir(folder)
             if found != wanted.identifier:

@@ -14,6 +14,7 @@ from functools import partial
 
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.replicated import CORRUPT, FENCED
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.child_call import call_in_child
 from holdfast_executor.volumes.probe import write_byte
@@ -166,12 +167,9 @@ def _write(folder: str) -> None:
         if error.errno in _CUT_OFF:
             raise
         os.stat(folder)  # XFS fails this once it is shut down, also if the folder is closed to us
-        opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with folder_fd(folder) as opened:
             os.fchown(opened, -1, -1)
             os.fsync(opened)
-        finally:
-            os.close(opened)
 
 
 def _sync(folder: str) -> None:

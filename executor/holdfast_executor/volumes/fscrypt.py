@@ -6,12 +6,9 @@ raises OSError. Keys belong to its whole file system, and stay there until they 
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import fcntl
-import os
 import struct
-from collections.abc import Iterator
 
 NOT_SUPPORTED = (errno.EOPNOTSUPP, errno.ENOTTY, errno.ENOSYS, errno.ENOPKG)
 """The errors of a file system or a kernel that cannot encrypt."""
@@ -75,16 +72,6 @@ def policy_of(folder: int) -> str:
             return FOREIGN
         raise
     return argument[16:].hex() if argument[8:16] == _POLICY else FOREIGN
-
-
-@contextlib.contextmanager
-def opened(path: str, flags: int = 0, above: int | None = None) -> Iterator[int]:
-    """Yield a folder as the functions here take it."""
-    folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY | flags, dir_fd=above)
-    try:
-        yield folder
-    finally:
-        os.close(folder)
 
 
 def can_encrypt(folder: int) -> bool:

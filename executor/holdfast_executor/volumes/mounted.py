@@ -9,6 +9,7 @@ import os
 
 from holdfast_executor.contract.causes import NOT_STARTED, Causes
 from holdfast_executor.contract.encryption import disk_path
+from holdfast_executor.linux.descriptors import closing_fd
 from holdfast_executor.linux.mounts import mount_id, read_mounts
 from holdfast_executor.preparation import StartingTask, Step
 
@@ -45,8 +46,5 @@ def why_not_mounted(sandbox: str, path: str) -> str:
 
 
 def _mount_id(folder: str, flags: int = 0) -> int | None:
-    opened = os.open(folder, os.O_PATH | os.O_DIRECTORY | flags)
-    try:
+    with closing_fd(os.open(folder, os.O_PATH | os.O_DIRECTORY | flags)) as opened:
         return mount_id(opened)
-    finally:
-        os.close(opened)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from holdfast_executor import proctree
 from holdfast_executor.contract.restore_mark import FILE, OF_THE_DISK
 from holdfast_executor.contract.volume_use import DENIED, IO_ERROR, NO_SPACE, READ_ONLY, VANISHED
+from holdfast_executor.linux.descriptors import closing_fd, folder_fd
 from holdfast_executor.linux.processes import read_processes
 from holdfast_executor.volumes import fscrypt
 
@@ -97,11 +98,8 @@ def probe(path: str, folder: Sequence[int], writer: int | None = None) -> Probe:
 
 def _encrypted_with(path: str) -> str:
     try:
-        folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with folder_fd(path) as folder:
             found = fscrypt.policy_of(folder)
-        finally:
-            os.close(folder)
     except OSError:  # nothing is proven then, and the write finds a fault of the disk
         return ""
     return "" if found == fscrypt.FOREIGN else found
@@ -140,9 +138,6 @@ def has_files(path: str) -> bool:
 
 def write_byte(path: str) -> None:
     """Write a byte to the disk, in a file without a name: no server can find it in its folder."""
-    file = os.open(path, os.O_TMPFILE | os.O_WRONLY | os.O_EXCL, 0o600)
-    try:
+    with closing_fd(os.open(path, os.O_TMPFILE | os.O_WRONLY | os.O_EXCL, 0o600)) as file:
         os.write(file, b"\n")
         os.fsync(file)
-    finally:
-        os.close(file)

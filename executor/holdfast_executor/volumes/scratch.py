@@ -16,6 +16,7 @@ from holdfast_executor.contract.encryption import (
     identifier_of,
 )
 from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.preparation import StartingTask, Step, TaskPlan
 from holdfast_executor.volumes import disk_support, fscrypt
 from holdfast_executor.volumes.keyring import Keyring
@@ -29,7 +30,7 @@ def variables(launch: TaskLaunch, sandbox: str, within: str) -> dict[str, str]:
     if not is_asked or launch.transfer is not None:
         return {}
     found = {ENV_SCRATCH: SCRATCH} if launch.reports else {}
-    with fscrypt.opened(sandbox) as top:
+    with folder_fd(sandbox) as top:
         if fscrypt.can_encrypt(top):
             found["TMPDIR"] = os.path.join(within, TEMPORARY)
     return found
@@ -65,7 +66,7 @@ class Scratch(Step):
 
     def _prepare(self, plan: TaskPlan) -> None:
         self._key = self._key or _key_for(plan.launch)
-        with fscrypt.opened(plan.sandbox) as top:
+        with folder_fd(plan.sandbox) as top:
             self._keyring.inherit(_NAME, top, identifier_of(self._key))
             if os.path.basename(plan.environment.get("TMPDIR", "")) == TEMPORARY:
                 with _made(TEMPORARY, top) as folder:
@@ -105,5 +106,5 @@ def _key_for(launch: TaskLaunch) -> bytes:
 def _made(name: str, above: int) -> Iterator[int]:
     with contextlib.suppress(FileExistsError):
         os.mkdir(name, 0o700, dir_fd=above)
-    with fscrypt.opened(name, os.O_NOFOLLOW, above) as folder:
+    with folder_fd(name, os.O_NOFOLLOW, above) as folder:
         yield folder

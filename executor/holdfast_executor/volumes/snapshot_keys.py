@@ -14,6 +14,7 @@ from functools import partial
 
 from holdfast_executor.contract.encryption import identifier_of
 from holdfast_executor.contract.replicated import OK, UNLOCK_SOCKET
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.volumes import fscrypt
 from holdfast_executor.volumes.child_call import call_in_child
@@ -62,12 +63,9 @@ class SnapshotKeys:
 def _listening(sandbox: str) -> socket.socket:
     with contextlib.ExitStack() as on_error:
         own = on_error.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
-        folder = os.open(sandbox, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with folder_fd(sandbox) as folder:
             os.fchmod(own.fileno(), 0o600)  # the file gets this mode
             own.bind(f"/proc/self/fd/{folder}/{UNLOCK_SOCKET}")  # a socket's path must be short
-        finally:
-            os.close(folder)
         own.listen(4)
         own.setblocking(False)
         on_error.pop_all()

@@ -19,6 +19,7 @@ import urllib.request
 from pathlib import Path
 from typing import NamedTuple
 
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.volumes import disk_support, fscrypt
 
 DRIVER_FOLDERS = ("/usr/local/bin", "/usr/local/sbin", "/usr/bin", "/opt/bin")
@@ -108,12 +109,12 @@ def _cache_problem(folder: str) -> str:
 
 def _encryption_problem() -> str:
     """Encrypt a folder in the sandbox, which is on the disk of ROOT volumes."""
-    with fscrypt.opened(".") as sandbox:
+    with folder_fd(".") as sandbox:
         identifier = None
         os.mkdir("encrypted")
         try:
             identifier = fscrypt.add_key(sandbox, os.urandom(64))
-            with fscrypt.opened("encrypted") as folder:
+            with folder_fd("encrypted") as folder:
                 fscrypt.set_policy(folder, identifier)
                 os.close(os.open(".", os.O_TMPFILE | os.O_WRONLY, 0o600, dir_fd=folder))
         except OSError as error:

@@ -104,7 +104,7 @@ def test_a_probe_leaves_no_trace_and_knows_its_folder(tmp_path):
     ],
 )
 def test_a_probe_tells_why_a_write_fails(tmp_path, monkeypatch, number, fault):
-    def refuse(*_):
+    def refuse(*_, **_options):
         raise OSError(number, os.strerror(number))
 
     monkeypatch.setattr(os, "open", refuse)
@@ -114,7 +114,7 @@ def test_a_probe_tells_why_a_write_fails(tmp_path, monkeypatch, number, fault):
 
 @pytest.mark.parametrize("number", [errno.EACCES, errno.EPERM])
 def test_a_folder_that_took_writes_and_now_refuses_them_is_a_fault(tmp_path, monkeypatch, number):
-    def refuse(*_):
+    def refuse(*_, **_options):
         raise OSError(number, os.strerror(number))
 
     last = probe(str(tmp_path), ())

@@ -24,6 +24,7 @@ from holdfast.agent.backup.commands import dismiss, guarded_by, remove
 from holdfast.agent.backup.container import libc
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast_executor.contract.restore_mark import OF_THE_DISK
+from holdfast_executor.linux.descriptors import closing_fd, folder_fd
 from holdfast_executor.linux.processes import AT_REST, Process, read_processes, thread_states
 
 COPIES = ".holdfast-snapshot"
@@ -116,16 +117,13 @@ def _finish(path: str, former: os.stat_result, attributes: Mapping[str, bytes]) 
 @contextmanager
 def _held(place: str) -> Iterator[str]:
     """Yield a path to this folder that holds if the volume's owner puts a link in its place."""
-    opened = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
+    with folder_fd(place, os.O_NOFOLLOW) as opened:
         found = os.fstat(opened)
         if found.st_uid != os.geteuid() or found.st_mode & 0o077 or os.listdir(opened):
             raise Failed(f"another process replaced {place}")
         if DEFAULT_ACL in _attributes(f"/proc/self/fd/{opened}/."):  # all copies would inherit it
             os.removexattr(opened, DEFAULT_ACL)
         yield f"/proc/self/fd/{opened}"
-    finally:
-        os.close(opened)
 
 
 def _must_share(volumes: Sequence[str], folder: str) -> None:
@@ -175,13 +173,10 @@ def _must_reach(volume: str, copies: str) -> None:
 def _mount_of(path: str) -> tuple[int, ...]:
     """Open the file, and return its device and its mount. Before Linux 5.18 only the files of one
     mount share blocks."""
-    file = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
-    try:
+    with closing_fd(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)) as file:
         with open(f"/proc/self/fdinfo/{file}") as lines:
             ids = [int(line[7:]) for line in lines if line.startswith("mnt_id:")]
         return (os.fstat(file).st_dev, *ids)
-    finally:
-        os.close(file)
 
 
 def _refusal(why: str, remedy: str = "Use `snapshot: stop`, or a `command`") -> Failed:
@@ -190,11 +185,8 @@ def _refusal(why: str, remedy: str = "Use `snapshot: stop`, or a `command`") -> 
 
 def _write_dirty_pages(volume: str) -> None:
     """Have the kernel write now what it would have to write during the pause."""
-    fd = os.open(volume, os.O_RDONLY)
-    try:
+    with closing_fd(os.open(volume, os.O_RDONLY)) as fd:
         libc.syncfs(fd)
-    finally:
-        os.close(fd)
 
 
 def _copy(

@@ -11,6 +11,7 @@ from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.linux.mounts import read_mounts
 
 RESTORED = "user.holdfast.restored"
@@ -102,11 +103,8 @@ def _write(volume: str, mark: bytes) -> None:
 
 
 def _sync(volume: str, all_files: bool = False) -> None:
-    opened = os.open(volume, os.O_RDONLY | os.O_DIRECTORY)
-    try:
+    with folder_fd(volume) as opened:
         if all_files:
             done(libc.syncfs(opened), f"writing {volume} to its disk")
         else:
             os.fsync(opened)
-    finally:
-        os.close(opened)

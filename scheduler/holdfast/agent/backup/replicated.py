@@ -15,6 +15,7 @@ from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast_executor.contract.encryption import SUBFOLDER, disk_path
 from holdfast_executor.contract.replicated import BACKUP_SOCKET, OK, TAKE, UNLOCK_SOCKET
+from holdfast_executor.linux.descriptors import folder_fd
 
 CALL_SECONDS = 60.0
 """The driver looks for the socket every two seconds."""
@@ -28,7 +29,7 @@ def must_hold(volume: str) -> None:
     Then no other agent had it while the data was read. A new ctime needs no room.
     """
     try:
-        with _opened(volume) as folder, ending.waiting_for("the storage does not answer"):
+        with folder_fd(volume) as folder, ending.waiting_for("the storage does not answer"):
             os.fchown(folder, -1, -1)
             os.fsync(folder)
     except OSError as error:
@@ -46,7 +47,7 @@ class Snapshot:
 
     def take(self) -> None:
         """Return when the snapshot is taken. It has all that was written before this call."""
-        with _opened(self._volume) as folder:
+        with folder_fd(self._volume) as folder:
             done(libc.syncfs(folder), f"writing {self._volume} to its storage")
         self._driver.send(TAKE)
         self.answer()
@@ -68,7 +69,7 @@ class Snapshot:
     def _unlocked(self, top: int) -> int:
         """Return the open folder with the files of an encrypted snapshot, which can be read now."""
         try:
-            folder = self._later.enter_context(_opened(SUBFOLDER, top))
+            folder = self._later.enter_context(folder_fd(SUBFOLDER, above=top))
             with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as executor:
                 executor.connect(UNLOCK_SOCKET)
                 files = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [folder]))]
@@ -110,7 +111,7 @@ def offered_snapshot(volume: str) -> Iterator[Snapshot]:
 def _called(volume: str) -> socket.socket:
     """Return the connection from the driver. The volume is the one place that both can reach."""
     top = _top_of(volume)
-    with _opened(top) as folder, socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as own:
+    with folder_fd(top) as folder, socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as own:
         path = f"/proc/self/fd/{folder}/{BACKUP_SOCKET}"  # a socket's path must be short
         remove(path)
         try:
@@ -135,12 +136,3 @@ def _called(volume: str) -> socket.socket:
 def _top_of(volume: str) -> str:
     """Return where its file system is mounted. An encrypted volume is a link to a folder there."""
     return disk_path(volume) if os.path.isdir(disk_path(volume)) else volume
-
-
-@contextmanager
-def _opened(path: str, above: int | None = None) -> Iterator[int]:
-    folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY, dir_fd=above)
-    try:
-        yield folder
-    finally:
-        os.close(folder)

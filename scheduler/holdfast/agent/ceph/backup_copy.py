@@ -30,6 +30,7 @@ from holdfast.agent.ceph.rules.identity import refuse_another
 from holdfast.agent.ceph.rules.manage import FOR_CLONE
 from holdfast.agent.ceph.settings import latest_monitors
 from holdfast_executor.contract.replicated import BACKUP_SOCKET, OK, TAKE, mount_name
+from holdfast_executor.linux.descriptors import closing_fd
 
 LOCK_SECONDS = 3600.0
 """The removal of the last copy takes long if the image is large."""
@@ -119,11 +120,8 @@ def _serve(
     backup.send(OK)
     pool.clone(copy.image, wanted.image, FOR_CLONE + label)
     pool.remove_snapshot(wanted.image, FOR_CLONE + label)  # Ceph keeps it for as long as the clone
-    top = _mounted(copy, folder, pool)
-    try:
+    with closing_fd(_mounted(copy, folder, pool)) as top:
         backup.sendmsg([OK], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [top]))])
-    finally:
-        os.close(top)
     log(f"{wanted.name}: a backup reads {copy.image}")
     backup.recv(1)
 

@@ -19,6 +19,7 @@ from typing import Iterator
 from holdfast.agent.ceph import mounts
 from holdfast.agent.ceph.places import log
 from holdfast.agent.ceph.processes import run, wait
+from holdfast_executor.linux.descriptors import closing_fd
 
 MOST_TRIES = 20
 
@@ -44,7 +45,7 @@ def replay(device: str, point: Path, options: str) -> None:
 
 @contextmanager
 def _loop_on(device: str) -> Iterator[str]:
-    with _opened(device, os.O_EXCL) as below:
+    with closing_fd(os.open(device, os.O_RDWR | os.O_EXCL)) as below:
         loop, handle = _new_loop(below)
     try:
         yield loop
@@ -58,9 +59,9 @@ def _loop_on(device: str) -> Iterator[str]:
 def _new_loop(below: int) -> tuple[str, int]:
     """Return its path, and the handle without which it would end."""
     for _ in range(MOST_TRIES):
-        with _opened("/dev/loop-control") as control:
+        with closing_fd(os.open("/dev/loop-control", os.O_RDWR)) as control:
             loop = f"/dev/loop{fcntl.ioctl(control, _GET_FREE)}"
-        with _opened(loop) as handle:
+        with closing_fd(os.open(loop, os.O_RDWR)) as handle:
             try:
                 fcntl.ioctl(handle, _CONFIGURE, _CONFIG.pack(below, _AUTOCLEAR))
                 return loop, os.dup(handle)
@@ -68,12 +69,3 @@ def _new_loop(below: int) -> tuple[str, int]:
                 if error.errno != errno.EBUSY:
                     raise
     raise OSError(errno.EBUSY, "others take each free loop device")
-
-
-@contextmanager
-def _opened(path: str, flags: int = 0) -> Iterator[int]:
-    handle = os.open(path, os.O_RDWR | flags)
-    try:
-        yield handle
-    finally:
-        os.close(handle)

@@ -11,6 +11,7 @@ from holdfast.agent.ceph.ownership import user_named
 from holdfast.agent.ceph.processes import find, run, without_mounts
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
 from holdfast.agent.ceph.rules.state import FILES_PER_MB
+from holdfast_executor.linux.descriptors import folder_fd
 
 MOUNT_OPTIONS = "nosuid,nodev,errors=remount-ro"
 """Not `noinit_itable`: a growth would then wait until its new tables of inodes are zeroed."""
@@ -64,11 +65,8 @@ def grow(mount_point: Path, device: str, size: int) -> None:
     try:
         if size // _BLOCK <= _blocks_on(device):
             return
-        handle = os.open(mount_point, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with folder_fd(mount_point) as handle:
             fcntl.ioctl(handle, _RESIZE_FS, struct.pack("=Q", size // _BLOCK))
-        finally:
-            os.close(handle)
     except OSError as error:
         text = f"cannot grow the file system to {size >> 20} MB: {error.strerror}"
         if isinstance(error, PermissionError):

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Container
 
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast_executor.linux.descriptors import folder_fd
 
 # Linux: include/uapi/linux/fs.h
 _GETFSLABEL, _SETFSLABEL, _LABEL_BYTES = 0x81009431, 0x41009432, 256
@@ -45,8 +46,7 @@ def hand_over(top: Path, user: pwd.struct_passwd, encrypted: bool = False) -> No
     The notes change last, so the next mount completes what was interrupted, for whichever user.
     """
     try:
-        handle = os.open(top, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with folder_fd(top) as handle:
             facts = os.fstat(handle)
             former = facts.st_uid if encrypted else _former_user(handle)
             is_new = not encrypted and former is not None and former != user.pw_uid
@@ -66,8 +66,6 @@ def hand_over(top: Path, user: pwd.struct_passwd, encrypted: bool = False) -> No
                 fcntl.ioctl(handle, _SETFSLABEL, label_of(user).encode().ljust(_LABEL_BYTES, b"\0"))
             if begun:
                 os.removexattr(handle, _BEGUN)
-        finally:
-            os.close(handle)
     except OSError as error:
         text = f"cannot give the volume to {user.pw_name}: {error.strerror}"
         raise StorageError(Fault.AGENT, text) from error

@@ -6,7 +6,6 @@ The tools of xfsprogs visit every mount of the machine, so one volume that hangs
 from __future__ import annotations
 
 import fcntl
-import os
 import struct
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from holdfast.agent.ceph.mounts import device_size
 from holdfast.agent.ceph.ownership import label_of, user_named
 from holdfast.agent.ceph.processes import find, run, without_mounts
 from holdfast.agent.ceph.rules.faults import Fault, StorageError
+from holdfast_executor.linux.descriptors import folder_fd
 
 MOUNT_OPTIONS = "nouuid,nosuid,nodev"
 """`nouuid`: a clone has the id of its origin, and a fenced mount may still be on this machine."""
@@ -80,14 +80,11 @@ def is_too_new(device: str, release: tuple[int, ...]) -> bool:
 def grow(mount_point: Path, size: int) -> None:
     """Let the file system have `size` bytes, unless it has more. Raises StorageError."""
     try:
-        handle = os.open(mount_point, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with folder_fd(mount_point) as handle:
             geometry = fcntl.ioctl(handle, _FSGEOMETRY_V1, bytes(_GEOMETRY_BYTES))
             block, for_inodes, blocks = _GEOMETRY.unpack_from(geometry)
             if size // block > blocks:
                 fcntl.ioctl(handle, _FSGROWFSDATA, _GROWTH.pack(size // block, for_inodes))
-        finally:
-            os.close(handle)
     except OSError as error:
         text = f"cannot grow the file system to {size >> 20} MB: {error.strerror}"
         raise StorageError(Fault.AGENT, text) from error
