@@ -173,16 +173,13 @@ class Passthrough:
 
     def __init__(self, fd: int) -> None:
         self._fd = fd
-        self._lost = 0
 
     def write(self, data: bytes) -> None:
         """Append data. If the logger has ended, the output is lost, and the task continues."""
-        try:
+        with contextlib.suppress(OSError):
             view = memoryview(data)
             while view:
                 view = view[os.write(self._fd, view) :]
-        except OSError:
-            self._lost += len(data)
 
     def close(self) -> None:
         """Keep the descriptor open: it belongs to the executor."""

@@ -24,7 +24,6 @@ class Member:
 
     id: str
     name: str
-    client_url: str
     started: bool
     learner: bool
 
@@ -60,8 +59,8 @@ def members(endpoint: str) -> tuple[Member, ...]:
     """Return the cluster's members by name, as a quorum knows them. Raises NotYet."""
     found = []
     for line in etcdctl(endpoint, "member", "list").splitlines():
-        id_, status, name, _peer, client, learner = line.split(", ")
-        found.append(Member(id_, name, client, status == "started", learner == "true"))
+        id_, status, name, _peer, _client, learner = line.split(", ")
+        found.append(Member(id_, name, status == "started", learner == "true"))
     return tuple(sorted(found, key=lambda member: member.name))
 
 

@@ -27,11 +27,10 @@ class Null:
 
 @dataclass(frozen=True, slots=True)
 class Scalar:
-    """A text, number or boolean; `quoted` if it can only be a text."""
+    """A text, number or boolean."""
 
     line: int
     text: str
-    quoted: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +202,7 @@ class _Reader:
         if text is None:
             self.report.error(line, path, _HALF)
             return Null(line)
-        return Scalar(line, text, quoted=bool(event.style))
+        return Scalar(line, text)
 
     def _mapping(self, line: int, path: str, level: int) -> Node:
         entries: dict[str, Node] = {}
@@ -248,7 +247,7 @@ class _Reader:
         else:
             key = _whole(event.value)
             if key is not None and event.anchor is not None:
-                self._anchors[event.anchor] = _Anchor(Scalar(line, key, True), _Size(1, len(key)))
+                self._anchors[event.anchor] = _Anchor(Scalar(line, key), _Size(1, len(key)))
         if key is None:
             self.report.error(line, path, f"a key {_HALF}")
         elif len(key) > LONGEST_KEY:

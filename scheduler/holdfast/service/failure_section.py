@@ -45,7 +45,7 @@ def read_replacement(
 
 def replacement_set(settings: Mapping[str, str], report: Report) -> ReplacementPolicy | None:
     """Return the replacement policy in the scheduler's environment, if any."""
-    given = {name: Scalar(0, text, quoted=False) for name, text in settings.items() if text.strip()}
+    given = {name: Scalar(0, text) for name, text in settings.items() if text.strip()}
     variables = Section("", 0, MapNode(0, given, dict.fromkeys(given, 0)), report)
     if not variables.boolean(_AUTOMATIC, False):
         return None

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from holdfast.inputs.problems import Kind, Problem
 from holdfast.service.changes import launched_by_updates, pod_changed
 from holdfast.service.model import Goal, PodSpec, ServiceSpec
-from holdfast.service.places import Locate, Path, nowhere
+from holdfast.service.places import Path, dotted
 
 WORK = "`cmd`, `env` or `configs`, or the pod's `uris` or `image`"
 """The keys that run a FINISH task again when they change."""
@@ -49,9 +49,7 @@ def work_changes(old: PodSpec, new: PodSpec, name: str) -> tuple[str, ...]:
     return tuple(key for key, (before, after) in pairs.items() if before != after)
 
 
-def runs_on_data(
-    old: ServiceSpec, new: ServiceSpec, deployed: bool, locate: Locate = nowhere
-) -> tuple[Problem, ...]:
+def runs_on_data(old: ServiceSpec, new: ServiceSpec, deployed: bool) -> tuple[Problem, ...]:
     """Warn of every one-off task that an update would run on existing data.
 
     `deployed`: the service was deployed before, so its plan `update` applies, if it has one.
@@ -62,8 +60,7 @@ def runs_on_data(
         if pod.type not in former or not pod.keeps_data:
             continue
         for path, message in _of_pod(former[pod.type], pod, new, deployed):
-            line, shown = locate(path)
-            problems.append(Problem(line, shown, message, kind=Kind.WARNING))
+            problems.append(Problem(0, dotted(path), message, kind=Kind.WARNING))
     return tuple(problems)
 
 

@@ -26,7 +26,7 @@ _POD_WITH_TASK = Keys((*POD.allowed, *_OF_TASK), synonyms={**TASK.synonyms, **PO
 def with_defaults(section: Section, defaults: Mapping[str, str]) -> Section:
     """Return the section as if its missing keys were written with these values."""
     node = section.node
-    added = {key: Scalar(section.line, text, False) for key, text in defaults.items()}
+    added = {key: Scalar(section.line, text) for key, text in defaults.items()}
     lines = {**dict.fromkeys(added, section.line), **node.lines}
     return replace(section, node=MapNode(node.line, {**added, **node.entries}, lines))
 

@@ -55,7 +55,7 @@ class SchemaMismatch(StoreError):
 
     def __init__(self, cause: str, remedy: str) -> None:
         super().__init__(f"{cause}. Nothing was changed; tasks keep running. {remedy}.")
-        self.cause, self.remedy = cause, remedy
+        self.cause = cause
 
 
 class CorruptRecord(StoreError):

@@ -13,7 +13,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import structlog
 import uvicorn
 from starlette.types import ASGIApp
 
@@ -32,8 +31,6 @@ SWITCH_SECONDS = 0.0005
 """Seconds before Python switches from another thread to the API. The engine computes for long
 periods, and an answer needs several switches: Python's default of 5 ms would add up.
 """
-
-log = structlog.get_logger("holdfast.api")
 
 
 class AddressError(Exception):

@@ -30,9 +30,8 @@ class NoTarget(Exception):
 
 
 class Targets(NamedTuple):
-    """The `chosen` instances, and the `places` of all that go down with them."""
+    """The `places` of the chosen instances, and of all that go down with them."""
 
-    chosen: tuple[str, ...] = ()
     places: tuple[Place, ...] = ()
     hosts: tuple[str, ...] = ()
     zone: str = ""
@@ -99,7 +98,7 @@ def _with_places(view: View, chosen: Sequence[Pod], hit: Sequence[Pod], task: st
     if idle := [pod.name for pod in chosen if places[pod.name] is None]:
         raise NoTarget(f"{task or 'a server'} does not run in {', '.join(idle)}", for_now=True)
     hosts = tuple(dict.fromkeys(map(_host, hit)))
-    return Targets(tuple(p.name for p in chosen), tuple(filter(None, places.values())), hosts)
+    return Targets(tuple(filter(None, places.values())), hosts)
 
 
 def _candidates(view: View, spec: DrillSpec) -> list[Pod]:

@@ -96,14 +96,6 @@ class Volume:
         return VolumeKind(self.source["type"]) if self.source else VolumeKind.ROOT
 
     @property
-    def root(self) -> str | None:
-        """Where its disk is mounted on the agent; None for the root disk, or when not told."""
-        if self.source is None:
-            return None
-        root: str | None = self.source.get(self.kind.lower(), {}).get("root")
-        return root
-
-    @property
     def profile(self) -> str | None:
         return self.source.get("profile") if self.source else None
 

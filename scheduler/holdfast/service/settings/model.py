@@ -119,7 +119,7 @@ class Setting:
             plain = value.partition(" #")[0].strip()  # as YAML reads it
             if plain in _NULLS and not self.required:
                 return ""
-        found = "another value" if self.secret else describe(Scalar(0, value, True))
+        found = "another value" if self.secret else describe(Scalar(0, value))
         if self.one_of and self.filled_in(plain) not in self.one_of:
             meant = "" if self.secret else closest(plain, self.one_of)
             return f"expected {self.limits}, found {found}" + (

@@ -144,11 +144,11 @@ def test_a_mount_volume_takes_the_smallest_disk_that_is_large_enough_whole() -> 
     disks = [disk("MOUNT", f"/m{size}", size) for size in (50, 300, 120, 9000)]
     agent = Agent(*PLENTY, *disks, disk("MOUNT", "/fast", 110, "ssd"))
     (volume,) = placed(agent, with_volumes(VolumeSpec("a", 100, MOUNT))).reservation.volumes
-    assert (volume.kind, volume.root, volume.size_mb) == (MOUNT, "/m120", 120)
+    assert (volume.kind, volume.source["mount"]["root"], volume.size_mb) == (MOUNT, "/m120", 120)
     (volume,) = placed(
         agent, with_volumes(VolumeSpec("b", 100, MOUNT, ("hdd", "ssd")))
     ).reservation.volumes
-    assert (volume.root, volume.size_mb, volume.profile) == ("/fast", 110, "ssd")
+    assert (volume.source["mount"]["root"], volume.size_mb, volume.profile) == ("/fast", 110, "ssd")
 
 
 def test_mount_volumes_make_room_for_each_other() -> None:
@@ -157,7 +157,7 @@ def test_mount_volumes_make_room_for_each_other() -> None:
     spec = with_volumes(
         VolumeSpec("one", 100, MOUNT, ("a", "b")), VolumeSpec("two", 100, MOUNT, ("a",))
     )
-    roots = {v.path: v.root for v in placed(agent, spec).reservation.volumes}
+    roots = {v.path: v.source["mount"]["root"] for v in placed(agent, spec).reservation.volumes}
     assert roots == {"one": "/m2", "two": "/m1"}
 
 
@@ -165,7 +165,7 @@ def test_a_path_volume_takes_a_share_of_the_disk_with_the_most_left() -> None:
     agent = Agent(*PLENTY, disk("PATH", "/p1", 500), disk("PATH", "/p2", 600))
     spec = with_volumes(VolumeSpec("one", 200, PATH), VolumeSpec("two", 450, PATH))
     held = placed(agent, spec).reservation
-    assert {v.path: (v.root, v.size_mb) for v in held.volumes} == {
+    assert {v.path: (v.source["path"]["root"], v.size_mb) for v in held.volumes} == {
         "one": ("/p1", 200),
         "two": ("/p2", 450),
     }
