@@ -15,8 +15,6 @@ from typing import Final
 from holdfast_playground import elf
 from holdfast_playground.errors import PlaygroundError
 
-CHUNK: Final = 1 << 20
-
 
 @dataclass(frozen=True, slots=True)
 class Distribution:
@@ -144,11 +142,8 @@ def _record_of(target: Path) -> Path:
 
 
 def _sha256(path: Path) -> str:
-    digest = hashlib.sha256()
     with path.open("rb") as file:
-        while chunk := file.read(CHUNK):
-            digest.update(chunk)
-    return digest.hexdigest()
+        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @contextmanager
