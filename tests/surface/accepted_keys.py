@@ -14,7 +14,9 @@ from unittest.mock import patch
 
 import yaml
 
-from holdfast.service.load import Problem, ServiceError, read_definition
+from holdfast.inputs.problems import Problem
+from holdfast.service.load import read_definition
+from holdfast.service.problems import ServiceError
 
 Steps = tuple[str | int, ...]
 POD: Steps = ("pods", "node")

@@ -57,17 +57,6 @@ from holdfast.service.template_variables import (
 from holdfast.service.trigger_section import trigger_faults
 from holdfast_executor.contract import mustache
 
-__all__ = [
-    "Definition",
-    "Problem",
-    "ServiceError",
-    "load",
-    "loads",
-    "open_file",
-    "read_definition",
-    "read_file",
-]
-
 CONFIG_TEMPLATE_PATH = "CONFIG_TEMPLATE_PATH"
 MOST_OF_TEMPLATES = TEMPLATE.characters
 _HERE = Path()

@@ -9,7 +9,8 @@ from holdfast.inputs import limits
 from holdfast.inputs.env_file import read_env_file
 from holdfast.inputs.problems import InputError
 from holdfast.notify.routes import BadRoutes, read_routes
-from holdfast.service.load import ServiceError, load
+from holdfast.service.load import load
+from holdfast.service.problems import ServiceError
 from holdfast_cli.start.dcos_package import PackageError, read_options
 
 REFUSALS = (

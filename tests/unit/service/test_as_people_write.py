@@ -6,7 +6,8 @@ import sys
 import pytest
 
 from holdfast import ready_made
-from holdfast.service.load import ServiceError, load, read_file
+from holdfast.service.load import load, read_file
+from holdfast.service.problems import ServiceError
 from holdfast_cli.start.definition import is_valid, problems_of
 from tests.sampling import sample
 from tests.unit.service.definitions import SERVICES, definition, model, only, pod_of, task_of

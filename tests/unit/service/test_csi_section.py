@@ -10,7 +10,8 @@ from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.advice import advice
 from holdfast.service.encode import to_json
 from holdfast.service.external_volumes import writable_volumes
-from holdfast.service.load import ServiceError, loads
+from holdfast.service.load import loads
+from holdfast.service.problems import ServiceError
 from holdfast.service.redact import redacted
 
 KEYS = "plugin: nfs.csi.example, volume-id: 'db-{index}'"

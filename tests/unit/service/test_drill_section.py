@@ -10,8 +10,9 @@ from holdfast.service.drills import schedule
 from holdfast.service.drills.scenarios import KEYS_OF
 from holdfast.service.encode import to_json
 from holdfast.service.hosted import Hosted, files_of
-from holdfast.service.load import ServiceError, load
+from holdfast.service.load import load
 from holdfast.service.model import DrillSchedule, Fault, Hits, ProbeFile
+from holdfast.service.problems import ServiceError
 from holdfast.service.update_preview import NOTHING, preview_update
 from tests.unit.service.definitions import model, only
 

@@ -9,7 +9,7 @@ from holdfast.service.advice import advice
 from holdfast.service.changes import executor_changed, pod_changed, refusals
 from holdfast.service.differences import differences
 from holdfast.service.encode import from_json, to_json
-from holdfast.service.load import ServiceError, loads
+from holdfast.service.load import loads
 from holdfast.service.model import (
     CloneSpec,
     FailoverPolicy,
@@ -18,6 +18,7 @@ from holdfast.service.model import (
     ReplicatedVolumeSpec,
     SnapshotRule,
 )
+from holdfast.service.problems import ServiceError
 from holdfast.service.update_preview import preview_update
 
 DATA = "path: data, type: REPLICATED, size: 1000, storage: fast"
