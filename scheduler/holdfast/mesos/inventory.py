@@ -69,8 +69,6 @@ class Inventory:
 
 def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -> Inventory:
     """Ask the master once. Raises NoInventory."""
-    if master_url is None:
-        raise NoInventory("not connected to a Mesos master at the moment")
     with access.session() as session:
         state = ask_operator(session, master_url, "GET_STATE")
     try:
@@ -81,7 +79,7 @@ def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -
 
 def ask_operator(
     session: requests.Session,
-    master_url: str,
+    master_url: str | None,
     kind: str,
     of_agent: Callable[[Json], object] = lambda agent: agent,
 ) -> Json:
@@ -89,6 +87,8 @@ def ask_operator(
 
     Each agent in it is replaced with the result of `of_agent` as soon as it is read.
     """
+    if master_url is None:
+        raise NoInventory("not connected to a Mesos master at the moment")
     url = f"{master_url}/api/v1"
     try:
         answer = _post(session, url, kind)

@@ -38,8 +38,6 @@ class Machine:
 
 def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
     """Ask the master once. Raises NoInventory."""
-    if master_url is None:
-        raise NoInventory("not connected to a Mesos master at the moment")
     with access.session() as session:
         known = ask_operator(session, master_url, "GET_AGENTS", _machine)
     try:
@@ -50,8 +48,6 @@ def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
 
 def ask_deactivated(access: Access, master_url: str | None) -> list[str]:
     """Return the ids of the deactivated agents. Raises NoInventory."""
-    if master_url is None:
-        raise NoInventory("not connected to a Mesos master at the moment")
 
     def id_if_deactivated(agent: Json) -> str | None:
         is_so = _state(agent) is AgentState.DEACTIVATED

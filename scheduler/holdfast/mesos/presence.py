@@ -27,8 +27,6 @@ _LEAST = 0.001
 
 def ask_presence(access: Access, master_url: str | None) -> Presence:
     """Ask the master, or the leader that it names. Raises NoInventory."""
-    if master_url is None:
-        raise NoInventory("not connected to a Mesos master at the moment")
     with access.session() as session:
         frameworks = ask_operator(session, master_url, "GET_FRAMEWORKS")
         agents = ask_operator(session, master_url, "GET_AGENTS")
