@@ -372,7 +372,7 @@ class Connection:
     ) -> Iterator["Response"]:
         """Send the request and yield the response. Raises Unreachable when there is none."""
         import requests
-        from urllib3.exceptions import ProtocolError
+        from urllib3.exceptions import ProtocolError, ReadTimeoutError
 
         from holdfast.http_session import CONNECT_SECONDS, within
 
@@ -401,8 +401,13 @@ class Connection:
             except requests.ReadTimeout:
                 raise self._silent(method) from None
             except requests.exceptions.SSLError as error:
-                raise self._access.untrusted(self.url, error) from None
+                failure = self._access.untrusted(self.url, error)
+                if method != "GET" and "CERTIFICATE_VERIFY_FAILED" not in str(error):
+                    failure.message += _MAY_HAVE_ARRIVED  # TLS can also fail after the handshake
+                raise failure from None
             except requests.RequestException as error:
+                if any(isinstance(arg, ReadTimeoutError) for arg in error.args):  # within the body
+                    raise self._silent(method) from None
                 was_cut = any(isinstance(arg, ProtocolError) for arg in error.args)
                 secure = self.url.replace("http://", "https://", 1)
                 hint = f" If it speaks TLS, use {secure}." if was_cut and secure != self.url else ""
@@ -452,9 +457,10 @@ class Connection:
         raise Trouble(message)
 
     def _stranger(self, method: str, url: str, status: int) -> Failure:
+        hint = _MAY_HAVE_ARRIVED if method != "GET" and status >= 500 else ""  # a proxy gave up
         return Unreachable(
             f"{self.url} is not a Holdfast scheduler ({method} {url} returned HTTP {status});"
-            f" {self._access.stranger}."
+            f" {self._access.stranger}.{hint}"
         )
 
 

@@ -279,3 +279,22 @@ def test_bash_puts_no_space_between_a_setting_and_its_value(word, options):
     tab = "set -- $(complete -p holdfast); ${@: -2}"
     script = "\n".join((holdfast("completion bash"), stand_ins, tab))
     assert subprocess.check_output(["bash", "-c", script], text=True) == options
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [b"200 OK\r\nContent-Length: 9\r\n\r\n{", b"504 Timeout\r\nContent-Length: 0\r\n\r\n"],
+    ids=["stalled body", "proxy"],
+)
+def test_a_broken_answer_does_not_prove_that_nothing_happened(answer):
+    def serve():
+        with listener.accept()[0] as client:
+            while client.recv(65536):
+                client.sendall(b"HTTP/1.1 " + answer)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, daemon=True).start()
+        api = connection.Connection(f"http://127.0.0.1:{listener.getsockname()[1]}")
+        api.read_seconds = 0.2
+        with pytest.raises(connection.Unreachable, match="may have carried out"):
+            api.post("plans", "deploy", "interrupt")
