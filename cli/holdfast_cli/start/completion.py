@@ -21,6 +21,11 @@ _holdfast_words() {
 complete -o nosort -F _holdfast_words holdfast"""
 """Wraps click's function: with a space after `-o NAME=`, the setting would get an empty value."""
 
+_ZSH_ADD = "compadd -U -V unsorted -a completions"
+_ZSH_NO_SPACE = (
+    f"if [[ $completions[1] == *= ]]; then compadd -S '' -U -a completions; else {_ZSH_ADD}; fi"
+)
+
 Completer = Callable[[click.Context, click.Parameter, str], list[str]]
 
 
@@ -37,7 +42,8 @@ def completion(context: click.Context, shell: str) -> None:
 
     kind = get_completion_class(shell)
     assert kind is not None
-    click.echo(kind(context.find_root().command, {}, "holdfast", VARIABLE).source())
+    script = kind(context.find_root().command, {}, "holdfast", VARIABLE).source()
+    click.echo(script.replace(_ZSH_ADD, _ZSH_NO_SPACE))
     if shell == "bash":
         click.echo(_NO_SPACE)
 

@@ -76,6 +76,7 @@ def test_the_script_is_one_the_shell_reads(run: Run, shell: str) -> None:
     assert result.exit_code == 0
     assert "_HOLDFAST_COMPLETE" in result.stdout
     assert "holdfast" in result.stdout
+    assert ("compadd -S ''" in result.stdout) == (shell == "zsh")
     if shutil.which(shell):
         done = subprocess.run([shell, "-n"], input=result.stdout, text=True, check=False)
         assert done.returncode == 0
