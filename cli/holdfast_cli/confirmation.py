@@ -18,6 +18,9 @@ from holdfast_cli.display import output
 
 F = TypeVar("F", bound=Callable[..., Any])
 
+PROGRAM = f"{__name__}.program"
+"""The key in `Context.meta` of the words that start the program, if not `holdfast`."""
+
 
 def _keep(context: click.Context, option: click.Parameter, value: object) -> None:
     context.meta[option.opts[0]] = value
@@ -160,7 +163,8 @@ def how(*names: str) -> str:
     is_private = any(word.partition("=")[0] in ("--token", "--user") for word in words)
     has_settings = "env_file" in context.params or context.params.get("parameters")
     if words and not (is_private or has_settings or "--" in words):
-        return f"To go ahead, type:\n    {shlex.join(['holdfast', *words, *confirm])}"
+        program = context.meta.get(PROGRAM, ["holdfast"])
+        return f"To go ahead, type:\n    {shlex.join([*program, *words, *confirm])}"
     changes = ["without --dry-run"] if is_dry_run() else []
     if names or not changes:
         changes.append(f"with {shlex.join(confirm)}" if names else "without --confirm")

@@ -16,7 +16,8 @@ from urllib.parse import quote
 
 import click
 
-from holdfast_cli import dcos_commons
+from holdfast_cli import confirmation, dcos_commons
+from holdfast_cli.admin.version import ARGUMENTS
 from holdfast_cli.client.connection import DEFAULT_URL, Access, Connection, open_session, sendable
 from holdfast_cli.client.exchanges import show_exchanges
 from holdfast_cli.dcos_plugin import cosmos, dcos_cluster
@@ -28,6 +29,7 @@ from holdfast_cli.errors import Failure, Unreachable
 from holdfast_cli.help.pages import complete_help
 from holdfast_cli.main import DOCTOR, PLAYGROUND
 from holdfast_cli.main import main as holdfast
+from holdfast_cli.options import reminding_of_options
 from holdfast_cli.root import Root, service_option
 
 INFO = "Operate a stateful service run by Holdfast"
@@ -64,7 +66,7 @@ def main() -> None:
         # What is followed is for people, wherever they read it.
         by_program = not sys.stdout.isatty() and "--watch" not in rest
         defaults = dcos_commons.ANSWERS_IN_JSON if by_program else None
-        group = command(noun, {**os.environ, **said})
+        group = command(noun, {**os.environ, **said}, arguments)
         group.main(rest, prog_name=f"dcos {noun}", default_map=defaults)
 
 
@@ -87,7 +89,7 @@ def completions(noun: str, words: Sequence[str], environment: Mapping[str, str])
     return [one.value for one in found if one.type == "plain"]
 
 
-def command(noun: str, environment: Mapping[str, str]) -> click.Group:
+def command(noun: str, environment: Mapping[str, str], typed: Sequence[str] = ()) -> click.Group:
     """Return the commands of `holdfast` for the named service on the attached cluster."""
 
     @click.group(
@@ -123,6 +125,10 @@ def command(noun: str, environment: Mapping[str, str]) -> click.Group:
         api = connection(name, known)
         context.obj = api if service is None else api.named(service)
         cosmos.use(context, package_service(name, known))
+        context.meta.update({confirmation.PROGRAM: ["dcos", noun], ARGUMENTS: typed})
+        program = f"dcos {noun} --name={name}" + (f" -s {service}" if service else "")
+        reminder = f"Type `{program}` for `holdfast` in any suggested command."
+        context.with_resource(reminding_of_options(context, reminder))
 
     return group
 

@@ -44,7 +44,7 @@ def connection_of(root: click.Context) -> Connection:
 
 
 @contextmanager
-def reminding_of_options(root: click.Context) -> Iterator[None]:
+def reminding_of_options(root: click.Context, reminder: str = "") -> Iterator[None]:
     """Surround a command. Warn if what it suggests, pasted as it is, would go somewhere else."""
     try:
         yield
@@ -53,7 +53,7 @@ def reminding_of_options(root: click.Context) -> Iterator[None]:
         raise
     finally:
         suggests = root.meta.get(output.SUGGESTED, root.invoked_subcommand in SUGGEST_COMMANDS)
-        if suggests and (text := _reminder(root)):
+        if suggests and (text := reminder or _reminder(root)):
             click.echo(text, err=True)
 
 

@@ -228,3 +228,15 @@ def test_certificates_of_the_cluster(certificate: Path) -> None:
             careless = {"DCOS_URL": router.url, "DCOS_TLS_INSECURE": "1"}
             insecure = plugin_process("holdfast", *command, **careless)
             assert (insecure.returncode, insecure.stderr) == (0, "")
+
+
+def test_a_printed_command_works_as_pasted(router):
+    typed = ["beta-db", "--name=a/b", "pod", "restart", "db-0"]
+    refused = plugin(*typed, "--confirm", "db-1", DCOS_URL=router.url)
+    assert refused.stderr.partition("To go ahead, type:")[2].split() == ["dcos", *typed]
+
+
+def test_a_suggestion_of_the_scheduler_is_translated(router):
+    router.status, router.body = 409, b'{"message": "See `holdfast recover`."}'
+    done = plugin("holdfast", "--name=db", "plan", "pause", "deploy", DCOS_URL=router.url)
+    assert "Type `dcos holdfast --name=db` for `holdfast`" in done.stderr
