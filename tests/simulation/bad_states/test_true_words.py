@@ -194,6 +194,6 @@ def test_a_lost_agent_is_explained_once_and_status_says_who_serves(stage, operat
     stage.install(pod={"min-serving-copies": "majority"})
     stage.agent().cut_off()
     stage.until(lambda: Code.AGENT_UNREACHABLE in stage.codes())
-    assert operator.run("holdfast status").output.startswith("Degraded: serving with 2 of 3;")
+    assert operator.run("holdfast status").output.startswith("Degraded: serving with 2 of 3 if")
     for command in ("holdfast recover", "holdfast health"):
         assert operator.run(command, "n").output.count("If it never comes back") == 1

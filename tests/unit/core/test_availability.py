@@ -49,14 +49,14 @@ def said(view, *found, **changes):
         ("postgres", None, "postgres-1", "degraded", "may-stop-writes"),
         ("postgres", 5, "postgres-1 postgres-2 postgres-3", "impaired", None),
         ("mariadb-galera", None, "mariadb-1 mariadb-2", "impaired", None),
-        ("zookeeper", None, "zookeeper-1", "degraded", "may-stop-writes"),
+        ("zookeeper", None, "zookeeper-1", "degraded", "loses-quorum"),
         ("nats", None, "nats-1 nats-2", "outage", None),
         ("rabbitmq", None, "rabbitmq-1 rabbitmq-2", "outage", None),
         ("cassandra", 7, "cassandra-1", "degraded", "unknown"),
         ("cassandra", 7, "cassandra-1 cassandra-2", "impaired", None),
         ("seaweedfs", 5, "", "serving", "unknown"),
         ("kafka", None, "client-0", "serving", "tolerated"),
-        ("ceph", None, "mon-0 osd-0", "degraded", "may-stop-writes"),
+        ("ceph", None, "mon-0 osd-0", "degraded", "loses-quorum"),
         ("hdfs", None, "client-0", "serving", "tolerated"),
         ("hdfs", None, "journal-0 name-0", "degraded", "stops-service"),
         ("hdfs", None, "journal-0 journal-1", "outage", None),
@@ -118,3 +118,16 @@ def test_instances_that_have_yet_to_join_are_no_outage():
     view = running("etcd")
     assert said(view, service=definition("etcd", 7)).startswith("Serving: 3 of 3 ready; tolerates")
     assert said(view, pods={}, deployed=None, updating=False) == "Starting: 0 of 3 ready"
+
+
+@pytest.mark.parametrize("name", ["kafka", "cassandra", "seaweedfs", "nats", "rabbitmq", "hdfs"])
+def test_the_line_says_what_it_assumes_about_sharded_data(name):
+    assert said(running(name)).endswith("; tolerates one failure if all data has spare replicas")
+    degraded = running(name, down=f"{definition(name).pods[0].type}-1")
+    assert " if all data has spare replicas; one more failure " in said(degraded)
+
+
+def test_the_next_failure_can_hit_a_pod_type_that_is_complete():
+    view = running("hdfs", down="journal-2")
+    beside = replace(view.pods["name-1"], reservation=view.pods["name-0"].reservation)
+    assert said(view, pods={**view.pods, "name-1": beside}).endswith("stops the service")

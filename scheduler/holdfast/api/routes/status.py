@@ -132,11 +132,13 @@ class EndpointStatusBody(TypedDict):
 class AvailabilityBody(TypedDict):
     """Whether clients are served. `state` is `serving`, `degraded`, `starting`, `impaired`,
     `unknown` or `outage`. In the first two, `next_failure` is `tolerated`, `unknown`,
-    `may-stop-writes`, `stops-writes` or `stops-service`; else null. `warnings` name the zones that
-    have a majority, if moves can change that. They do not change the verdict."""
+    `may-stop-writes`, `loses-quorum`, `stops-writes` or `stops-service`; else null. With
+    `assumes_replicas`, both hold only for data that has spare replicas. `warnings` name the zones
+    that have a majority, if moves can change that. They do not change the verdict."""
 
     state: Annotated[str, Example("degraded")]
     next_failure: Annotated[str | None, Example("stops-writes")]
+    assumes_replicas: Annotated[bool, Example(False)]
     text: Annotated[str, Example("Degraded: serving with 2 of 3; one more failure stops writes")]
     warnings: Annotated[list[str], Example([])]
 
@@ -304,6 +306,7 @@ def _availability(view: View, found: Found, agents: Targets) -> AvailabilityBody
     return {
         "state": result.state.value,
         "next_failure": result.next_failure,
+        "assumes_replicas": result.assumes_replicas,
         "text": str(result),
         "warnings": list(zone_warnings(view, *agents)) if result.state is State.SERVING else [],
     }

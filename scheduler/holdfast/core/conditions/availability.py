@@ -6,7 +6,7 @@ conditions, and says "may" wherever the definition does not tell how the instanc
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from holdfast.core.conditions.checks import waits_for_health_check
@@ -37,6 +37,7 @@ class Next(StrEnum):
 
     STOPS_SERVICE = "stops-service"
     STOPS_WRITES = "stops-writes"
+    LOSES_QUORUM = "loses-quorum"
     MAY_STOP_WRITES = "may-stop-writes"
     UNKNOWN = "unknown"
     TOLERATED = "tolerated"
@@ -45,6 +46,7 @@ class Next(StrEnum):
 _OUTLOOK = {
     Next.STOPS_SERVICE: "; {failure} stops the service",
     Next.STOPS_WRITES: "; {failure} stops writes",
+    Next.LOSES_QUORUM: "; {failure} loses the quorum",
     Next.MAY_STOP_WRITES: "; {failure} may stop writes",
     Next.UNKNOWN: "; {failure} may affect clients",
     Next.TOLERATED: "; tolerates {failure}",
@@ -53,16 +55,21 @@ _OUTLOOK = {
 
 @dataclass(frozen=True, slots=True)
 class Availability:
-    """`next_failure` is None unless clients are served."""
+    """`next_failure` is None unless clients are served. With `assumes_replicas`, the result is
+    false for data with one replica, and for writes that need all replicas."""
 
     state: State
     reason: str
     next_failure: Next | None = None
+    assumes_replicas: bool = False
 
     def __str__(self) -> str:
-        failure = "one more failure" if self.state is State.DEGRADED else "one failure"
-        outlook = _OUTLOOK[self.next_failure].format(failure=failure) if self.next_failure else ""
-        return f"{self.state.capitalize()}: {self.reason}{outlook}"
+        now = f"{self.state.capitalize()}: {self.reason}"
+        outlook = _OUTLOOK[self.next_failure] if self.next_failure else ""
+        assumption = " if all data has spare replicas" if self.assumes_replicas else ""
+        if self.state is State.DEGRADED:
+            return now + assumption + outlook.format(failure="one more failure")
+        return now + outlook.format(failure="one failure") + assumption
 
 
 _STALE = (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST, Code.SCHEDULER_STALLED)
@@ -89,7 +96,18 @@ def availability(view: View, found: Collection[Condition]) -> Availability | Non
     if view.link.awaits_master:
         return Availability(State.UNKNOWN, "Mesos has not yet reported which tasks run")
     doubts = _doubts(view, found)
-    return min((_of_type(view, spec, doubts, len(specs) > 1) for spec in specs), key=_rank)
+    results = [_of_type(view, spec, doubts, len(specs) > 1) for spec in specs]
+    worst = min(results, key=_rank)
+    if worst.next_failure is None:
+        return worst
+    # The next failure can hit any pod type.
+    following = next(n for n in Next if any(each.next_failure is n for each in results))
+    assumes = any(
+        _may_be_sharded(view, spec)
+        and (each.state is State.DEGRADED or following is Next.TOLERATED)
+        for spec, each in zip(specs, results, strict=True)
+    )
+    return replace(worst, next_failure=following, assumes_replicas=assumes)
 
 
 def _rank(result: Availability) -> tuple[int, int]:
@@ -149,21 +167,18 @@ def _of_type(view: View, spec: PodSpec, doubts: Mapping[str, Code], named: bool)
 def _judged(view: View, spec: PodSpec, ready: Collection[str], count: str) -> Availability:
     """Return the availability of a pod type of which exactly these instances serve."""
     left, share = len(ready), f"{len(ready)} {count}"
-    endpoints = [
-        each.name for each in view.service.endpoints if each.pod == spec.type and each.role
-    ]
-    now = _effect(spec, left, bool(endpoints))
+    now = _effect(view, spec, left)
     if now is Next.STOPS_SERVICE:
         return Availability(State.OUTAGE, f"{share} ready")
     if spec.lost_majority and loss_with(spec, left) is Loss.MAJORITY:
         return Availability(State.OUTAGE, f"no quorum with {share}")
-    for endpoint in endpoints:
+    for endpoint in _leader_endpoints(view, spec):
         if problem := _leader_problem(view, endpoint, ready, share):
             return problem
     if left < spec.count and now is not Next.TOLERATED:
         return Availability(State.IMPAIRED, f"{share} ready; some requests may fail")
     hosts = Counter(held.hostname for name in ready if (held := view.pods[name].reservation))
-    following = _effect(spec, left - max(hosts.values(), default=1), bool(endpoints))
+    following = _effect(view, spec, left - max(hosts.values(), default=1))
     if left < spec.count:
         return Availability(State.DEGRADED, f"serving with {share}", following)
     is_checked = any(spec.task(name).readiness_check for name in spec.vital_tasks)
@@ -171,18 +186,27 @@ def _judged(view: View, spec: PodSpec, ready: Collection[str], count: str) -> Av
     return Availability(State.SERVING, f"{share} {evidence}", following)
 
 
-def _effect(spec: PodSpec, left: int, has_leader: bool) -> Next:
+def _leader_endpoints(view: View, spec: PodSpec) -> list[str]:
+    return [each.name for each in view.service.endpoints if each.pod == spec.type and each.role]
+
+
+def _may_be_sharded(view: View, spec: PodSpec) -> bool:
+    return spec.keeps_data and spec.min_serving_copies != 0 and not _leader_endpoints(view, spec)
+
+
+def _effect(view: View, spec: PodSpec, left: int) -> Next:
     """Return what the definition tells about the pod type while `left` instances serve."""
     loss = loss_with(spec, left)
     if loss is Loss.LAST_INSTANCE:
         return Next.STOPS_SERVICE
+    if loss is Loss.MAJORITY and spec.lost_majority:
+        return Next.STOPS_WRITES if _leader_endpoints(view, spec) else Next.LOSES_QUORUM
     if loss is Loss.MAJORITY:  # a primary may need fewer standbys, and a shard fewer peers
-        return Next.STOPS_WRITES if spec.lost_majority and has_leader else Next.MAY_STOP_WRITES
+        return Next.MAY_STOP_WRITES
     least = spec.min_serving_copies
     if loss is Loss.COPIES or (spec.keeps_data and least is None and not spec.lost_majority):
         return Next.UNKNOWN
-    may_be_sharded = spec.keeps_data and least != 0 and not has_leader
-    if may_be_sharded and spec.count - left > max(spec.max_unavailable, 1):
+    if _may_be_sharded(view, spec) and spec.count - left > max(spec.max_unavailable, 1):
         return Next.UNKNOWN  # the lost instances may have most copies of one shard
     return Next.TOLERATED
 
