@@ -39,4 +39,8 @@ def test_each_command_shows_the_age(monkeypatch, seconds, state, age):
         for command, use in uses.items():
             shown = CliRunner().invoke(main, ["--url", url, *command.split()]).stdout
             (line,) = (each for each in shown.splitlines() if use in each)
-            assert age in line if age else " ago)" not in line, command
+            if command == "status":  # its table has no space for the age
+                assert (f"{use}*" in line) == bool(age)
+                assert not age or f"* last measured up to {age.strip('()')}" in shown
+            else:
+                assert age in line if age else " ago)" not in line, command

@@ -71,6 +71,7 @@ RULE_PARTS = {
     r"\.max_unavailable\b": {
         "api/routes/earlier_releases.py",
         "api/routes/metrics.py",
+        "core/conditions/availability.py",
         "core/conditions/instances.py",
         "core/recovery/decision.py",
         "service/advice.py",
