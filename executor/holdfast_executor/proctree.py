@@ -6,7 +6,8 @@ daemons with their own session. Such daemons have the launch mark in their envir
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+import signal
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH
 from holdfast_executor.linux.processes import Process, read_process
@@ -56,15 +57,41 @@ def name_of(pid: int) -> str:
     return process.name if process else "?"
 
 
-def handles(pid: int, number: int) -> bool:
-    """Return True if a process handles a signal itself (SigCgt in proc(5))."""
+def handles(pid: int, number: int, sets: tuple[bytes, ...] = (b"SigCgt:",)) -> bool:
+    """Return True if a process catches a signal, or has it in one of these sets of proc(5)."""
     try:
         with open(f"/proc/{pid}/status", "rb") as status:
             lines = status.read().splitlines()
     except (FileNotFoundError, ProcessLookupError):
         return False
-    masks = [int(line.split()[1], 16) for line in lines if line.startswith(b"SigCgt:")]
+    masks = [int(line.split()[1], 16) for line in lines if line.startswith(sets)]
     return any(mask >> (number - 1) & 1 for mask in masks)
+
+
+def expects(pid: int, number: int) -> bool:
+    """Return whether a process is prepared for that stop signal: it catches it, or waits for it."""
+    if number == signal.SIGINT:  # shells and Python always catch it, so it tells nothing
+        number = signal.SIGTERM
+    if handles(pid, number, (b"SigCgt:", b"SigBlk:")):
+        return True
+    try:
+        with open(f"/proc/{pid}/wchan", "rb") as place:
+            return b"sigtimedwait" in place.read()  # as in tini; the call unblocks its signals
+    except OSError:
+        return False
+
+
+def servers_among(processes: Sequence[Process], number: int) -> list[Process]:
+    """Return the topmost processes that expect the signal. They stop their own children."""
+    members = {process.pid for process in processes}
+    queue, servers = [each for each in processes if each.parent not in members], []
+    while queue:
+        process = queue.pop()
+        if expects(process.pid, number):
+            servers.append(process)
+        else:
+            queue += (each for each in processes if each.parent == process.pid)
+    return servers
 
 
 def attribute(

@@ -156,19 +156,40 @@ class ContainerRunner:
 
         An agent signals only the first process, which is usually a shell. So it is only asked to
         signal processes that are invisible from here. A container that has not started yet is
-        killed. Of an image's own command, only the first process gets the signal, as under Docker.
+        killed.
         """
         self._asked.clear()
         if self._entry is not None and self._runs_image:
             self._kill_signal = self._entry.stop_signal
         if self._runs_image and (processes := self.processes(True)):
-            self._ask_once(_first(processes).pid)
+            self._ask_image(processes)
         elif self._processes():
             self._ask()
         elif self._current is not None and self._current.launched:
             self._current.signal(self._kill_signal)
         elif self._current is not None:
             self._current.kill()
+
+    def _ask_image(self, processes: list[Process]) -> None:
+        """Signal the first process of an image's own command, as Docker does.
+
+        A wrapper script would die of that, and its container with it. So its servers stop first.
+        """
+        first, servers = _first(processes), proctree.servers_among(processes, self._kill_signal)
+        if first in servers:
+            self._ask_once(first.pid)
+            return
+        for server in servers:
+            self._ask_once(server.pid)
+
+        def ask_wrapper() -> None:
+            living = {process.pid for process in self.processes(True)}
+            if any(server.pid in living for server in servers):
+                self._reactor.call_later(ASK_AGAIN, ask_wrapper)
+            elif first.pid in living:
+                self._ask_once(first.pid)
+
+        ask_wrapper()
 
     def _ask(self) -> None:
         """Signal the processes; the first one last if it does not handle SIGTERM, such as the shell

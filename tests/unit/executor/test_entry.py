@@ -9,12 +9,14 @@ from pathlib import Path
 import pytest
 
 from holdfast import programs
-from holdfast_executor import secret_files
+from holdfast_executor import proctree, secret_files
 from holdfast_executor.containers import starter, stored_config
 from holdfast_executor.containers.entry import STARTER, command_of, signal_number
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.entry import Entry
+from holdfast_executor.linux.processes import read_processes
 from holdfast_executor.volumes.paths import Volumes
+from tests.unit.executor.fake_agent import eventually
 
 USERS = [["root", "x", "0", "0", "", "/root"], ["db", "x", "999", "998", "", "/var/db"]]
 GROUPS = [["db", "x", "998", ""], ["ssl", "x", "101", "web,db"]]
@@ -60,6 +62,25 @@ def test_users(text, found):
 def test_an_unknown_user_never_becomes_root(text):
     with pytest.raises(SystemExit, match="Set the task's `user`"):
         starter.resolve(text, USERS, GROUPS)
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize("wrapper", ["exec {}", "true && {}; true", "{} | cat", "({}; :) & wait"])
+def test_the_stop_signal_is_for_the_server_behind_a_wrapper(wrapper, number):
+    worker = "trap : TERM; echo $PPID; sleep 60"
+    server = """sh -c 'trap : TERM INT; sh -c "$WORKER"'"""
+    words, variables = ["bash", "-c", wrapper.format(server)], os.environ | {"WORKER": worker}
+    with subprocess.Popen(words, env=variables, stdout=subprocess.PIPE, process_group=0) as first:
+
+        def servers():
+            processes = [each for each in read_processes() if each.group == first.pid]
+            return [each.pid for each in proctree.servers_among(processes, number)]
+
+        try:
+            pid = int(first.stdout.readline())
+            eventually(lambda: servers() == [pid], "the server alone is chosen")
+        finally:
+            os.killpg(first.pid, signal.SIGKILL)
 
 
 def test_the_command_inherits_nothing_of_python_and_dumps_no_core():

@@ -32,7 +32,7 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
     elif not (shell or args or pod.image):
         task.source.error("", "has neither a command nor an image; add one of them")
     elif shell and pod.under_docker:
-        task.keys["cmd"] = _in_place_of_shell(task, shell)
+        task.keys["cmd"] = _in_place_of_shell(shell)
     elif shell or not pod.image:
         task.keys["cmd"] = shell or f"exec {shlex.join(args)}"
     elif args:
@@ -54,13 +54,12 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
         task.source.note("", f"{why}; if it needs that, use `user: root` and absolute paths")
 
 
-def _in_place_of_shell(task: Task, command: str) -> str:
-    """Add `exec` where that is safe: only the first process gets the signal to stop."""
+def _in_place_of_shell(command: str) -> str:
+    """Add `exec` where that is safe, so that no shell stays between the executor and the server."""
     if re.search(r"(^|[;&|])\s*exec\s", command, re.MULTILINE):
         return command
     if _ONE_PROGRAM.fullmatch(command):
         return f"exec {command}"
-    task.source.note("cmd", "only the shell gets the signal to stop; put `exec` before the server")
     return command
 
 
