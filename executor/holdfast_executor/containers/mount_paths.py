@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from holdfast_executor import safe_files
 from holdfast_executor.containers.entry import ImageEntry, real_source
 from holdfast_executor.contract.mounts import FILES, Mount, behind, clean, is_within, why_no_target
-from holdfast_executor.linux.mounted_folder import give_to_image
+from holdfast_executor.linux.mounted_folder import give_to_image, open_to_all
 from holdfast_executor.linux.mounts import read_mounts
 from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
@@ -81,8 +81,8 @@ def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
             os.mkdir(last, dir_fd=above)
         opened = os.open(last, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=above)
     try:
-        if name == FILES:  # an entry point may drop root; the sandbox keeps the agent's users out
-            os.fchmod(opened, 0o644 if mount.writable else 0o444)
+        if name == FILES:
+            open_to_all(opened, mount.writable)
         elif mount.writable and os.path.isdir(path):
             _fill(opened, covered)
             if not _drops_root(plan):

@@ -1,4 +1,4 @@
-"""Fits a folder to the image's folder that it is mounted over."""
+"""Fits the owner and the mode of a folder or file to the image that it is mounted in."""
 
 from __future__ import annotations
 
@@ -35,3 +35,10 @@ def give_to_image(folder: int, covered: str) -> None:
     if model.st_uid == 0:
         mode = model.st_mode if model.st_mode & _OTHERS_WRITE else own.st_mode | _PASS_THROUGH
         os.fchmod(folder, stat.S_IMODE(mode))
+
+
+def open_to_all(file: int, is_writable: bool) -> None:
+    """Let every user of the image read a mounted config file or secret, and run it if it is a
+    script. An entry point may drop root; the sandbox keeps the agent's users out."""
+    is_script = os.pread(file, 2, 0) == b"#!"
+    os.fchmod(file, (0o555 if is_script else 0o444) | (stat.S_IWUSR if is_writable else 0))

@@ -9,7 +9,7 @@ from typing import Mapping
 
 from holdfast.agent.backup.container import MS_BIND, MS_REC, mount, show
 from holdfast_executor.contract.mounts import ENV_MOUNTS, FILES, Mount
-from holdfast_executor.linux.mounted_folder import drop_lost_and_found, give_to_image
+from holdfast_executor.linux.mounted_folder import drop_lost_and_found, give_to_image, open_to_all
 
 ON_TRIAL = "RESTORE_TRIAL"
 """The variable that tells `restore` and `verify` that nobody will use what they restore."""
@@ -46,8 +46,9 @@ def _prepare_source(each: Mount, on_trial: bool) -> None:
     _create(source, like=".")
     if os.statvfs(source).f_flag & os.ST_RDONLY:
         return
-    if source.startswith(f"{FILES}/"):
-        os.chmod(source, 0o644)
+    if source.startswith(f"{FILES}/") and os.path.isfile(source):
+        with open(source, "rb") as file:
+            open_to_all(file.fileno(), each.writable)
     elif each.writable and os.path.isdir(source) and os.stat(source).st_uid == 0:
         folder = os.open(source, os.O_RDONLY | os.O_DIRECTORY)  # it closes when the command starts
         drop_lost_and_found(source)
