@@ -18,7 +18,7 @@ from holdfast_executor.contract.mounts import LENT
 from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
 
-STARTER = (pkgutil.get_data("holdfast_executor", "containers/starter.py") or b"").decode()
+STARTER = (pkgutil.get_data("holdfast_executor", "linux/starter.py") or b"").decode()
 """Only the top package is sure to be beside the sources: the others may be byte code alone."""
 _learned: dict[str, Mapping[str, Any]] = {}
 """The configs that were read on this agent. A later launch may not say where they are."""

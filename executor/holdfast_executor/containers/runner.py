@@ -20,10 +20,10 @@ from holdfast_executor.containers.attached import AttachedContainer
 from holdfast_executor.containers.check import ContainerCheck, command_info
 from holdfast_executor.containers.entry import ImageEntry, with_remedy
 from holdfast_executor.containers.nested import NestedContainer
-from holdfast_executor.containers.starter import NO_SHELL
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.mounts import LENT
 from holdfast_executor.linux.processes import Process, read_processes
+from holdfast_executor.linux.starter import NO_SHELL
 from holdfast_executor.operator_api import Message, OperatorApi
 from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line
 from holdfast_executor.preparation import TaskPlan

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Mapping, NamedTuple, Sequence
 
+ENV_OWNER = "HOLDFAST_DATA_OWNER"
+"""In the container of a backup: the USER[:GROUP] of the servers, who must own restored files."""
+
 
 class Entry(NamedTuple):
     """`entrypoint`, `args`, `user` and `stop_signal` are those of svc.yml, and replace the image's.

@@ -10,10 +10,11 @@ import pytest
 
 from holdfast import programs
 from holdfast_executor import proctree, secret_files
-from holdfast_executor.containers import starter, stored_config
+from holdfast_executor.containers import stored_config
 from holdfast_executor.containers.entry import STARTER, command_of, signal_number
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.entry import Entry
+from holdfast_executor.linux import starter
 from holdfast_executor.linux.processes import read_processes
 from holdfast_executor.volumes.paths import Volumes
 from tests.unit.executor.fake_agent import eventually

@@ -19,6 +19,7 @@ from holdfast.agent.backup import (
     half_restored,
     leftovers,
     notes,
+    owner,
     processes,
     scratch,
 )
@@ -255,6 +256,8 @@ class OnAgent:
         if killed:
             words = f"{len(killed)} did not end within {leftovers.GRACE_SECONDS:g} s of SIGTERM"
             self._noticed.append(Noticed(Caveat.LEFT_RUNNING, words))
+        if commands.restore or commands.new_identity:  # tar alone has kept the owners
+            owner.give_to_server(self._volumes, self._environment)
         half_restored.complete(self._volumes, backup)
 
     @contextmanager

@@ -2,8 +2,8 @@
 
 from holdfast.core.launch.paused import SLEEP
 from holdfast.mesos.messages import AgentFeatures
-from holdfast.service.model import PodSpec, TaskSpec
-from holdfast_executor.contract.entry import Entry
+from holdfast.service.model import Goal, PodSpec, TaskSpec
+from holdfast_executor.contract.entry import ENV_OWNER, Entry
 
 
 def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -> Entry | None:
@@ -26,3 +26,11 @@ def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -
         "Env": [f"LD_PRELOAD={known.preload}"],
     }
     return entry._replace(config=config)
+
+
+def owner_variables(pod: PodSpec) -> dict[str, str]:
+    """Return the variable that names the user of the pod's servers, if they all have the same."""
+    of_image = pod.pin.config.user if pod.pin and pod.pin.config else ""
+    servers = (task for task in pod.tasks if task.goal is Goal.RUNNING)
+    users = {task.user or (of_image if task.runs_image else "") for task in servers}
+    return {ENV_OWNER: users.pop()} if len(users) == 1 and all(users) else {}

@@ -11,7 +11,7 @@ from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts,
 from holdfast.core.launch.complete import encoded
 from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
-from holdfast.core.launch.entry import entry_of
+from holdfast.core.launch.entry import entry_of, owner_variables
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
     launch_volumes,
@@ -362,7 +362,7 @@ def _data(
     made = with_mounts(made, launch.spec, spec.name)
     if spec.backup is None or spec.name in launch.paused:
         return made
-    servers: dict[str, str] = {}
+    servers = owner_variables(launch.spec)
     for other in launch.spec.tasks:
         if other.backup is None:
             theirs = launch.reservation.task_ports(other.name)

@@ -66,7 +66,7 @@ def restore(work: Work, instance: Instance) -> str:
             backup = _found(repository, work.backup_id)
             noticed = _fill(work, instance, repository, backup, target)
             details, lacks = _reported(work, target.result())
-            if work.commands.new_identity:
+            if work.commands.new_identity.strip() not in ("", "true"):  # an image may lack a shell
                 target.run("new-identity", work.commands.new_identity, _variables(backup))
         return backup, details, lacks + noticed
 
