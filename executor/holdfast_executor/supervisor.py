@@ -355,10 +355,9 @@ class Supervisor:
             self._settings.host,
             lambda: _socket.gethostbyname(_socket.gethostname()),
         )
-        within = sandbox if launch.container is None else SANDBOX_IN_CONTAINER
-        inherited = environment.inherited(
-            self._environment, address, image=launch.container is not None
-        )
+        in_image = launch.container is not None and launch.transfer is None
+        within = SANDBOX_IN_CONTAINER if in_image else sandbox
+        inherited = environment.inherited(self._environment, address, image=in_image)
         inherited.update(scratch.variables(launch, sandbox, within))
         if "PATH" in variables and ENV_RUNTIME_PATH in inherited:
             variables["PATH"] = f"{inherited[ENV_RUNTIME_PATH]}:{variables['PATH']}"

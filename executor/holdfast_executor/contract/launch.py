@@ -89,6 +89,7 @@ class TaskLaunch(NamedTuple):
     unless it requires more than that has.
     `volumes`: only those with settings are sent; the executor finds all in its ExecutorInfo.
     `transfer`: the task is an end of that, and the executor runs it in the place of `command`.
+    Of its `container`, only the image is pulled.
     `encryption`: the keys of all encrypted volumes of the executor, in each of its launches.
     `port_checks`: what the checks of the TaskInfo do whose commands are empty.
     `mounts`: what the container has at absolute paths. With None, Mesos gets it as it is.

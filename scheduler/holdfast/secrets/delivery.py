@@ -216,7 +216,8 @@ class Delivery:
             info = {**info, "data": launch.encode()}
         if launch.transfer is not None:
             keys = Secret("move", ENV_KEYS, content=self._transfer_keys.of(launch.transfer))
-            return {**info, "data": launch._replace(secrets=(keys,)).encode()}
+            login = self._handed(launch.secrets, text=True)
+            return {**info, "data": launch._replace(secrets=(keys, *login)).encode()}
         if not (launch.secrets or launch.certificates or launch.repository):
             return info
         secrets = (

@@ -5,11 +5,13 @@ that it borrows from the agent's free resources, without a reservation.
 """
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from holdfast.agent.ceph.rules.claim import RECEIVES
-from holdfast.core.launch.containers import MESOS
+from holdfast.core.launch import secrets
+from holdfast.core.launch.containers import MESOS, task_container
 from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
+from holdfast.core.launch.executor_release import pull_of
 from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
 from holdfast.core.moves import conversion
 from holdfast.core.placement.constraints import Refusal
@@ -29,11 +31,13 @@ from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.attachments import mounts_of
+from holdfast.core.shortage import PodSecrets
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.instance_names import executor_id, task_id
 from holdfast.service.model import ANY_ROLE
 from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.contract.pull import ENV_LOGIN
 from holdfast_executor.contract.transfer import Transfer
 
 OUTPUT = "move"
@@ -72,14 +76,32 @@ class TransferLaunches:
         """Take from the pool what an end lacks, which runs on `held` or `beside` its tasks."""
         return borrowed(pool, held, self._settings.executor, port, beside)
 
-    def receiver(self, move: Move, pod: Pod, found: Placement, extra: Extra) -> Json:
+    def receiver(self, move: Move, pod: Pod, found: Placement, extra: Extra, store: str) -> Json:
         """Return the receiver, in an executor that holds the target volumes."""
         assert move.session is not None
         holding = found.holding
         volumes = as_mounted(holding.volumes, found.reservation, None)
         own = self._alone(pod, [holding.cpus, holding.mem], volumes, move.failures)
         self._mount(own[0], conversion.images_of(self._ledger, move), found.reservation, RECEIVES)
-        return self._task(move, pod, move.session.receiver, *own, extra)
+        return self._pulling(self._task(move, pod, move.session.receiver, *own, extra), pod, store)
+
+    def _pulling(self, receiver: Json, pod: Pod, store: str) -> Json:
+        """Let the receiver first pull the image into the agent's `store`. So the instance does not
+        stop for a target on which it cannot start, and the download is no part of its pause."""
+        spec = self._ledger.spec_of(pod)
+        pull = next(filter(None, (pull_of(spec, task, store) for task in spec.tasks)), None)
+        if pull is None:
+            return receiver
+        logins = tuple(each for each in spec.secrets if each.env_key == ENV_LOGIN)
+        spec, executor = replace(spec, secrets=logins), receiver["executor"]
+        if (space := self._settings.secret_space) is not None:
+            executor = secrets.with_references(executor, spec, space)
+        launch = TaskLaunch.decode(receiver["data"])._replace(
+            container=task_container(self._ledger.service.name, spec, pod.index, spec.tasks[0]),
+            pull=pull._replace(own_network=False),
+            secrets=PodSecrets.of(spec).handed() if space is None else (),
+        )
+        return {**receiver, "executor": executor, "data": launch.encode()}
 
     def sender(self, move: Move, pod: Pod, pool: AgentPool, extra: Extra) -> Json:
         """Return the sender: in the instance's executor, or in one of its own if that is down."""

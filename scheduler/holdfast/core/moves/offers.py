@@ -235,11 +235,13 @@ class MoveOffers:
         self._ledger.key_orders += keys_to_make(service, move.target, found.reservation)
         move = replace(move, target=found.reservation, session=session)
         self._ledger.put_move(move)
+        agent = self._inspections.features(receiver.agent_id)
+        store = agent.image_store if agent else ""
         return found.pool, operations.accepting(
             unreserve=found.unreserve,
             reserve=found.reserve,
             create=found.create,
-            infos=[self._launches.receiver(move, pod, found, extra)],
+            infos=[self._launches.receiver(move, pod, found, extra, store)],
         )
 
     def _send(
