@@ -1,20 +1,24 @@
 """Images run from Marathon apps: they serve, stop cleanly, and restart without the registry."""
 
+import json
+from pathlib import Path
+
 import pymysql
 import pytest
 from redis import Redis
 
 from holdfast_playground.cluster import ClusterSpec
+from tests.cluster.running_service import holdfast
 from tests.collecting import files
 from tests.images import mariadb, redis, without_shell
-from tests.images.apps import marathon_app, needs_images, running_site
+from tests.images.apps import Service, marathon_app, needs_images, running_site
 
 pytestmark = [needs_images, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
-    with running_site(tmp_path_factory.mktemp("apps"), ClusterSpec(agents=1)) as started:
+    with running_site(tmp_path_factory.mktemp("apps"), ClusterSpec(agents=2)) as started:
         yield started
 
 
@@ -66,3 +70,82 @@ def test_redis(site, build, user):
     with Redis(*service.address()) as client:
         assert client.get("order") == b"7"
     assert owner_of(service, "dump.rdb") == user
+
+
+OWN_DEFINITION = """
+name: {name}
+pods:
+  {name}:
+    image: {name}
+    min-ready-secs: 0
+    volume: {{path: /data, size: 32}}
+    ports: {{db: {{port: 0, container-port: 6379, advertise: true}}}}
+    networks: {{mesos-bridge: }}
+    readiness-check: {{tcp: db, interval: 1}}
+    {keys}
+backups:
+  daily: {{pod: {name}, to: archive, {backup}}}
+"""
+WRAPPED = """user: nobody
+    entrypoint: [/start]
+    configs: {start: {template: start, dest: /start}}"""
+START = "#!/bin/sh\nredis-server --protected-mode no &\ntail -f /dev/null\n"
+
+
+def serving(site, name, build, keys="", backup="snapshot: stop, new-identity: 'true'"):
+    """Return a Redis with an unsaved key, from an image that no other agent has."""
+    build().changed({"name": name.encode()}).push(site.registry, name)
+    service, folder = Service(site, name), site.folder / name
+    folder.mkdir()
+    (folder / "start").write_text(START)
+    text = OWN_DEFINITION.format(name=name, keys=keys, backup=backup)
+    (folder / "svc.yml").write_text(text)
+    service.watch("service", "add", service.svc_yml, url=site.scheduler.url)
+    with Redis(*service.address()) as client:
+        client.set("order", "7")
+    return service
+
+
+def has_its_key(service):
+    with Redis(*service.address()) as client:
+        return client.get("order") == b"7"
+
+
+def backed_up(service):
+    service.watch("backup", "now")
+    (backup,) = json.loads(service.type("backup", "list", "--json"))["backups"]
+    return backup["id"]
+
+
+def test_a_server_behind_a_mounted_script_stops_cleanly_and_owns_its_restored_files(site):
+    backup = "command: cat /data/dump.rdb, restore: umask 077; cat >/data/dump.rdb"
+    service = serving(site, "wrapped", redis, WRAPPED, backup)
+    restart(service)
+    assert has_its_key(service)
+
+    service.watch("restore", backed_up(service), "--confirm", service.instance)
+    assert has_its_key(service)
+    assert owner_of(service, "dump.rdb") == 65534
+
+
+def test_an_image_without_a_shell_is_cloned(site):
+    service, clone = serving(site, "bare", without_shell), Service(site, "clone")
+    file = Path(service.svc_yml)
+    file.write_text(file.read_text().replace("name: bare", "name: clone"))
+    source = f"--from=bare/{backed_up(service)}"
+    clone.watch("service", "add", str(file), source, url=site.scheduler.url)
+    assert has_its_key(clone)
+
+
+def test_a_move_stops_nothing_until_its_target_has_the_image(site):
+    service = serving(site, "moving", redis)
+    source = service.agent()
+    with site.without_registry(), Redis(*service.address()) as client:
+        server = client.info()["run_id"]
+        move = "pod", "move", service.instance, "--watch"
+        assert "image could not be pulled" in holdfast(service.url, *move, fails=True, seconds=240)
+        assert client.info()["run_id"] == server
+
+    service.watch("pod", "move", service.instance)
+    assert service.agent() != source
+    assert has_its_key(service)
