@@ -96,6 +96,7 @@ setup(
             "import-linter",
             "kafka-python",  # the clients of services/kafka
             "minio",  # the client of services/seaweedfs
+            "markdown-it-py",
             "mkdocs-material",
             "mypy",
             "nats-py",  # the client of services/nats

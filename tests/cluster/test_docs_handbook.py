@@ -20,6 +20,7 @@ from holdfast.ready_made import FILE, SERVICES
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from tests.cluster.running_service import Scheduler, wait_until
+from tests.guides import Terminal
 
 pytestmark = pytest.mark.slow
 
@@ -69,12 +70,6 @@ def commands(*titles: str) -> Sequence[str]:
         assert COMMAND.search(text), f"the section {title!r} has no commands"
         found += [command.strip() for command in COMMAND.findall(text)]
     return found
-
-
-def test_every_section_with_commands_is_run() -> None:
-    here = Path(__file__).read_text()
-    for title, text in SECTIONS:
-        assert f'"{title}"' in here or not COMMAND.search(text), title
 
 
 class Operator:
@@ -134,11 +129,17 @@ def test_what_is_said_of_instances_machines_and_volumes(
         after = service.task_ids()
         assert {name for name in before if before[name] != after[name]} == {"etcd-2-member"}
 
-        top, logs, size, *_ = commands("Logs, shell and resource usage")
+        top, logs, size, shell, script = commands("Logs, shell and resource usage")
         operator.own = {"db-1": "etcd-1", "data/pg_wal": "data"}
         assert "etcd-1" in operator.types(top)
         assert "started" not in operator.types(logs)
         assert "data" in operator.types(size)
+        with Terminal(tmp_path, service.url) as terminal:
+            terminal.own = operator.own
+            terminal.write("fix.sh", "echo repaired > data/state\n")
+            terminal.run(script)
+            typed = "test -t 0 && cat data/state; exit"
+            assert "repaired" in terminal.run(f"script -qec '{shell}'", typed)
 
         pause, resume = commands("Pausing an instance")
         operator.types(pause)

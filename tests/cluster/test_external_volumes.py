@@ -9,6 +9,7 @@ from holdfast_playground.cluster import ClusterSpec, running
 from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
 from holdfast_playground.mesos_command import PATH
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
+from tests.guides import script
 
 OBSTACLE = obstacle_to_linux() or network.obstacle()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(OBSTACLE is not None, reason=str(OBSTACLE))]
@@ -88,7 +89,7 @@ def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
         holdfast(scheduler.url, "maintenance", "end", host)
         scheduler.wait_well()
 
-    command = "holdfast pod replace db-0 --confirm db-0:stopped"
+    command = script("replacing", "db-0:stopped").strip()
     with (
         running(tmp_path / "cluster", spec, keep_logs=True) as cluster,
         Scheduler(cluster, tmp_path / "svc.yml", tmp_path).start() as scheduler,

@@ -6,20 +6,10 @@ import re
 import shlex
 import subprocess
 import sys
-import textwrap
 from pathlib import Path
 
 from holdfast import __version__
-from tests import collecting
 from tests.releases.install import PRESENT, ROOT
-
-
-def blocks(page, heading):
-    """Return the blocks of commands between this heading and the next."""
-    text = (ROOT / "docs" / "install" / f"{page}.md").read_text()
-    (section,) = collecting.matches(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?:^#|\Z)", text)
-    found = collecting.matches(r"(?m)(?<=\n\n)(?:^    .*\n)+", f"\n{section}")
-    return [textwrap.dedent(block) for block in found]
 
 
 class Shell:

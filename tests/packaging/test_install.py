@@ -12,6 +12,7 @@ import pytest
 from holdfast_playground.cluster import ClusterSpec, running
 from tests import collecting
 from tests.cluster.running_service import wait_until
+from tests.guides import Terminal
 
 pytestmark = pytest.mark.slow
 
@@ -64,6 +65,16 @@ def sources(tmp_path_factory):
 def one_agent(tmp_path_factory):
     with running(tmp_path_factory.mktemp("cluster"), ClusterSpec(agents=1)) as cluster:
         yield cluster
+
+
+def test_the_guide_installs_the_command_line(sources, tmp_path):
+    run("git", "clone", sources["git"].removeprefix("git+"), "checkout", cwd=tmp_path)
+    with Terminal.alone(tmp_path / "checkout") as terminal:
+        terminal.own["~"] = tmp_path
+        terminal.variables["PIP_CONSTRAINT"] = str(ROOT / "constraints.txt")
+        terminal.paste("installing", "pip install")
+        assert terminal.run("command -v holdfast") == f"{tmp_path}/holdfast-venv/bin/holdfast\n"
+        assert "postgres" in terminal.run("holdfast run")
 
 
 @pytest.mark.parametrize("kind", ["sdist", "wheel", "git"])

@@ -22,9 +22,9 @@ from holdfast_playground.dcos.paths import AUTHORITIES
 from tests import collecting
 from tests.cluster.running_service import wait_until
 from tests.cluster.test_api_access import certify
+from tests.guides import block, commands, script
 from tests.packaging import builds
 from tests.packaging.marathon import SECONDS
-from tests.packaging.shell import blocks
 
 pytestmark = [
     pytest.mark.slow,
@@ -32,9 +32,9 @@ pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="a playground like DC/OS needs root"),
 ]
 
-page = partial(blocks, "installing")
-dcos_page = partial(blocks, "dcos")
-BUILD = page("Build")[0].splitlines()[0]
+INSTALL = script("dcos", "repo add")
+FOLLOW = script("dcos", "plan list")
+BUILD = script("installing", "package serve").splitlines()[0]
 ARCHIVE = "/etc/holdfast/credentials.tar.gz"
 HELLO = """
 name: {{FRAMEWORK_NAME}}
@@ -78,7 +78,9 @@ def cluster(request, cluster_factory, shell):
 
 def install(shell, dcos, options):
     (shell.checkout / "options.json").write_text(json.dumps(options))
-    shell.run(f"{dcos_page('Installing on DC/OS')[0].rstrip()} --options=options.json")
+    add_repository = commands("dcos", "repo add")[0]
+    shell.run(add_repository.text)
+    shell.run(script("dcos", "--options=options.json"))
     dcos.wait_for_scheduler()
 
 
@@ -149,7 +151,7 @@ def assert_closed(url: str, cluster: Cluster, service: str, verify: str | bool =
 
 def uninstall(shell, cluster, dcos, name):
     assert left_over(cluster, f"{name}-role")
-    (command,) = dcos_page("Uninstalling")
+    command = script("dcos", "package uninstall")
     shell.run(f"echo /{name} | {command.replace('/holdfast', f'/{name}')}")
     wait_until("Cosmos removes the app", lambda: dcos.marathon.app is None, SECONDS)
     dcos.marathon.wait_deployed()
@@ -188,10 +190,9 @@ def cut_power_under_load(cluster, dcos):
 
 @on(agents=3, agent_disk_mb=4096)
 def test_the_default_package_serves_through_a_power_cut(shell, cluster, dcos):
-    installing, following = dcos_page("Installing on DC/OS")
-    shell.run(f"{BUILD}\n{installing}")
+    shell.run(f"{BUILD}\n{INSTALL}")
     dcos.wait_for_scheduler()
-    shell.run(following)
+    shell.run(FOLLOW)
     assert etcd(cluster).read_all("greeting") == {"greeting": "hello"}
     assert requests.get(f"{dcos.marathon.url}/v1/pod", timeout=10).status_code == 401
     cut_power_under_load(cluster, dcos)
@@ -208,21 +209,24 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
     install(
         shell, dcos, {"service": {"user": "nobody", "ready_made": "etcd"}, "nodes": {"count": 1}}
     )
-    shell.run(dcos_page("Installing on DC/OS")[1])
+    shell.run(FOLLOW)
 
-    adding, options, _of_enterprise = dcos_page("Credentials and backups")
+    adding = script("dcos", "RESTIC_PASSWORD")
+    options = block("dcos", "backup_repository").text
     shell.run(adding)
     copy_credentials(shell, cluster)
     (shell.checkout / "options.json").write_text(options)
-    shell.run(dcos_page("Options")[0])
-    updating, following = dcos_page("Updating")
+    shell.run(script("dcos", "package render"))
+    updating = script("dcos", "update start")
+    following = script("dcos", "update status")
     shell.run(updating)
     dcos.wait_for_scheduler()
     shell.run(following)
     assert_closed(dcos.marathon.url, cluster, "holdfast")
 
     before = tasks(cluster)
-    backing_up_and_moving, restoring = dcos_page("Backing up, moving and restoring")
+    backing_up_and_moving = script("dcos", "backup now")
+    restoring = script("dcos", "holdfast restore")
     shell.run(backing_up_and_moving)
     assert tasks(cluster)["etcd-0-member"][1] not in {agent for _, agent in before.values()}
     shell.run("dcos holdfast connect -- put greeting later")
@@ -232,10 +236,12 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
 
     before = {name: task for name, task in tasks(cluster).items() if name.endswith("-member")}
     shell.check_out(built[1])
-    shell.run("".join(blocks("upgrading", "DC/OS")[:3]))
+    shell.run(script("upgrading", "repo remove"))
+    shell.run(script("upgrading", "app show"))
+    shell.run(script("upgrading", "app update"))
     dcos.wait_for_scheduler()
     assert f"holdfast-scheduler-{__version__}.pex" in dcos.marathon.task.app["cmd"]
-    shell.run(dcos_page("Installing on DC/OS")[1])
+    shell.run(FOLLOW)
     assert before.items() <= tasks(cluster).items()
     databases = collecting.on_agents(cluster, "volumes/roles/*/*/**/member/snap/db")
     assert {file.owner() for file in databases} == {"nobody"}
@@ -243,7 +249,8 @@ def test_update_backup_move_restore_and_upgrade_as_nobody(shell, cluster, dcos, 
 
 @on(agents=3)
 def test_a_ready_made_service_with_the_secrets_that_the_page_makes(shell, cluster, dcos):
-    options, secrets, _installing = dcos_page("Another ready-made service")
+    options = block("dcos", "redis-sentinel").text
+    secrets = script("dcos", "state-key")
     shell.run(f"{BUILD}\n{secrets}")
     copy_credentials(shell, cluster)
     install(shell, dcos, json.loads(options))
@@ -304,7 +311,7 @@ def test_marathon_restarts_the_app_and_takes_a_correction_without_force(shell, c
         marathon.wait_deployed()
         wait_until(f"/v1/health is {status}", has_it, SECONDS, every=0.5)
 
-    shell.run(page("Marathon without DC/OS")[0])
+    shell.run(script("installing", "marathon.json"))
     wait_for_health(200)
     before = tasks(cluster, "etcd")
     assert set(before) == {"etcd-0-member"}
@@ -329,7 +336,7 @@ def test_systemd_with_tls(shell, cluster, tmp_path):
     shell.addresses |= {"zk1.example": host, "10.0.0.5": host, "NODE_COUNT=3": "NODE_COUNT=1"}
     shell.run(BUILD)
     authority = add_certificate(shell, cluster, host)
-    installing, enabling = page("systemd")[0].rstrip().rsplit("\n", 1)
+    installing, enabling = script("installing", "systemctl enable").rstrip().rsplit("\n", 1)
     shell.run(installing)
     unit = shell.addresses["/etc/systemd/system"] / "holdfast@.service"
     unit.write_text(shell.substituted(unit.read_text()))
@@ -337,7 +344,7 @@ def test_systemd_with_tls(shell, cluster, tmp_path):
         assert shell.run("systemd-analyze verify /etc/systemd/system/holdfast@.service 2>&1") == ""
     shell.add_program("systemctl", "systemctl_command.py", unit)
     shell.variables |= {"HOLDFAST_URL": f"https://{host}:8080", "HOLDFAST_CA": authority}
-    (shell.profile,) = page("Credentials")
+    shell.profile = script("installing", "HOLDFAST_TOKEN")
     shell.run(enabling)
     try:
         wait_for(shell, "holdfast plan show deploy --watch")

@@ -18,8 +18,8 @@ from holdfast import __version__
 from holdfast_package import credentials
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import wait_until
+from tests.guides import script
 from tests.packaging import builds
-from tests.packaging.shell import blocks
 from tests.releases.install import PRESENT, installed
 from tests.releases.table import BY_VERSION, RELEASES
 
@@ -29,8 +29,23 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed"),
 ]
 
-page = partial(blocks, "upgrading")
-INSTALL = blocks("dcos", "Installing on DC/OS")[0]
+INSTALL = script("dcos", "repo add")
+UPDATE = script("upgrading", "update start etcd\n")
+ON_DCOS = (
+    script("upgrading", "repo remove"),
+    script("upgrading", "app show"),
+    script("upgrading", "app update"),
+    script("upgrading", "app kill"),
+    script("upgrading", "DCOS_URL"),
+)
+BACK_ON_DCOS = (
+    script("downgrading", "<private/upgrade/roll-back"),
+    script("downgrading", "<private/upgrade/former"),
+)
+BACK_UNDER_MARATHON = (
+    script("downgrading", "@private/upgrade/roll-back"),
+    script("downgrading", "@private/upgrade/former"),
+)
 WITH_CHECK = BY_VERSION["0.16.4"]
 CONVERTED = [pytest.param(each, marks=pytest.mark.long) for each in RELEASES if each.is_converted]
 LONG = [*CONVERTED, pytest.param(WITH_CHECK, marks=pytest.mark.long)]
@@ -110,7 +125,7 @@ class Etcd:
     @contextmanager
     def upgrading(self):
         """The page's steps around those of the way of installing."""
-        before, after = page("Steps")
+        before, after = script("upgrading", "> before.txt"), script("upgrading", "diff before.txt")
         self.shell.run(f"holdfast health\n{before}")
         former = self.shell.command_line
         self.shell.move_checkout_to_new_release()
@@ -164,8 +179,7 @@ def url_of(marathon):
     return marathon.url if task and task.app is marathon.app else None
 
 
-def go_back(release, shell, marathon, heading):
-    roll_back, former = blocks("downgrading", heading)
+def go_back(release, shell, marathon, roll_back, former):
     known = len(marathon.ended)
 
     def finished():
@@ -189,17 +203,17 @@ def test_marathon(release, shell, cluster, dcos):
     app["env"] |= SETTINGS
     requests.post(f"{dcos.backend}/v2/apps", json=app, timeout=30).raise_for_status()
     etcd = Etcd(shell, cluster, "etcd", partial(url_of, dcos.marathon))
-    upgrade = "".join(page("Marathon"))
+    upgrade = script("upgrading", "-X PATCH") + script("upgrading", "-X DELETE")
 
     with etcd.upgrading():
         shell.run(upgrade)
-    go_back(release, shell, dcos.marathon, "Back under Marathon")
+    go_back(release, shell, dcos.marathon, *BACK_UNDER_MARATHON)
     etcd.assert_gone_back()
 
     with etcd.upgrading():
         shell.run(upgrade)
     assert WAITS in etcd.health()
-    etcd.update(page("Ready-made services")[0])
+    etcd.update(UPDATE)
 
 
 def install_package(release, shell, cluster, dcos):
@@ -221,7 +235,7 @@ def install_package(release, shell, cluster, dcos):
 def test_an_app_whose_deployment_never_ended(release, shell, cluster, dcos):
     """First by the steps for both editions, then by the package manager with its new defaults."""
     etcd = install_package(release, shell, cluster, dcos)
-    repository, write, restart, kill, _variables = page("DC/OS")
+    repository, write, restart, kill, _variables = ON_DCOS
     first = dcos.marathon.task
     assert dcos.get("/service/holdfast/v1/pod").status_code == 401
 
@@ -232,7 +246,7 @@ def test_an_app_whose_deployment_never_ended(release, shell, cluster, dcos):
         assert (dcos.marathon.task, first.healthy, first.killed) == (first, False, False)
         shell.run(kill)
         dcos.wait_for_scheduler()
-    go_back(release, shell, dcos.marathon, "Back on DC/OS")
+    go_back(release, shell, dcos.marathon, *BACK_ON_DCOS)
     etcd.assert_gone_back()
 
     dcos.cosmos.changes_versions = True
@@ -241,14 +255,14 @@ def test_an_app_whose_deployment_never_ended(release, shell, cluster, dcos):
         dcos.wait_for_scheduler()
     shell.run("dcos holdfast status")
     assert dcos.marathon.app["env"]["PLACEMENT_CONSTRAINT"] == ""
-    etcd.update(page("Ready-made services")[0])
+    etcd.update(UPDATE)
     assert shell.run("holdfast exec etcd-0 -- etcd --version") == shell.run("etcd --version")
 
 
 @pytest.mark.parametrize("release", CONVERTED, ids=str)
 def test_dcos(release, shell, cluster, dcos):
     etcd = install_package(release, shell, cluster, dcos)
-    repository, write, restart, kill, variables = page("DC/OS")
+    repository, write, restart, kill, variables = ON_DCOS
     # These agents do not know master.mesos.
     keys = {"security": {"keys_uri": f"{dcos.url}/acs/api/v1/auth/jwks"}}
     (shell.checkout / "options.json").write_text(json.dumps(keys))
@@ -263,14 +277,14 @@ def test_dcos(release, shell, cluster, dcos):
 
     with etcd.upgrading():
         upgrade()
-    go_back(release, shell, dcos.marathon, "Back on DC/OS")
+    go_back(release, shell, dcos.marathon, *BACK_ON_DCOS)
     shell.profile = ""
     etcd.assert_gone_back()
 
     with etcd.upgrading():
         upgrade()
     assert WAITS in etcd.health()
-    etcd.update(page("Ready-made services")[0])
+    etcd.update(UPDATE)
 
     # The package manager goes on with the new package and the stored options.
     shell.run("""echo '{"service": {"mem": 600}}' | dcos holdfast update start --options -""")
@@ -315,7 +329,7 @@ def unit(release, shell, cluster, tmp_path):
 @pytest.mark.parametrize("release", CONVERTED, ids=str)
 def test_systemd(shell, cluster, unit):
     etcd = Etcd(shell, cluster, "etcd", lambda: unit)
-    (upgrade,), (back,) = page("systemd"), blocks("downgrading", "Back under systemd")
+    upgrade, back = script("upgrading", "systemctl"), script("downgrading", "systemctl")
 
     with etcd.upgrading():
         shell.run(upgrade)
@@ -325,7 +339,7 @@ def test_systemd(shell, cluster, unit):
     with etcd.upgrading():
         shell.run(upgrade)
     assert WAITS not in etcd.health()
-    etcd.update(page("Ready-made services")[1])
+    etcd.update(script("upgrading", "--env-file"))
 
     # After the update --roll-back refuses, and the same commands start this release again.
     assert "the service has changed since the upgrade" in shell.attempt(back).stderr

@@ -19,8 +19,8 @@ from holdfast.agent.ceph.rules import requests as ask
 from holdfast.agent.ceph.rules.faults import Fault, StorageError, error_in
 from holdfast.programs import CEPH_PYTHON
 from holdfast_playground import processes
+from tests import guides
 from tests.cluster.running_service import wait_until
-from tests.runner import ROOT
 from tests.storage.agents import CLASS, SERVICE, next_launch, write
 
 pytestmark = pytest.mark.slow
@@ -185,12 +185,8 @@ def test_the_manual_repairs_a_file_system(ceph, pool, agents, tmp_path):
     assert here.refusal(volume).fault is Fault.DAMAGED
 
     here.install(ceph.conf, ceph.keyring)
-    section = (
-        (ROOT / "docs/storage/storage-classes.md")
-        .read_text()
-        .split("## Repairing a file system")[1]
-    )
-    script = "\n".join(re.findall(r"(?m)^    (.*)", section.split("\n## ")[0]))
+    script = guides.script("storage-classes", "xfs_repair")
+    script += guides.script("storage-classes", "rbd import")
     for name, own in {
         "holdfast.db.ID": volume.image,
         "/etc/holdfast/storage": here.variables["HOLDFAST_STORAGE_KEYS"],

@@ -1,5 +1,6 @@
-"""The runbooks, the production checklist, the glossary and the pictures agree with the code."""
+"""The guides, the runbooks, the glossary and the pictures agree with the code."""
 
+import ast
 import re
 import shlex
 from collections.abc import Iterator
@@ -16,7 +17,8 @@ from holdfast.core.conditions.codes import Code
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main
 from holdfast_cli.root import split_off
-from tests import collecting
+from tests import collecting, guides
+from tests.cluster import test_docs_handbook as handbook
 from tests.unit.cli.test_cli_docs import COMMANDS
 from tests.unit.test_monitoring import DASHBOARD, alerts
 
@@ -41,6 +43,9 @@ OTHER_PROGRAMS = {
     "systemctl",
 }
 SHELL = {".", "echo", "export", "set"}
+RUN_WHOLE = {"quickstart", "tutorial", "docker-image", "marathon"}
+"""Their tests in tests/cluster run each block, as a comment in the page says."""
+NAMES_A_BLOCK = re.compile(r'(?:paste|commands|script)\(\s*("[\w-]+",\s*"[^"]+")')
 RUNBOOKS = (DOCS / "runbooks.md").read_text()
 SECTIONS = collecting.matches(r"(?ms)^### (\S+)\n(.*?)(?=^##|\Z)", RUNBOOKS)
 
@@ -80,6 +85,44 @@ def parse(words: list[str], whole: bool) -> None:
     ]
     if extra or lacking:
         raise click.UsageError(f"{words}: too many {extra}, missing {lacking}")
+
+
+def test_each_command_block_of_the_guides_is_run_by_a_test() -> None:
+    sources = (file.read_text() for file in collecting.files("tests/**/test_*.py", guides.ROOT))
+    calls = (call for text in sources if "guides" in text for call in NAMES_A_BLOCK.findall(text))
+    names = (ast.literal_eval(f"({call})") for call in calls)
+    run = {guides.block(page, words) for page, words in names if page in guides.PAGES}
+    by_section = {
+        (Path(page).stem, command.strip())
+        for page in handbook.PAGES
+        for command in handbook.COMMAND.findall((DOCS / page).read_text())
+    }
+    not_run = [
+        f"{page}.md: {command.text}"
+        for page in sorted(guides.PAGES.keys() - RUN_WHOLE)
+        for block in guides.blocks(page)
+        for command in block.commands
+        if block not in run and (page, command.text.partition("#")[0].strip()) not in by_section
+    ]
+    assert not not_run, "run these in a test, as tests/guides.py explains:\n" + "\n".join(not_run)
+
+
+def test_the_handbook_runs_every_section_with_commands() -> None:
+    source = Path(handbook.__file__).read_text()
+    for title, text in handbook.SECTIONS:
+        assert f'"{title}"' in source or not handbook.COMMAND.search(text), title
+
+
+def test_the_commands_that_cannot_run_are_still_in_the_guides() -> None:
+    for page, words in guides.CANNOT_RUN:
+        found = (each.text for block in guides.blocks(page) for each in block.all_commands)
+        assert any(text.startswith(words) for text in found), (page, words)
+
+
+def test_shown_output_may_differ_only_in_figures_and_spacing() -> None:
+    shown = "db-0  has moved to 10.0.0.9 ... 4.0 GB\n"
+    assert not guides.missing(shown, "db-1 has\nmoved to 127.0.0.2 with 12 kB")
+    assert guides.missing(shown, "db-0 has not moved to 10.0.0.9 with 4.0 GB")
 
 
 def test_each_code_has_one_section_with_its_severity() -> None:

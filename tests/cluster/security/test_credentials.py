@@ -1,7 +1,5 @@
 """A scheduler started by hand makes its credentials, and nobody comes to its records without."""
 
-import base64
-import hashlib
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -19,6 +17,7 @@ from holdfast_playground.fixtures import ClusterFactory
 from tests.cluster.running_service import Scheduler, wait_until
 from tests.cluster.small_service import small_service
 from tests.cluster.test_store import Schedulers, ZooKeeperServer
+from tests.guides import script
 
 ZKCLI = Path("/usr/share/zookeeper/bin/zkCli.sh")
 
@@ -62,8 +61,9 @@ def test_the_first_start_by_hand(cluster_factory: ClusterFactory, tmp_path: Path
 def server(tmp_path: Path) -> Iterator[ZooKeeperServer]:
     """One with a superuser, as the page on security says."""
     running = ZooKeeperServer(tmp_path)
-    digest = base64.b64encode(hashlib.sha1(b"super:hunter2").digest()).decode()
-    running.settings = {"DigestAuthenticationProvider.superDigest": f"super:{digest}"}
+    line = subprocess.check_output(["bash", "-ec", script("security", "superDigest")], text=True)
+    name, _, value = line.strip().partition("=")
+    running.settings = {name: value}
     running.start()
     yield running
     running.kill()
@@ -76,9 +76,7 @@ def test_a_superuser_opens_records_whose_password_is_lost(server: ZooKeeperServe
         former = schedulers.leader("demo", auth="holdfast:lost")
         former.commit([("pods/a-0", {"n": 1})])
         former.close()
-        typed = (
-            f"addauth digest super:hunter2\nsetAcl -R {service_root('demo')} world:anyone:cdrwa\n"
-        )
+        typed = script("security", "setAcl").replace("etcd", "demo")
         subprocess.run(
             [str(ZKCLI), "-server", server.hosts],
             input=typed,
