@@ -45,7 +45,7 @@ AFTER_PROMPT = re.compile(r"(?m)^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)")
 NOT_OURS = re.compile(
     r"\b10\.0\.0\.\d|\.example\b|\.mesos\b|\bzk\d:|(?<![\w/.-])/(etc|mnt|opt|var/lib|dev/sd)"
 )
-FIGURE = r"<?(?:[\w.:+-]*\d[\w.:+-]*)(?: (?:s|min|h|d|[kKMG]?B|bytes)\b)?"
+FIGURE = r"<?(?:[\w.:+-]*\d[\w.:+-]*|[a-f]{8,})(?: (?:s|min|h|d|[kKMG]?B|bytes)\b)?"
 
 
 @dataclass(frozen=True)
@@ -81,7 +81,11 @@ class Block:
 @cache
 def blocks(page):
     tokens = MarkdownIt().disable("inline").parse(PAGES[page].read_text())
-    return [Block(page, each.info, dedent(each.content)) for each in tokens if each.tag == "code"]
+    return [
+        Block(page, each.info, each.content if each.info else dedent(each.content))
+        for each in tokens
+        if each.tag == "code"
+    ]
 
 
 def block(page, words):
@@ -231,11 +235,11 @@ class Terminal:
         self.stop_scheduler()
         self._scheduler, log = self.start(text)
 
-        def has_subscribed():
+        def leads():
             assert self._scheduler.poll() is None, log.read_text()
-            return "subscribed" in log.read_text()
+            return "leading api=" in log.read_text()
 
-        wait_until(f"the scheduler subscribes: see {log}", has_subscribed, self.seconds)
+        wait_until(f"the scheduler leads: see {log}", leads, self.seconds)
         return log.read_text()
 
     def stop_scheduler(self):

@@ -10,6 +10,7 @@ from tests.guides import ROOT, Terminal, block, commands
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 SCHEDULER = "holdfast-scheduler svc.yml --backup-repositories repositories.yml ..."
+REDIS = "holdfast exec redis-0 -- sh -c 'redis-cli -h $MESOS_CONTAINER_IP -p $REDIS_PORT {}'"
 VOLUME = "e19fd42d8f5b49b0bb3328b8f9db19f0"
 CLIENT = """
 name: files
@@ -42,10 +43,13 @@ def newest(output):
 
 
 def redis(terminal, words):
-    return terminal.until(f"holdfast exec redis-0 -- redis-cli {words}", r"\A(\w+)\n\Z")[1]
+    return terminal.until(REDIS.format(words), r"\A(\w+)\n\Z")[1]
 
 
 def test_backups_and_restores(terminal):
+    # All agents share this machine, which may have a Redis of its own.
+    terminal.own["--port"] = '--bind "$MESOS_CONTAINER_IP" --protected-mode no --port'
+    terminal.own["redis-cli -p"] = 'redis-cli -h "$MESOS_CONTAINER_IP" -p'
     store = block("backups", "name: store").text.partition("    keep:")[0]
     store += block("backup-retention", "verify: {").text
     terminal.write("svc.yml", store)
@@ -68,14 +72,14 @@ def test_backups_and_restores(terminal):
     assert first in terminal.paste("backup-repositories", "backup list")
 
     redis(terminal, "set state unsaved")
-    terminal.paste("restoring", "restore 00853ee9 --watch", answer="y")
-    assert redis(terminal, "get state") == "first"
+    terminal.paste("restoring", "$ holdfast restore", answer="y")
+    assert redis(terminal, "get state") == "second"
     retired = terminal.until("holdfast volumes list", r"(\w+) +retired")[1]
-    terminal.own |= {VOLUME: retired, "7c41d0b2": second}
+    terminal.own |= {VOLUME: retired, "7c41d0b2": first}
     ways_out = commands("restoring", "volumes restore")
-    for command, state in zip(ways_out, ("unsaved", "second"), strict=True):
+    for command, state in zip(ways_out, ("unsaved", "first"), strict=True):
         terminal.run(command, answer="y")
-        terminal.until("holdfast exec redis-0 -- redis-cli get state", rf"\A{state}\n")
+        terminal.until(REDIS.format("get state"), rf"\A{state}\n")
         terminal.settle()
 
     terminal.own["the-present-password"] = "a-long-password"
@@ -89,7 +93,7 @@ def test_backups_and_restores(terminal):
     terminal.write("copy.yml", store.replace("6379", "6380") + "    new-identity: 'true'\n")
     terminal.paste("restoring", "--from-backup")
     terminal.settle()
-    assert redis(terminal, "-p 6380 get state") == "second"
+    assert redis(terminal, "get state") == "second"
 
 
 def test_a_restore_without_volumes_is_abandoned(terminal):

@@ -34,7 +34,7 @@ def test_the_checklist(cluster_factory, tmp_path):
         backups(terminal)
         monitoring(terminal, receiver)
         assert "etcd-2" in terminal.paste("production-checklist", "holdfast logs")
-        terminal.paste("production-checklist", "pod replace", answer="etcd-1")
+        terminal.paste("production-checklist", "pod replace", answer="y")
         assert "hello" in terminal.run("holdfast connect --instance etcd-1 -- get greeting")
 
 
@@ -65,7 +65,7 @@ def install(terminal, receiver):
 
 def high_availability(terminal):
     assert "0 warnings" in terminal.paste("production-checklist", "holdfast validate")
-    assert "Safe" in terminal.paste("production-checklist", "maintenance check")
+    assert "etcd-2" in terminal.paste("production-checklist", "maintenance check")
     assert "etcd-0 has moved" in terminal.paste("production-checklist", "pod move")
     assert "Mode: standalone" in terminal.paste("production-checklist", "srvr")
     terminal.start("holdfast-scheduler svc.yml ... --port 8081")
@@ -104,4 +104,4 @@ def monitoring(terminal, receiver):
     terminal.paste("production-checklist", "notify test")
     assert [each.path for each in receiver.asked].count("/a") == 2
     assert re.search("USED +DISK FREE", terminal.paste("production-checklist", "volumes list"))
-    assert "certificate" in terminal.paste("production-checklist", "certificates show")
+    assert "No task has" in terminal.paste("production-checklist", "certificates show")

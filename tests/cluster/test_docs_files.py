@@ -65,7 +65,7 @@ def test_the_secrets_for_systemd_are_private(terminal):
 
 def test_a_package_is_imported(terminal, package):
     terminal.own = {
-        "universe/repo/packages/K/kafka/400": package / "universe",
+        "universe/repo/packages/K/kafka/400": package,
         "kafka-scheduler": package / "src/main/dist",
     }
     terminal.write("options.json", '{"nodes": {"count": 5}}')

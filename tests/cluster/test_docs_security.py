@@ -90,10 +90,10 @@ def test_an_encrypted_volume_is_moved_and_shredded(cluster_factory, tmp_path):
 
         cluster.agent_kill(next(agent.number for agent in cluster.agents if agent.ip == host))
         key = tmp_path / f"keys/customers/{volume}.key"
-        assert key.exists()
+        assert "sealed" in key.read_text()
         shred, forget = commands("encryption", "--shred")
         terminal.run(shred, answer=volume)
-        assert not key.exists()
+        assert "sealed" not in key.read_text()
         terminal.run(forget, answer="y")
         assert volume not in terminal.run("holdfast volumes list")
 

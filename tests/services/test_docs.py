@@ -86,7 +86,7 @@ def clients(terminal):
 def leaders(terminal):
     def follows(instance):
         ask = f"holdfast connect --instance {instance} -- -Atc 'select pg_is_in_recovery()'"
-        return terminal.run(ask).strip() == "t"
+        return terminal.run(ask).split()[-1] == "t"
 
     successor = next(filter(follows, ("postgres-2", "postgres-1")))
     terminal.own |= {"postgres-2": successor, "redis-1": successor}
