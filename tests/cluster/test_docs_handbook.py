@@ -124,10 +124,13 @@ def test_what_is_said_of_instances_machines_and_volumes(
         operator.follows("An instance fails")
         operator.follows("Status and health")
         operator.follows("Large services")
-        before = service.task_ids()
-        operator.follows("Restarting an instance")
-        after = service.task_ids()
-        assert {name for name in before if before[name] != after[name]} == {"etcd-2-member"}
+        one, rolling = commands("Restarting an instance")
+        for command, restarted in ((one, {"etcd-2-member"}), (rolling, set(service.task_ids()))):
+            before = service.task_ids()
+            operator.types(command)
+            service.wait_well()
+            after = service.task_ids()
+            assert {name for name in before if before[name] != after[name]} == restarted
 
         top, logs, size, shell, script = commands("Logs, shell and resource usage")
         operator.own = {"db-1": "etcd-1", "data/pg_wal": "data"}
@@ -334,7 +337,7 @@ def volumes_are_given_up_and_back(
     operator.types(restore, answer="y")
     service.wait_well()
     assert service.instances()["etcd-2"]["volumes"][0]["id"] == found
-    operator.own = {named: lost}
+    operator.own = {named: lost, named[:4]: lost[:8]}
     assert re.search(rf"{lost} +retired", operator.types(show))
     operator.types(destroy, answer=lost)
     assert re.search(rf"{lost} +to-be-destroyed", operator.types(show))
