@@ -70,7 +70,7 @@ def test_clients_switchover_and_point_in_time_recovery():
 
         wait_until("the deletion is archived", is_archived, 180, every=3)
         terminal.paste("restoring", "backup times")
-        terminal.paste("restoring", "--time 2026", answer="y")
+        terminal.paste("restoring", "--time 2026", answer="postgres")
         terminal.until("holdfast connect -- -c 'table orders'", "wanted")
 
 
