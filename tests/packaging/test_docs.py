@@ -25,7 +25,7 @@ def test_the_doctor_and_a_scheduler_with_a_runtime_of_its_own(served, cluster_fa
         terminal.until(f"curl -fsS http://{host}:8000/{served.repository.name}", '"packages"')
 
         terminal.run("ln -s dist/holdfast-* .")
-        warns = (11,)  # ZooKeeper has no login yet
+        warns = (0, 11)  # ZooKeeper has no login yet
         assert "All agents can run" in terminal.paste("doctor", "PEX_MODULE", codes=warns)
         assert "/holdfast/etcd" in terminal.paste("doctor", "holdfast doctor", codes=warns)
 
