@@ -403,7 +403,8 @@ class Connection:
             except requests.exceptions.SSLError as error:
                 failure = self._access.untrusted(self.url, error)
                 if method != "GET" and "CERTIFICATE_VERIFY_FAILED" not in str(error):
-                    failure.message += _MAY_HAVE_ARRIVED  # TLS can also fail after the handshake
+                    # TLS can also fail after the handshake.
+                    failure = Unreachable(failure.message + _MAY_HAVE_ARRIVED)
                 raise failure from None
             except requests.RequestException as error:
                 if any(isinstance(arg, ReadTimeoutError) for arg in error.args):  # within the body

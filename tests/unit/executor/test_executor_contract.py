@@ -41,6 +41,10 @@ launches = st.builds(
     volumes=st.just(()),  # test_preparation.py has those with settings
     transfer=st.none(),  # test_executor_features.py has one
     encryption=st.just(()),  # and keys
+    entry=st.none(),  # and the fields for images
+    pull=st.none(),
+    mounts=st.none(),
+    port_checks=st.just(()),
 )
 
 
