@@ -128,7 +128,7 @@ def _doubts(view: View, found: Collection[Condition]) -> dict[str, Code]:
     """Return the instances whose readiness proves nothing, each with the reason."""
     doubts = dict.fromkeys((*view.link.silent, *view.upkeep.overdue), Code.TASKS_UNCONFIRMED)
     for each in found:
-        if each.code in _DOUBTS and each.severity > INFO:
+        if each.code in _DOUBTS and (each.severity > INFO or each.code is Code.ROLE_UNANSWERED):
             replicated = (name for name, pod in view.pods.items() if pod.replicated)
             names = replicated if each.subject.about is About.STORAGE else each.instances
             doubts.update(dict.fromkeys(names, each.code))

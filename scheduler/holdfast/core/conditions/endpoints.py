@@ -19,6 +19,9 @@ from holdfast.core.roles.status import RoleStatus
 from holdfast.core.view import View
 from holdfast.service.extra_model import EndpointSpec
 
+LAPSE_SECONDS = 1.5
+"""Role checks run every second, so a single missed answer lasts less than this."""
+
 PATIENCE_SECONDS = 30.0
 """An election, a first question to all instances, or a retry of `on-change` may take so long."""
 
@@ -101,18 +104,23 @@ def _runs_since(pod: Pod | None) -> float:
 
 
 def _unanswered(view: View, spec: EndpointSpec, role: RoleStatus) -> Iterator[Condition]:
-    """Yield the instances that count as ready, and do not answer."""
+    """Yield the instances that count as ready, and do not answer.
+
+    An instance that has stopped answering is shown before the warning: its machine may be dead.
+    """
     for name, since in role.silent.items():
         pod = view.pods.get(name)
         if pod is None or pod.deployed is None or name in view.upkeep.down:
             continue
-        if view.at - since >= PATIENCE_SECONDS:
+        if view.at - since >= (LAPSE_SECONDS if name in role.lapsed else PATIENCE_SECONDS):
             text = (
                 f"{name} runs, but has not answered the `role` check of endpoint {spec.name} for"
                 f" {duration(view.at - since)}"
             )
             command = f"holdfast logs {name}"
-            yield affecting(view, Code.ROLE_UNANSWERED, instance(name), since, text, command)
+            code = Code.ROLE_UNANSWERED
+            severity = code.severity if view.at - since >= PATIENCE_SECONDS else INFO
+            yield affecting(view, code, instance(name), since, text, command, severity)
 
 
 def _show(spec: EndpointSpec) -> str:

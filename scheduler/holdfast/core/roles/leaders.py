@@ -171,8 +171,11 @@ def _status(election: Election, before: RoleStatus | None, now: float) -> RoleSt
         silent = kept | {name: now for name in sorted(other) if name not in silent}
     if other := {name for name in names if _is_starting(election, name) != (name in starting)}:
         starting ^= other
+    lapsed = before.lapsed
+    if other := {n for n in names if (n in silent and n in election.seen) != (n in lapsed)}:
+        lapsed ^= other
     since = before.since if same else now
-    return RoleStatus(leader, withheld, election.elected, since, silent, starting)
+    return RoleStatus(leader, withheld, election.elected, since, silent, starting, lapsed)
 
 
 def _is_silent(election: Election, name: str) -> bool:

@@ -9,7 +9,7 @@ class RoleStatus:
     """`leader` gets the clients. `withheld` say that they lead, and get none. `elected` had the
     clients last. `since` is when the leader, or whether it is disputed, last changed. `silent` are
     the running instances that do not answer, each since when. `starting` said no when they were
-    last asked, but were not ready then."""
+    last asked, but were not ready then. `lapsed` are the silent instances that answered earlier."""
 
     leader: str | None
     withheld: tuple[str, ...] = ()
@@ -17,6 +17,7 @@ class RoleStatus:
     since: float = field(default=0.0, compare=False)
     silent: Mapping[str, float] = field(default_factory=dict, compare=False)
     starting: frozenset[str] = frozenset()
+    lapsed: frozenset[str] = field(default=frozenset(), compare=False)
 
     def alarm(self, endpoint: str) -> str:
         """Return what an operator must know of withheld claims; "" without any."""
