@@ -356,7 +356,7 @@ def _heal(cluster: Cluster, number: int) -> str:
 
 _on_agent(
     "kill",
-    "Turn its machine off: the agent and all its containers end at once.",
+    "Simulate a power cut: its tasks end, and its volumes stay.",
     Cluster.agent_kill,
 )
 _on_agent("crash", "Kill only its process; tasks keep running.", Cluster.agent_crash)
@@ -364,9 +364,9 @@ _on_agent("stop", "Freeze its process (SIGSTOP).", Cluster.agent_stop)
 _on_agent("continue", "Resume it after `stop` (SIGCONT).", Cluster.agent_continue)
 _on_agent("start", "Start it with its data, or without data after `remove`.", _start_and_wait)
 _on_agent("reboot", "Reboot its machine.", _reboot_and_wait)
-_on_agent("cut", "Disconnect its network. Needs --network-namespaces.", _cut)
+_on_agent("cut", "Cut only its network; tasks keep running. Needs --network-namespaces.", _cut)
 _on_agent("heal", "Reconnect its network.", _heal)
-_on_agent("remove", "Remove the machine for good, with all volumes.", Cluster.agent_remove)
+_on_agent("remove", "Destroy its machine for good, with all volumes.", Cluster.agent_remove)
 
 
 @master.command("kill")

@@ -46,10 +46,12 @@ def _only_name(api: Connection) -> str:
 @click.pass_obj
 @watched.orders(_plan)
 def back_up(api: Connection, name: str | None) -> Reply:
-    """Make the backup NAME from svc.yml now: of all its pod instances, one after the other.
+    """Make the backup NAME from svc.yml now.
 
+    As svc.yml says, one member saves a replicated database, or each instance saves its own data.
     You can leave out NAME if svc.yml has only one backup. --watch prints the ids, and fails unless
-    every instance has a backup that began after this command.
+    all these backups were made after this command. To enable backups on a playground, type
+    `holdfast update start -o BACKUP_REPOSITORY=archive`.
     """
     return order(api, f"backup-{name or _only_name(api)}", "start")
 
@@ -60,7 +62,10 @@ def _names(api: Connection) -> list[str]:
     names = [name.removeprefix("backup-") for name in plans if name.startswith("backup-")]
     found = [name for name in names if f"verify-{name}" in plans]
     if not found:
-        raise Failure("svc.yml defines no `backups`. A ready-made service needs BACKUP_REPOSITORY.")
+        raise Failure(
+            "svc.yml defines no `backups`. A ready-made service needs BACKUP_REPOSITORY. Type"
+            " `holdfast update start -o BACKUP_REPOSITORY=NAME`; on a playground, NAME is archive."
+        )
     return found
 
 

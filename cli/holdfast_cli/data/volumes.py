@@ -387,7 +387,7 @@ def grow_volume(
 
     NAME is a volume, a pod instance, or a pod type for all its instances. They restart one after
     the other, those that are down first. To cancel this for those that still wait for space, give
-    their present SIZE.
+    their present SIZE. Settings such as NODE_DISK do not change, and updates keep the larger size.
 
     Replicated volumes grow without a restart, and never shrink. On a terminal it asks first if
     their storage has less than SIZE free. --watch waits until their file systems are measured to be

@@ -1,5 +1,6 @@
 """`holdfast pod move`: moves an instance to another agent with its data."""
 
+from collections.abc import Iterator
 from time import monotonic
 
 import click
@@ -7,6 +8,7 @@ import click
 from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection, reply_of
 from holdfast_cli.client.polling import goes_on, polled
+from holdfast_cli.data import growth_watch
 from holdfast_cli.display import move_words, output, watched
 from holdfast_cli.display.move_words import Move
 from holdfast_cli.earlier_releases.names import renamed
@@ -66,8 +68,8 @@ def move(
 ) -> None:
     """Move POD to another agent with its data. It serves while it is copied, then pauses.
 
-    Says first how much is copied, where to, and how long the pause will be. With --watch it exits
-    with 0 only when POD serves on the target. Repeat the command to change --bandwidth or
+    Once the copy has begun, the command prints its size, target and expected pause. With --watch
+    it exits with 0 only when POD serves on the target. Repeat the command to change --bandwidth or
     --max-pause of a running move. Replicated volumes are not copied: POD stops, and the target
     attaches them. Without --storage POD keeps its kind of volumes.
     """
@@ -120,7 +122,20 @@ def _effect(api: Connection, pod: str, query: dict[str, str], cancel: bool) -> s
         return f"Its data is copied to the storage {query['storage']}, if need be. {pause}"
     if to is not None and to == its["agent"] and "force" not in query:
         return "It is there already, and does not move."
-    return f"It moves to {to or 'another agent that fits'} with its data. {pause}"
+    target = to or "an agent that fits, chosen when the move begins,"
+    return "\n".join((f"It moves to {target} with its data. {pause}", *_estimates(api, pod)))
+
+
+def _estimates(api: Connection, pod: str) -> Iterator[str]:
+    """Yield what is known about the copy and the pause before a move begins."""
+    local = [each for each in growth_watch.in_use(api, pod, None) if "replicated" not in each]
+    for each in local:
+        used = "not measured yet" if each.get("used") is None else f"about {each['used']:.0f} MB"
+        yield f"To copy from volume {each['path']} ({each['size']:.0f} MB): {used}."
+    if local:
+        yield "Pause: estimated during the copy. Above --max-pause, the move is given up."
+    else:
+        yield "Nothing is copied. The pause lasts until the server has started on the target."
 
 
 def _introduce(api: Connection, followed: move_watch.Followed, seconds: float, says: bool) -> None:

@@ -46,8 +46,12 @@ def start(api: Connection, pod_type: str) -> Reply:
     ]
     if not steps:
         raise Refused(f"The deploy plan starts no server of {pod_type}. Restart each instance.")
-    names = ", ".join(dict.fromkeys(pod for _, pod in steps))
-    text = f"The scheduler restarts {names} on the same volumes, within max-unavailable."
+    restarted = {pod for _, pod in steps}
+    names = ", ".join(each["name"] for each in instances if each["name"] in restarted)
+    text = (
+        f"The scheduler restarts {names} on the same volumes, within max-unavailable. It chooses"
+        " the order as it goes."
+    )
     confirmation.end_dry_run(text)
     for phase in dict(steps):
         plans.order(api, PLAN, "restart", phase)

@@ -103,9 +103,9 @@ def run(
     if given.name in [each["service"] for each in api.get("multi").data]:
         if options:
             raise Refused(
-                f"{given.name} already exists. To change it, type `holdfast --url"
-                f" {api.url}/v1/service/{key} update start {svc_yml.parent.name} -o SETTING=VALUE`."
-                " For another service, add --option FRAMEWORK_NAME=..."
+                f"{given.name} already exists. To change it, type"
+                f" `{_program(root, api, key, folder)} update start -o SETTING=VALUE`."
+                " For another service, add -o FRAMEWORK_NAME=..."
             )
         click.echo(f"{given.name} already exists on the scheduler at {api.url}.")
     else:
@@ -148,8 +148,8 @@ def _run_image(
     key = definition.in_path(given.name)
     if key in [definition.in_path(each["service"]) for each in api.get("multi").data]:
         raise Refused(
-            f"{given.name} already exists. To change it, give its svc.yml to `holdfast update"
-            " start`; --dry-run prints one. For another service, add --name."
+            f"{given.name} already exists. To change it, type `{_program(root, api, key, folder)}"
+            " update start -o SETTING=VALUE`. For another service, add --name."
         )
     if folder is not None and given.found and given.found.spec.pods[0].networks:
         _refuse(["The playground cannot map a port to another number. Give only the image's port."])
@@ -266,15 +266,21 @@ def _playground_of(root: click.Context, url: str) -> Path | None:
     return directory if playground_module("scheduler").is_own(url, directory) else None
 
 
+def _program(root: click.Context, api: Connection, key: str, folder: Path | None) -> str:
+    """Return how commands for the service begin, without changing a context."""
+    is_elsewhere = folder is not None and api.url != root.obj.of_scheduler().url
+    url = f" --url {shlex.quote(api.url)}" if is_typed(root, "url") or is_elsewhere else ""
+    name = f" --context {root.params['context_name']}" if is_typed(root, "context_name") else ""
+    return f"holdfast{name}{url} -s {key}"
+
+
 def _select(root: click.Context, api: Connection, key: str, folder: Path | None) -> str:
     """Return how commands for the service begin. In a playground, make it the default service.
 
     The user's own contexts stay as they are: other terminals and scripts rely on them.
     """
     if folder is None:
-        url = f" --url {shlex.quote(api.url)}" if is_typed(root, "url") else ""
-        name = f" --context {root.params['context_name']}" if is_typed(root, "context_name") else ""
-        return f"holdfast{name}{url} -s {key}"
+        return _program(root, api, key, folder)
     token = local_clusters.variables(api.url, os.environ).get("HOLDFAST_TOKEN", "")
     store.save_playground(store.Saved(api.url, key, token, directory=str(folder.parent)), folder)
     click.echo(f"The context playground now leads to {key}. For another service, add -s NAME.")
@@ -353,6 +359,9 @@ def _show_next_steps(api: Connection, key: str, folder: Path | None, holdfast: s
     click.echo(f"    {holdfast} status     # is all well, and who leads")
     if api.get("service", key, "clients", "choice", good=(200, 404, 409, 503)).status != 404:
         click.echo(f"    {holdfast} connect    # open the service's own client")
+    else:
+        for pod in api.get("service", key, "pod").data[:1]:
+            click.echo(f"    {holdfast} exec {pod} -it -- sh    # run a command in its container")
     drills = api.get("service", key, "drills", query={"builtin": "true"}, good=(200, 404)).data
     if drills.get("enabled"):
         click.echo(f"    {holdfast} drill list # the failures that it can be put through")

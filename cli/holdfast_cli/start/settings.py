@@ -90,6 +90,11 @@ def _show_values(rows: Sequence[Row]) -> None:
         ("setting", "value", "from", "description"),
         ((s["name"], value(s), "set" if s["given"] else "default", s["description"]) for s in rows),
     )
+    if any("DISK" in row["name"].split("_") for row in rows):
+        click.echo(
+            "\nAfter `holdfast volumes grow`, a volume is larger than its setting, and updates keep"
+            " the larger size. `holdfast volumes list` shows the actual sizes."
+        )
 
 
 def _kind(row: Row) -> str:

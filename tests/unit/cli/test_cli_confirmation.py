@@ -30,6 +30,7 @@ DRY_RUNS = {
     "pod pause db-0 -t server": "until resumed: server",
     "pod resume db-0": "if they are paused",
     "pod move db-0 --to host-3": "moves to host-3",
+    "pod move db-0": "(100 MB): about 0 MB.\nPause: estimated during the copy",
     "pod move db-0 --cancel": "not moving",
     "plan start repair": "db-1:[repair]",
     "plan stop repair": "db-1:[repair]",

@@ -97,3 +97,8 @@ def test_the_plugin_takes_the_service_anywhere():
 def test_a_misplaced_global_option_is_an_error(run):
     assert "'--url' requires an argument" in run("status", "--url").stderr
     assert run("run", "etcd", "--version", "3").exit_code == 2
+
+
+def test_the_playground_says_which_fault_is_a_power_cut(run):
+    lines = run("playground", "agent", "--help").stdout.splitlines()
+    assert [line.split()[0] for line in lines if "power cut" in line] == ["kill"]

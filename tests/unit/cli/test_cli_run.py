@@ -8,8 +8,11 @@ from click.testing import CliRunner
 from holdfast import ready_made
 from holdfast.secrets.keyring import MIN_SECRET_BYTES
 from holdfast.service.load import load
+from holdfast_cli.client.connection import access_for
+from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.main import main
-from holdfast_cli.start.run import _make_secrets, _with_drills
+from holdfast_cli.start.definition import in_path
+from holdfast_cli.start.run import _make_secrets, _show_next_steps, _with_drills
 from tests import collecting
 from tests.unit.api.many import ManySource
 from tests.unit.api.serving import multi_app, serving
@@ -82,6 +85,21 @@ def test_a_setting_that_would_mean_the_opposite_is_warned_of():
     with serving(multi_app(ManySource())) as url:
         words = ["--url", url, "run", "cassandra", "-o", "INSECURE_CLIENTS=no"]
         assert "is 'no', which counts as ON" in CliRunner().invoke(main, words).stderr
+
+
+def test_hints_name_exec_for_a_service_without_a_client(capsys):
+    with serving(multi_app(ManySource())) as url:
+        api = AnyRelease(url, access_for(url, None, None, None, {}))
+        key = in_path(api.get("multi").data[0]["service"])
+        _show_next_steps(api, key, None, "holdfast")
+    assert "holdfast exec etcd-0 -it -- sh" in capsys.readouterr().out
+
+
+def test_hints_for_an_existing_service_name_no_file():
+    with serving(multi_app(ManySource())) as url:
+        words = ["--url", url, "run", "etcd", "-o", "FRAMEWORK_NAME=/team/etcd.prod"]
+        told = CliRunner().invoke(main, words).output
+    assert f"--url {url} -s {in_path('/team/etcd.prod')} update start -o SETTING=VALUE`" in told
 
 
 def test_drills_are_on_in_the_playground_unless_the_user_has_said_no(monkeypatch, tmp_path):

@@ -104,7 +104,7 @@ def test_a_dry_run_prints_the_file_and_no_file_is_overwritten(holdfast, tmp_path
         ("--image db -p 70000", 9, "65535"),
         ("--image db -e hunter2", 2, "expected KEY=VALUE"),
         ("--image db --name ''", 9, "name: must not be blank"),
-        ("--image db --name team/etcd.prod", 5, "already exists"),
+        ("--image db --name team/etcd.prod", 5, "update start -o SETTING=VALUE`"),
         ("--image db -o NODE_IMAG=x", 9, "NODE_IMAGE"),
         ("--image me:hunter2@host/db", 2, "--image: expected"),
         ("--image missing", 9, "is not in the registry"),

@@ -172,6 +172,12 @@ def test_an_update_keeps_what_it_does_not_name_until_that_is_emptied(single):
     assert ["COUNT", "4", "set"] in [row.split()[:3] for row in single.run("settings").split("\n")]
 
 
+def test_a_disk_setting_says_which_size_holds(single):
+    assert "larger size" not in single.run("settings")
+    single.lead(text=SVC_YML.replace("LATER", "NODE_DISK"), COUNT="2")
+    assert "updates keep the larger size" in single.run("settings")
+
+
 def test_the_default_of_a_newer_file_applies(single, tmp_path):
     single.run("update start svc.yml -o COUNT=3")
     (tmp_path / "svc.yml").write_text(SVC_YML.replace("default: 32", "default: 64"))

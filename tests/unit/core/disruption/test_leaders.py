@@ -196,13 +196,33 @@ def test_a_rolling_restart_takes_one_at_a_time_and_the_leader_last(typed, served
     phases = f"{{nodes: {{pod: db, strategy: {strategy}}}, web: {{pod: web}}}}"
     text = SVC_YML.replace("endpoints:", f"{other}endpoints:")
     served[0].world = world = Led(f"{text}plans: {{deploy: {{phases: {phases}}}}}")
-    assert typed("pod", "restart", "db").exit_code == 0
+    told = typed("pod", "restart", "db")
+    assert told.exit_code == 0
+    assert "db-0, db-1, db-2" in told.output
+    assert "chooses the order as it goes" in told.output
     assert typed("pod", "restart", "db").exit_code == 5
     for _ in range(60):
         world.round()
         assert len(world.running()) >= 3
     assert world.names_launched() == ["db-1-server", "db-2-server", "db-0-server"]
     assert (len(world.leaders), world.status()) == (2, Status.COMPLETE)
+
+
+def test_availability_does_not_rely_on_a_member_that_stopped_answering(typed, served):
+    world = served[0].world
+
+    def after(seconds, *silent):
+        world.silent = silent
+        for _ in range(seconds):
+            world.round()
+        return json.loads(typed("status", "--json").stdout)["availability"]["state"]
+
+    assert after(2, "db-1") == "serving", "one missed answer"
+    assert after(1, "db-1") == "degraded"
+    assert "db-1 runs, but has not answered" in typed("status").output
+    assert after(1) == "serving"
+    assert world.order(od.Verb.POD_RESTART, "db-1") == 200
+    assert after(15, "db-1") == "serving", "a new task has time for its first answer"
 
 
 def test_the_command_waits_for_the_proof(typed):
