@@ -12,19 +12,19 @@ from collections.abc import Iterable, Iterator
 NOT_SHOWN = "(not shown)"
 
 SECRET_NAME = re.compile(
-    r"passw|passphrase|secret|token|credential|(private|api|access|encryption)_?key", re.IGNORECASE
+    r"passw|passphrase|secret|token|credential|(private|api|access|account|encryption)[_.-]?key"
+    r"|([_.-](pass|pwd|pw)|(require|store|key)pass|(master|signing|license)_?key"
+    r"|(master|rediscli_|neo4j_)auth|(erlang|node|release)_+cookie)(?![\w.-])",
+    re.IGNORECASE,
 )
+"""PWD alone is a directory, and most other names with AUTH, KEY or COOKIE are plain options."""
 
 LOGIN = re.compile(r"(?<=://)[^\s/\"']+(?=@)")
 _NAME = re.compile(
     r"(?<![\w.-])(?P<name>[\w.-]+)"
     r"(?:(?P<equals> = |=(?!=)|%3[Dd])|(?P<json>\\?[\"']: ?(?=\\?[\"']))|[ \t]+(?![\s-]))"
 )
-_OTHER_NAME = re.compile(
-    r"(api|access|account|private|encryption)[.-]?key|(^|[_.-])(pwd|pass|sig|signature)$"
-    r"|(require|store|key)pass$|accesssignature$|masterauth$",
-    re.IGNORECASE,
-)
+_OTHER_NAME = re.compile(r"^(pwd|pass)$|(^|[_.-])(sig|signature)$|accesssignature$", re.IGNORECASE)
 _IN_QUERY = frozenset({"key", "auth", "authorization", "jwt", "hmac", "pw"})
 _OPTION = re.compile(r"(password|passwd|pass|passphrase|token|secret|key|auth)$", re.IGNORECASE)
 _PLACE = re.compile(r"[_.-](file|path|dir)$", re.IGNORECASE)

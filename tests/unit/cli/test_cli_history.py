@@ -154,7 +154,7 @@ def test_secrets_and_files_return_but_no_secret_is_shown(db):
     for n in (1, 2):
         Path("db.conf").write_text(f"size {n}\nrequirepass hunter{n}a\npassword: hunter{n}b\n")
         said += update_to(db, text, f"-o 'PW=hunter&{n}' -e API_TOKEN=hunter{n}c")
-        said += db.run(f"update start -e URL=db://me:hunter{n}d@host")
+        said += db.run(f"update start -e URL=db://me:hunter{n}d@host -e MYSQL_PWD=hunter{n}e")
     db.take_over()
     for command in (
         "history --json",
@@ -168,6 +168,12 @@ def test_secrets_and_files_return_but_no_secret_is_shown(db):
     assert "env.DB_PASSWORD: (not shown) -> (not shown)" in said
     assert "    -size 1\n" in said
     assert (db.task.env["DB_PASSWORD"], db.task.configs[0].content[:6]) == ("hunter&1", "size 1")
+
+
+def test_a_short_value_is_shown_although_a_password_contains_it(db):
+    said = db.run("update start -e API_TOKEN=hunter42 -e WORKERS=4")
+    assert "settings.TASKCFG_ALL_WORKERS: (not set) -> 4" in said
+    assert "hunter" not in said
 
 
 def test_a_template_that_an_option_names_is_read_again(db):

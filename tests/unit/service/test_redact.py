@@ -20,13 +20,17 @@ from holdfast.service.shown_definition import shown_definition
 @pytest.mark.parametrize(
     "name",
     ["DB_PASSWORD", "passwd", "TLS_PASSPHRASE", "CLIENT_SECRET", "AUTH_TOKEN", "AWS_ACCESS_KEY",
-     "apiKey", "private-credential"],
+     "apiKey", "private-credential", "MYSQL_PWD", "RABBITMQ_DEFAULT_PASS", "REDISCLI_AUTH",
+     "RABBITMQ_ERLANG_COOKIE", "MEILI_MASTER_KEY", "api-key"],
 )  # fmt: skip
 def test_a_secret_is_known_by_its_name(name: str) -> None:
     assert looks_secret(name)
 
 
-@pytest.mark.parametrize("name", ["PORT", "KEYSPACE", "PATH", "MONKEY", "NODE_COUNT"])
+@pytest.mark.parametrize(
+    "name",
+    ["PORT", "KEYSPACE", "PATH", "MONKEY", "NODE_COUNT", "PWD", "OLDPWD", "BYPASS", "CLIENT_AUTH"],
+)
 def test_other_variables_are_shown(name: str) -> None:
     assert not looks_secret(name)
 

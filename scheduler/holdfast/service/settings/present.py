@@ -1,6 +1,7 @@
 """The settings that a definition was read with, without secret values."""
 
 import json
+import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
@@ -10,7 +11,7 @@ from holdfast.service.settings.model import Setting, Type
 from holdfast.service.settings.section import declared_in
 from holdfast.service.settings.values import Value, values_of
 from holdfast.service.task_env import SETTING
-from holdfast_executor.contract import mustache
+from holdfast_executor.contract import masking, mustache
 
 MOST_CHARACTERS = 40_000
 """Of all names and values. They must fit into one node of ZooKeeper, beside a definition."""
@@ -91,11 +92,18 @@ def hiding_secrets(present: PresentSettings, definition: Mapping[str, object]) -
     def is_secret(name: str, value: str) -> bool:
         forms = (json.dumps(v)[1:-1] for v in (value, value.translate(mustache.DEFINITION.escapes)))
         may_be = name not in others and value not in ("", definition["name"])
-        return may_be and any(shown.count(form) < whole.count(form) for form in forms)
+        return may_be and any(_count(form, shown) < _count(form, whole) for form in forms)
 
     present = present.hiding([n for n, value in present.values.items() if is_secret(n, value)])
     marked = (replace(s, secret=s.secret or is_secret(s.name, s.default)) for s in present.declared)
     return replace(present, declared=tuple(map(_without_secret, marked)))
+
+
+def _count(value: str, document: str) -> int:
+    """Count a short value in JSON only as a whole word: many passwords contain a 4 by chance."""
+    if len(value) >= masking.PART_AT_CUT:
+        return document.count(value)
+    return len(re.findall(rf"(?:(?<![^\W_])|(?<=\\[nrt])){re.escape(value)}(?![^\W_])", document))
 
 
 def _has_secret(setting: Setting, value: str) -> bool:
