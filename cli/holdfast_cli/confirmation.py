@@ -8,6 +8,7 @@ import shlex
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import pairwise
 from typing import Any, NoReturn, TypeVar
 
 import click
@@ -145,6 +146,18 @@ def leave(why: str = "") -> NoReturn:
     """End the command because the user has not agreed."""
     click.echo(f"{why}Nothing was changed.")
     raise click.exceptions.Exit(1)
+
+
+def pin(word: str, meaning: str) -> None:
+    """Let `how` print what an argument such as `latest` means now, because that can change."""
+    context = click.get_current_context()
+    params = (*context.command.params, *context.find_root().command.params)
+    options = (each for each in params if isinstance(each, click.Option) and not each.is_flag)
+    with_value = {name for each in options for name in each.opts}
+    context.meta[ARGUMENTS] = tuple(
+        meaning if each == word and before not in with_value else each
+        for before, each in pairwise(("", *context.meta.get(ARGUMENTS, ())))
+    )
 
 
 def how(*names: str) -> str:

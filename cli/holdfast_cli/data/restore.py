@@ -66,7 +66,8 @@ def restore(
     if moment == "":
         click.echo("Warning: --time is empty, so the data is that of the backup itself.", err=True)
     in_utc = _in_utc(moment) if moment else None
-    id = backup_ids.resolve(api, id, moment)
+    typed, id = id, backup_ids.resolve(api, id, moment)
+    confirmation.pin(typed, id)
     if confirmation.is_needed(yes or yes_all is not None):
         yes_all = _confirm(api, id, in_utc)
     before = _instances(api) if watch else {}

@@ -236,6 +236,12 @@ def test_which_backup_is_restored(live, backups, words, code, said):
     assert (result.exit_code, said in result.output) == (code, True), result.output
 
 
+def test_the_command_that_goes_ahead_names_the_backup_that_was_shown(live):
+    live.found = Found((NEW, OLD))
+    result = live.run("restore --time latest latest --dry-run")
+    assert "restore --time latest bbbbbbbb --confirm db-0" in result.output
+
+
 def test_latest_needs_all_repositories(live):
     live.found = Found((OLD,), unread=(Unread("second", Trouble.UNREACHABLE, "no answer"),))
     assert live.run("restore latest --confirm db-0").exit_code == 6
