@@ -60,7 +60,7 @@ class Verdict(StrEnum):
 
 _WORDS = {
     Verdict.HEALTHY: "is healthy",
-    Verdict.CHANGING: "is changing; no action is needed",
+    Verdict.CHANGING: "is changing",
     Verdict.ATTENTION: "needs attention",
     Verdict.FAILING: "has failures",
     Verdict.CRITICAL: "waits for an operator",
