@@ -73,7 +73,7 @@ def assert_names_lost_writes(service, report):
 def test_a_sound_store_survives_a_kill_but_not_the_zone_of_its_majority(cluster, tmp_path):
     with store(cluster, tmp_path, "sound", **SOUND) as service:
         tasks = service.task_ids()
-        assert "Nothing was changed" in holdfast(service.url, "drill", "run", "kill-task")
+        assert "nothing was changed" in holdfast(service.url, "drill", "run", "kill-task")
         assert (service.get("drills/runs")["runs"], service.task_ids()) == ([], tasks)
 
         report = drill(service, "kill-task")

@@ -210,7 +210,7 @@ def test_etcd_goes_back_and_a_copy_leaves_it_alone(cluster: Cluster, folder: Pat
 
         etcdctl(service, "del", "--prefix", "")
         volumes = {volume["id"] for volume in service.get("volumes")}
-        assert "--yes-all etcd" in holdfast(service.url, "restore", backup, "--yes", fails=True)
+        assert "--confirm etcd" in holdfast(service.url, "restore", backup, "--yes", fails=True)
         holdfast(service.url, "restore", backup, "--yes-all", "etcd", "--watch", "--timeout", "120")
         service.wait_well()
         assert values(service) == written

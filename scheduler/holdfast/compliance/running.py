@@ -38,7 +38,9 @@ def judge_running(view: View, vitals: Vitals) -> Judged:
 def _of_policy(view: View) -> Finding:
     known = view.policy_in_force
     if known.trouble:
-        result = "no policy is in force" if known.site.lost else "the former policy stays in force"
+        result = (
+            "no policy is in force" if known.site.lost else "the previous policy stays in force"
+        )
         return Finding(Check.VALID_POLICY, Status.FAIL, f"{result}: {known.trouble}")
     if not known.site.sha256:
         return Finding(Check.VALID_POLICY, Status.NOT_APPLICABLE, "the scheduler has no policy")
