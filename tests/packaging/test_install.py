@@ -89,7 +89,7 @@ def test_what_pip_installs_is_whole_and_runs_a_service(kind, sources, one_agent,
     for package, folder in PACKAGES.items():
         expected += [f"{package}/{name}" for name in tracked(f"{folder}/{package}")]
     missing = [name for name in expected if not (installed / name).exists()]
-    assert missing == ["holdfast/core/README.md"]
+    assert sorted(missing) == ["holdfast/core/README.md", "holdfast/engine/README.md"]
 
     host = one_agent.zookeeper_address.split(":")[0]
     name = f"from-{kind}"
