@@ -125,7 +125,7 @@ class Etcd:
     @contextmanager
     def upgrading(self):
         """The page's steps around those of the way of installing."""
-        before, after = script("upgrading", "> before.txt"), script("upgrading", "diff before.txt")
+        before, after = script("upgrading", "> before.txt"), script("upgrading", "diff -b")
         self.shell.run(f"holdfast health\n{before}")
         former = self.shell.command_line
         self.shell.move_checkout_to_new_release()
