@@ -15,6 +15,7 @@ from click.testing import CliRunner
 
 from holdfast_cli import confirmation
 from holdfast_cli.client import connection
+from holdfast_cli.client.connection import Connection, reply_of
 from holdfast_cli.contexts import store
 from holdfast_cli.display import output
 from holdfast_cli.main import main
@@ -184,7 +185,13 @@ def test_the_default_service_does_not_narrow_maintenance(many):
 @pytest.fixture
 def playground(many, tmp_path, monkeypatch):
     """The directory of a playground in which each deployment is complete at once."""
+    get = Connection.get
+
+    def with_pods(api, *path, **options):  # this scheduler does not keep what is added
+        return reply_of(["hello-0"]) if path[-1] == "pod" else get(api, *path, **options)
+
     for name, instead in {
+        "holdfast_cli.client.connection.Connection.get": with_pods,
         "holdfast_playground.scheduler.for_many_services": lambda d: (many, d / "secrets"),
         "holdfast_cli.start.run._follow": lambda *_: None,
         "holdfast_cli.start.run._show_connection": lambda *_: None,

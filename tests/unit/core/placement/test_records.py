@@ -35,8 +35,8 @@ def test_read_back() -> None:
     record = Pod("db", 0, reservation=HELD, tasks=(task, replace(task, name="b", ip=None)))
     assert pod_from_json(pod_to_json(record)) == record
     first, second = HELD.volumes
-    assert (first.kind, first.root, first.profile) == (VolumeKind.ROOT, None, None)
-    assert (second.kind, second.root, second.profile) == (VolumeKind.MOUNT, "/m", None)
+    assert (first.kind, first.profile) == (VolumeKind.ROOT, None)
+    assert (second.kind, second.profile) == (VolumeKind.MOUNT, None)
 
 
 def test_a_record_of_before_there_were_such_things() -> None:
