@@ -157,8 +157,10 @@ class Etcd:
         wait_until("all members have restarted", restarted, SECONDS)
         self.wait_healthy()
         for name, task in self.tasks().items():
-            for key in ("resources", "slave_id"):
-                assert task[key] == self._first[name][key]
+            first = self._first[name]
+            assert task["slave_id"] == first["slave_id"]
+            assert task["resources"] | {"ports": ""} == first["resources"] | {"ports": ""}
+            assert "12379-12380" in task["resources"]["ports"]  # old definitions lack WATCH_PORT
         described = self.shell.run("holdfast describe")
         assert ("@zone" in described, "SPREAD" in described) == (True, False)
         assert WAITS not in self.health()
