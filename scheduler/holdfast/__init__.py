@@ -1,3 +1,3 @@
 """Holdfast: a Mesos framework that runs stateful services next to their data."""
 
-__version__ = "0.17.0"
+__version__ = "0.18.0"

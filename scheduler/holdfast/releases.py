@@ -22,6 +22,7 @@ RELEASES: Mapping[int, str] = {
     10: "0.14.0",
     11: "0.15.0",
     12: "0.17.0",
+    13: "0.18.0",
 }
 """The first release that wrote each format."""
 

@@ -45,6 +45,7 @@ RELEASES = (
     Release("0.16.2", "f21646f36198601552d02883bd2b89c62d03e4e5", 11),
     Release("0.16.3", "cdf207f526d6cdeebcb798b7bb6f0a275aa1b850", 11),
     Release("0.16.4", "b17d6427b3831cae89f5ae1b6d11debcdcd5bf22", 11),
+    Release("0.17.0", "57c7064419a987ea6d337e40ac79b613903bd230", 12),
 )
 """Oldest first."""
 
