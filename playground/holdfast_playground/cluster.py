@@ -354,6 +354,7 @@ class Cluster:
         state = self.state
         mesos_command.write_launcher_programs(self.layout, state.library)
         mesos_command.write_drill_program(self.layout)
+        mesos_command.write_hosts_file(self.layout, state)
         self.layout.images.mkdir()
         if state.spec.like:
             root.prepare_cluster(self.layout)
@@ -410,7 +411,9 @@ class Cluster:
         self.layout.agent_cache(number).mkdir(exist_ok=True)
         self.layout.agent_cache(number).chmod(0o1777)
         if state.spec.like:
-            root.prepare(self.layout, number, state.block.zookeeper)
+            root.prepare(
+                self.layout, number, state.block.zookeeper, mesos_command.agent_hosts(state)
+            )
         command = mesos_command.mesos_command("agent", state)
         if state.spec.network_namespaces:
             command = self.network.within(name, command)

@@ -12,6 +12,7 @@ import ctypes
 import os
 import struct
 
+from holdfast_playground import hostnames
 from holdfast_playground.libmesos import LibMesos, Pointer
 
 TYPE_CHECKING = False  # without the import of `typing`
@@ -78,5 +79,9 @@ def main(library: str, arguments: Sequence[str]) -> int:
             from holdfast_playground.dcos.launch import in_root
 
             launch_info = in_root(launch_info)
+        elif hostnames.HOSTS_FILE in os.environ:
+            launch_info = hostnames.with_hosts_file(launch_info)
         os.environ[LAUNCH_INFO] = without_missing_mounts(launch_info)
+    elif hostnames.HOSTS_FILE in os.environ:
+        arguments = hostnames.with_hosts_flag(arguments)
     return execute(LibMesos(library), arguments[0], arguments[1:])

@@ -61,6 +61,11 @@ class Layout:
         return self.launcher / "drill-fault"
 
     @property
+    def hosts(self) -> Path:
+        """The /etc/hosts of containers. It exists only if agents have host names of their own."""
+        return self.launcher / "hosts"
+
+    @property
     def routes(self) -> Path:
         """The file for `--notify` of schedulers."""
         return self.launcher / "notify.yml"

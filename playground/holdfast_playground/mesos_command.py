@@ -7,12 +7,12 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from holdfast_playground import access, storage
+from holdfast_playground import access, hostnames, storage
 from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT, REGISTRY_PORT
 from holdfast_playground.certificates import authority, pair
 from holdfast_playground.dcos import flags
 from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION
-from holdfast_playground.layout import Layout
+from holdfast_playground.layout import Layout, agent_name
 from holdfast_playground.mesos_process import REMOTE
 from holdfast_playground.spec import ClusterSpec
 from holdfast_playground.state import ClusterState
@@ -156,7 +156,26 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
     settings["MESOS_EXECUTOR_ENVIRONMENT_VARIABLES"] = json.dumps(inherited)
     if spec.credentials:
         settings |= access.agent_settings(layout.access)
-    return common | settings | dict(spec.settings(number))
+    settings |= dict(spec.settings(number))
+    # Without this isolator containers have no mount namespace, and could not resolve the name.
+    if layout.hosts.exists() and "filesystem/linux" in settings["MESOS_ISOLATION"].split(","):
+        settings[hostnames.HOSTNAME] = agent_name(number)
+        settings[hostnames.HOSTS_FILE] = str(layout.hosts)
+    return common | settings
+
+
+def agent_hosts(state: ClusterState) -> str:
+    """Return the lines of a hosts file for the agents' host names."""
+    numbers = range(1, state.spec.agents + 1)
+    return "".join(f"{state.block.agent(number)} {agent_name(number)}\n" for number in numbers)
+
+
+def write_hosts_file(layout: Layout, state: ClusterState) -> None:
+    """Write the file by which agents get host names of their own, if this machine allows them."""
+    machine = Path(hostnames.MACHINE_HOSTS)
+    if state.launcher == "linux" and machine.exists() and hostnames.are_possible():
+        layout.hosts.write_bytes(agent_hosts(state).encode() + machine.read_bytes())
+        layout.hosts.chmod(0o644)
 
 
 def cluster_cgroup(state: ClusterState) -> str:

@@ -16,7 +16,7 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
-from holdfast_playground import csi_server
+from holdfast_playground import csi_server, hostnames
 from holdfast_playground.libmesos import STRING, LibMesos, Pointer
 
 DETECTOR: Final = "_ZN5mesos6master8detector"
@@ -153,6 +153,8 @@ def main() -> int:
     kind, library, zookeeper, session_seconds = sys.argv[1:]
     is_master = kind == "master"
     os.environ["MESOS_NUM_SLAVES"] = "0" if is_master else "1"
+    if hostnames.HOSTNAME in os.environ:  # before Mesos starts threads, which would not get it
+        hostnames.take_name(os.environ[hostnames.HOSTNAME])
     mesos = LibMesos(library)
     join_zookeeper(mesos, zookeeper, float(session_seconds), contend=is_master)
     if not is_master:

@@ -48,11 +48,14 @@ def mounts(layout: Layout, number: int) -> dict[str, str]:
     return {TOOLS: str(layout.stock_programs)} | {path: path for path in same}
 
 
-def prepare(layout: Layout, number: int, zookeeper: str) -> None:
-    """Make an agent's root before its start. An existing root keeps its files."""
+def prepare(layout: Layout, number: int, zookeeper: str, agent_hosts: str) -> None:
+    """Make an agent's root before its start. An existing root keeps its files.
+
+    `agent_hosts` are the lines of its /etc/hosts for the agents.
+    """
     root = layout.agent_root(number)
     if not root.exists():
-        _install(root, layout.stock_programs, zookeeper)
+        _install(root, layout.stock_programs, zookeeper, agent_hosts)
         if layout.agent(number).is_mount():  # a power cut must not lose the system itself
             subprocess.run(["sync", "--file-system", root], check=True)
     _make_public(root / "tmp")
@@ -65,7 +68,7 @@ def prepare(layout: Layout, number: int, zookeeper: str) -> None:
         shutil.copy(authority, copy)
 
 
-def _install(root: Path, programs: Path, zookeeper: str) -> None:
+def _install(root: Path, programs: Path, zookeeper: str, agent_hosts: str) -> None:
     for name in ("usr/bin", "usr/lib64", "usr/share", "etc/pki/tls/certs", "root", "run", "mnt"):
         (root / name).mkdir(parents=True)
     _make_public(root / "var/tmp")
@@ -87,7 +90,7 @@ def _install(root: Path, programs: Path, zookeeper: str) -> None:
         "passwd": "".join(f"{u.pw_name}:x:{u.pw_uid}:{u.pw_gid}::/:/bin/bash\n" for u in users),
         "group": "".join(f"{u.pw_name}:x:{u.pw_gid}:\n" for u in users),
         "hosts": f"127.0.0.1 localhost {socket.gethostname()}\n"
-        f"{zookeeper} master.mesos leader.mesos\n",
+        f"{zookeeper} master.mesos leader.mesos\n{agent_hosts}",
         "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
     }
     for name, text in files.items():

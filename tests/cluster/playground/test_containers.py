@@ -68,6 +68,19 @@ def test_files_are_fetched_and_output_is_in_the_sandbox(small: Cluster) -> None:
         assert f"Fetched '{EXECUTOR}'" in (sandbox / "stderr").read_text()
 
 
+def test_each_agent_has_a_host_name_that_its_tasks_resolve(small: Cluster) -> None:
+    command = f'getent hosts "$(uname -n)" >resolved; uname -n >name; exec {EXECUTOR}'
+    with Framework(small.leader()) as framework:
+        for agent in small.agents:
+            framework.launch(agent.name, agent.ip, value=command)
+            framework.wait_for_state(agent.name, "TASK_RUNNING")
+            (sandbox,) = sandboxes(small, agent.number, agent.name)
+            if small.state.launcher == "linux":
+                assert (sandbox / "resolved").read_text().split() == [agent.ip, agent.name]
+            else:
+                assert (sandbox / "name").read_text().strip() == os.uname().nodename
+
+
 def test_a_failed_fetch_fails_the_task_and_says_why_in_the_sandbox(small: Cluster) -> None:
     with Framework(small.leader()) as framework:
         offer = framework.launch("t1", uris=[{"value": "/no/such/file"}])
