@@ -273,6 +273,7 @@ DECLARED: Mapping[str, Feature] = {
             "ExternalVolumeSpec.shared",
         ),
     ),
+    "hostname": Feature(13, ("PodSpec.hostnames",)),
 }
 """Declare each new feature here."""
 

@@ -169,6 +169,7 @@ OF_OTHER_TYPES: Mapping[tuple[str, str], Steps] = {
         ("pods.*.tasks.*", key): ("pods", "copied", "tasks", "server")
         for key in ("args", "entrypoint", "user")
     },
+    ("pods.*", "hostname"): ("pods", "copied"),
     ("drills.scenarios.*", "task"): ("drills", "scenarios", "frozen"),
     **{
         ("drills.scenarios.*", key): ("drills", "scenarios", "full")

@@ -154,6 +154,8 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
     yield "instances", f"{whose} of {made['count']}, in run {backup['run']} of {made['service']}"
     for volume in made["volumes"]:
         yield "volume", f"{volume['path']}, {output.megabytes(volume['size_mb'])}, {volume['id']}"
+    if "hostname" in made:
+        yield "host name", made["hostname"]
     for link in made.get("links_out", ()):
         yield "NOT saved", f"what is behind the link {link}" if " -> " in link else link
     for line in made.get("failed_lines", ()):

@@ -12,6 +12,7 @@ from holdfast_cli.client import clock
 from holdfast_cli.client.connection import READ_SECONDS, Connection, Reply
 from holdfast_cli.data import backup_ids
 from holdfast_cli.data.backup_list import backup_in, listed_backup, own_id
+from holdfast_cli.data.restore_hostname import hostname_doubts
 from holdfast_cli.display import output, watched
 from holdfast_cli.display.watch import Plan, Watched
 from holdfast_cli.errors import Failure, Refused
@@ -164,6 +165,7 @@ def _doubts_of_volumes(api: Connection, pod: Json, chosen: Mapping[str, Json]) -
     instances, doubts = _instances(api), []
     for name, backup in sorted(chosen.items()):
         doubts += [f" {each}." for each in instances.get(name, {}).get("new_volumes", ())]
+        doubts.append(hostname_doubts(instances.get(name, {}), backup.get("manifest") or {}))
         if not (manifest := backup.get("manifest")):
             continue
         grown = {each["path"]: each["size"] for each in instances.get(name, {}).get("volumes", ())}

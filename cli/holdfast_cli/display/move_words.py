@@ -94,6 +94,8 @@ def result(move: Move, holdfast: str) -> Iterator[str]:
         yield f"It does not serve at the moment: {move['not_serving']}."
     address = "Address" if move["source"] == move["target"] else "New address"
     yield f"{address}: {', '.join(move['addresses']) or move['target']}"
+    if warning := move.get("hostname_warning"):
+        yield f"{warning}. Check the data before you free a volume."
     if storage := move.get("storage"):
         yield f"Its volumes are {'local' if storage == 'local' else f'in storage {storage}'} now."
     where = "" if storage else f" on {move['source']}"

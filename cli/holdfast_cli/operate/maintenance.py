@@ -288,6 +288,7 @@ def _effect(api: Connection, host: str, move: bool, may_be_unknown: bool) -> str
     lines = [f"No instance starts on {host}. These {verb}, within max-unavailable: {pods}."]
     lines += (f"While they are stopped: {each['text']}." for each in body.get("outages", ()))
     if move:
+        lines += (f"{warning}." for warning in body.get("hostname_warnings", ()))
         lines += (f"This keeps {host} from being empty: {v}." for v in body.get("last_copies", ()))
     return "\n".join((*lines, *(f"They may have to wait: {why}." for why in body["problems"])))
 

@@ -118,6 +118,8 @@ def _effect(api: Connection, pod: str, query: dict[str, str], cancel: bool) -> s
     if to is not None:
         api.get_built_in("agents", query={"host": to})
     pause = "It is stopped for the end of the move. Volumes that were copied are kept as retired."
+    if "hostname_warning" in its and to != its["agent"]:
+        pause += f"\n{its['hostname_warning']}."
     if "storage" in query:
         return f"Its data is copied to the storage {query['storage']}, if need be. {pause}"
     if to is not None and to == its["agent"] and "force" not in query:

@@ -305,6 +305,9 @@ def fail_over_pod(api: Connection, pod: str, force: bool) -> Reply:
     as in a power cut. While its agent runs, `holdfast pod move` stops it cleanly instead.
     """
     effect = "With replicated volumes it starts on another agent. Writes without a sync are lost."
+    its = api.get("instances", pod).data if confirmation.is_dry_run() else {}
+    if "hostname_warning" in its:
+        effect += f"\n{its['hostname_warning']}."
     end_dry_run(api, pod, effect)
     return order(api, pod, "failover", _query(force))
 

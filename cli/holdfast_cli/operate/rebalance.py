@@ -122,6 +122,8 @@ def _show(body: dict[str, Any]) -> None:
         for each in body["moves"]:
             for warning in each.get("new_volumes", ()):
                 click.echo(f"{warning}.")
+            if "hostname_warning" in each:
+                click.echo(f"{each['hostname_warning']}.")
     elif not body["unmended"]:
         click.echo("All placement rules hold, so nothing needs to move.")
     for each in body["unmended"]:

@@ -35,6 +35,7 @@ _OPTIONS = (
     _option("--cpus", "CPUS", "The CPUs to reserve. Default: 0.5.", type=Amount(CPUS)),
     _option("-m --memory", "SIZE", "The memory to reserve. Default: 512MB.", type=_SIZE),
     _option("-u --user", "USER", "Replace the image's USER."),
+    _option("--hostname", "NAME", "The host name. Default: the instance's. '' is the agent's."),
     _option("--entrypoint", "PROGRAM", "Replace the image's ENTRYPOINT."),
     _option("--write", "FILE", "Save the svc.yml here.", type=click.Path(path_type=Path)),
     click.Option(["--dry-run"], is_flag=True, help="Print the svc.yml, and start nothing."),
@@ -69,6 +70,7 @@ class ImageOptions:
     cpus: float | None
     memory: int | None
     user: str | None
+    hostname: str | None
     entrypoint: str | None
     write: Path | None
     dry_run: bool
@@ -77,6 +79,7 @@ class ImageOptions:
 
 def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     """Return the text, and the values of its settings. Passwords are only among these values."""
+    from holdfast.service.hostnames import usual_hostname
     from holdfast.service.image_name import NOT_AN_IMAGE, parse_image
     from holdfast.service.redact import shown_pairs
     from holdfast.service.settings.model import Setting
@@ -96,8 +99,10 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     volumes = {str(number): _volume(text) for number, text in enumerate(given.volume, 1)}
     ports = {f"port{number}": _port(text) for number, text in enumerate(given.port)}
     needs_bridge = any(port["container-port"] for port in ports.values())
+    hostname = usual_hostname(_last_part(name)) if given.hostname is None else given.hostname
     pod = {
         "image": given.image,
+        "hostname": hostname or None,
         "entrypoint": Raw("[]")
         if given.entrypoint == ""
         else given.entrypoint and [given.entrypoint],

@@ -11,9 +11,11 @@ from functools import cached_property
 from typing import Any
 
 from holdfast_executor.containers import lent_python, stored_config
+from holdfast_executor.containers.name_files import name_mounts
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.encryption import SUBFOLDER, TEMPORARY, disk_path
 from holdfast_executor.contract.entry import Entry
+from holdfast_executor.contract.hostname import ENV_HOSTNAME
 from holdfast_executor.contract.mounts import LENT
 from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
@@ -34,6 +36,9 @@ class ImageEntry:
         self._config = entry.config or {}
         self._volumes: list[Message] = []
         self.variables = {"LD_PRELOAD": ""}  # a library of the image does not fit the lent Python
+        if hostname := plan.launch.hostname:
+            self.variables[ENV_HOSTNAME] = hostname
+            self.variables["HOSTNAME"] = plan.environment.get("HOSTNAME", hostname)
         if plan.environment.get("TMPDIR") == f"{SANDBOX_IN_CONTAINER}/{TEMPORARY}":
             # An entry point that drops root can no longer pass through the sandbox.
             path = self.variables["TMPDIR"] = f"{LENT}/tmp"
@@ -83,10 +88,11 @@ class ImageEntry:
         elif not any(words[:1]):
             raise ValueError("the image has no ENTRYPOINT or CMD; set the task's `args` or `cmd`")
         plan = self._plan
+        mounts = (*(plan.launch.mounts or ()), *name_mounts(plan))
         return self.command(
             words,
             pipes=pipes,
-            mounts=[(real_source(plan, m.source), m.target) for m in plan.launch.mounts or ()],
+            mounts=[(real_source(plan, m.source), m.target) for m in mounts],
             external=_external_paths(plan),
             given=[real_source(plan, path) for path in _given_paths(plan)],
             wait_for=wait_for,
@@ -102,6 +108,7 @@ class ImageEntry:
             folder="." if self._plan.launch.command else folder,
             preload={**variables, **self._plan.environment}.get("LD_PRELOAD", ""),
             no_cores=self._no_cores,
+            hostname=self._plan.launch.hostname,
         )
         return (*self._lent[1], "-c", f"{STARTER}\nmain(**{order!a})", *words)
 

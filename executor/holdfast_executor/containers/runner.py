@@ -19,6 +19,7 @@ from holdfast_executor.checks import CommandCheck
 from holdfast_executor.containers.attached import AttachedContainer
 from holdfast_executor.containers.check import ContainerCheck, command_info
 from holdfast_executor.containers.entry import ImageEntry, with_remedy
+from holdfast_executor.containers.name_files import remove_name_files, write_name_files
 from holdfast_executor.containers.nested import NestedContainer
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.mounts import LENT
@@ -62,6 +63,7 @@ class ContainerRunner:
         container = plan.launch.container
         assert container is not None
         self._reactor = reactor
+        self._plan = plan
         self._api = api
         self._executor = executor
         self._container = container  # the steps still change its image and its volumes
@@ -120,6 +122,7 @@ class ContainerRunner:
         try:
             for path, is_file in self._mount_points:
                 make_mount_point(self._sandbox, path, is_file)
+            name_files = write_name_files(self._plan)
             command = command_for(self._open_output(name))
         except OSError as error:
             on_failure(f"cannot prepare its sandbox: {error}")
@@ -130,6 +133,7 @@ class ContainerRunner:
         script, arguments = (command, ()) if isinstance(command, str) else ("", command)
         container = with_sandbox(self._container)
         container["volumes"] += self._entry.volumes if self._entry else ()
+        container["volumes"] += name_files
         launch = {
             **self._cgroup,
             "container": container,
@@ -270,6 +274,7 @@ class ContainerRunner:
 
     def close(self) -> None:
         self._close_output()
+        remove_name_files(self._plan)
 
     def _processes(self) -> list[Process]:
         """Return the container's living processes that have the mark, or descend from one

@@ -49,6 +49,9 @@ PULL = "pull"
 MOUNTS = "mounts"
 """It mounts volumes and files at absolute paths of an image."""
 
+HOSTNAME = "hostname"
+"""It gives the containers of a task a host name of their own."""
+
 VOLUME_SETTINGS: Mapping[str, type] = {}
 """The settings of a volume that a step of this executor acts on, with their types in JSON. The
 names are those of the fields of the scheduler's VolumeSpec."""
@@ -59,6 +62,7 @@ VOLUME_SETTING = "volume."
 FEATURES = (
     OF_0_2_0
     | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, MOUNTS, PORT_CHECKS, PULL}
+    | {HOSTNAME}
     | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 )
 """What this executor has. Add new features here."""

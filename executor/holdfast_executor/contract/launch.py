@@ -80,6 +80,7 @@ class TaskLaunch(NamedTuple):
     `<name>.stderr`, used by pods with several tasks. `container`: the ContainerInfo (JSON) of the
     nested container for the task, with its rlimits; None runs it as a process next to the executor.
     `entry`: how to enter the image; then an empty `command` stands for the image's own.
+    `hostname`: the host name in the container, which then has an `entry`.
     `kill_signal`: the name of the signal that asks the command to end.
     `repository`: where the task backs up to. The scheduler puts its credentials in the place of its
     name, as a secret, just before the launch is sent.
@@ -118,6 +119,7 @@ class TaskLaunch(NamedTuple):
     encryption: tuple[VolumeKey, ...] = ()
     port_checks: tuple[PortCheck, ...] = ()
     mounts: tuple[Mount, ...] | None = None
+    hostname: str = ""
 
     @property
     def requires(self) -> frozenset[str]:
@@ -130,6 +132,7 @@ class TaskLaunch(NamedTuple):
             features.MOUNTS: self.mounts is not None,
             features.BESIDE: self.beside,
             features.ENTRY: self.entry is not None,
+            features.HOSTNAME: bool(self.hostname),
             features.PULL: self.pull is not None,
             features.TRANSFER: self.transfer is not None,
             features.ENCRYPTION: bool(self.encryption),
@@ -167,6 +170,7 @@ class TaskLaunch(NamedTuple):
             "reports": self.reports,
             "beside": self.beside,
             "entry": self.entry and self.entry._asdict(),
+            "hostname": self.hostname,
             "volumes": [volume._asdict() for volume in self.volumes if volume.settings],
             "pull": self.pull and self.pull._asdict(),
             "transfer": self.transfer and self.transfer._asdict(),
@@ -274,6 +278,7 @@ def _decode(data: str) -> TaskLaunch:
         reports=document.get("reports") is True,
         beside=document.get("beside") is True,
         entry=Entry(**_object(document["entry"], "entry")) if "entry" in document else None,
+        hostname=_text(document, "hostname") if "hostname" in document else "",
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
         volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
         pull=_pull(document["pull"]) if "pull" in document else None,

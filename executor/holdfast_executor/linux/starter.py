@@ -1,4 +1,4 @@
-"""The first program in an image. It sets the user and the output, then runs the command.
+"""The first program in an image. It sets host name, user and output, then runs the command.
 
 This text is the argument of `python -c`, so it imports nothing of the executor. It starts as
 `scheduler.user`, and can only give up rights.
@@ -17,6 +17,7 @@ SANDBOX_GROUP = 60999
 LARGEST_ID = 2**31 - 1
 LONGEST_TABLE = 4 * 1024 * 1024
 PR_SET_NO_NEW_PRIVS = 38
+CLONE_NEWUTS, CLONE_NEWUSER = 0x04000000, 0x10000000
 NOT_FOUND, NOT_EXECUTABLE = 127, 126
 NO_SHELL = (
     "the image has no /bin/sh, which each `cmd` needs. Use `args` for a task, `http` or `tcp` for a"
@@ -35,6 +36,7 @@ def main(
     given: Sequence[str] = (),
     wait_for: str = "",
     paused: bool = False,
+    hostname: str = "",
 ) -> None:
     """Run the program in the arguments, if any, after all writers of the pipe `wait_for` have left.
 
@@ -53,6 +55,8 @@ def main(
         resource.setrlimit(resource.RLIMIT_CORE, (0, resource.getrlimit(resource.RLIMIT_CORE)[1]))
     for source, target in mounts:
         check_mount(source, target)
+    if hostname:
+        set_hostname(hostname)
     given = [*given, *filter(open_if_new, external)]
     # Mesos starts in the WORKDIR, or else in the sandbox, where `chown -R .` would do harm.
     os.chdir(folder or ("/" if os.path.samefile(".", os.environ["MESOS_SANDBOX"]) else "."))
@@ -89,6 +93,35 @@ def check_mount(source: str, target: str) -> None:
         sys.exit(
             f"{source} is not mounted at {target}, so nothing was started. Check that no hook or"
             " task replaces it by a link"
+        )
+
+
+def set_hostname(name: str) -> None:
+    """Continue in a new UTS namespace with this host name, or exit.
+
+    Mesos creates such a namespace only for a container network, and starts checks and the commands
+    of operators outside this one. So each of them gets its own. A user other than root needs a
+    user namespace for that, in which the user keeps its id.
+    """
+    import ctypes
+
+    libc = ctypes.CDLL(None, use_errno=True)
+    uid, gid = os.geteuid(), os.getegid()
+    maps = {"setgroups": "deny", "uid_map": f"{uid} {uid} 1", "gid_map": f"{gid} {gid} 1"}
+    try:
+        if libc.unshare(CLONE_NEWUTS | (CLONE_NEWUSER if uid else 0)):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        for file_name, text in maps.items() if uid else ():
+            with open(f"/proc/self/{file_name}", "w") as file:
+                file.write(text)
+        if libc.sethostname(name.encode(), len(name)):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    except OSError as error:
+        needs = "user namespaces for `scheduler.user`" if uid else "tasks CAP_SYS_ADMIN"
+        sys.exit(
+            f"cannot set the host name {name} ({error.strerror}), so nothing was started. The agent"
+            f" must allow {needs}. If the server's data does not depend on the name, remove the"
+            " pod's `hostname`"
         )
 
 

@@ -8,8 +8,8 @@ from holdfast.inputs.document import MapNode, Scalar
 from holdfast.inputs.section import Entry, Section, open_section
 from holdfast.inputs.spelling import folded
 from holdfast.service import vocabulary
-from holdfast.service.external_volumes import INDEX
 from holdfast.service.model import AccessMode, CsiAccess, CsiSpec, ExternalVolumeSpec
+from holdfast.service.model.pods import INDEX
 from holdfast.service.redact import looks_secret
 from holdfast.service.resource_section import type_of_volume
 from holdfast_executor.contract.replicated import DRIVER

@@ -5,12 +5,11 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from holdfast.service.model import AccessMode, CsiAccess, ExternalVolumeSpec, PodSpec, ServiceSpec
+from holdfast.service.model.pods import INDEX
 from holdfast_executor.contract.replicated import DRIVER
 
 PORTWORX = "pxd"
 """The driver whose volumes are named with dashes, and asked for on the node itself."""
-INDEX = "{index}"
-"""Stands for the instance's index in an exact name, and in the id and context of a CSI volume."""
 VOLUME_SET = re.compile(r"\bscale=([2-9]|[1-9][0-9]+)\b")
 """The option with which Portworx gives each agent a volume of its own under one name."""
 _INLINE_NAME = re.compile(r"name=([0-9A-Za-z_-]+)")

@@ -19,6 +19,7 @@ from holdfast.service.disruption_section import read_disruption_check
 from holdfast.service.external_section import read_external_volumes
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.failure_section import read_min_serving_copies, read_replacement
+from holdfast.service.hostnames import read_hostnames
 from holdfast.service.image_name import NOT_AN_IMAGE, parse_image
 from holdfast.service.missing_volume import warn_of_missing_volume
 from holdfast.service.model import (
@@ -135,6 +136,7 @@ def read_pod(
             "shutdown-delay", 0, least=0, most=MOST_SHUTDOWN_DELAY, unit=SECONDS
         ),
         image=image if section.has("image") else None,
+        hostnames=read_hostnames(section, count),
         networks=read_networks(section),
         shared_volumes=read_volumes(section),
         resource_sets=tuple(spec for spec, _ in sets.values()),

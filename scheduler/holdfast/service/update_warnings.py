@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from holdfast.inputs.problems import Kind, Problem
+from holdfast.service.hostnames import hostname_changes
 from holdfast.service.image_volumes import moved_volumes
 from holdfast.service.model import DownloadSpec, ServiceSpec
 from holdfast.service.one_off import runs_on_data
@@ -29,6 +30,7 @@ def update_warnings(old: ServiceSpec, new: ServiceSpec, deployed: bool) -> tuple
         *runs_on_data(old, new, deployed),
         *ended,
         *moved_volumes(old, new),
+        *hostname_changes(old, new),
         *_checksums(old, new),
         *_encryption(old, new),
     )

@@ -83,7 +83,7 @@ POD = Keys(
         *("seccomp-unconfined", "seccomp-profile-name", "ipc-mode", "shm-size"),
         *("tasks", "hooks", "after-replace", "replacement-failure-policy", "disruption-check"),
         *("failover", "lost-majority", "mounts", "remount", "scratch", "image-pull-secret"),
-        "tool-folders",
+        *("tool-folders", "hostname"),
     ),
     ignored={
         "user": "is ignored: all pods run as `scheduler.user`; set that and remove this key",

@@ -125,6 +125,14 @@ def test_rebalance_asks_and_orders_what_was_shown(run):
     assert source.commands == [od.MovePod("etcd-1", to="b1", limit=1024)]
 
 
+def test_rebalance_says_that_a_host_name_changes(run):
+    view = placed("a1 a2", BY_ZONE)
+    service = replace(view.service, pods=(replace(view.service.pods[0], image="etcd:3"),))
+    with cluster(replace(view, service=service), "a1 a2 b1") as (_, url):
+        result = run("rebalance", "--dry-run", at=url)
+    assert "The host name of etcd-1 CHANGES when it leaves a2" in result.stdout
+
+
 def test_rebalance_says_what_it_cannot_mend(run):
     with cluster(placed("a1 a2", BY_ZONE), "a1 a2 b1", disk=100) as (_, url):
         result = run("rebalance", at=url)

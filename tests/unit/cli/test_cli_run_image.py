@@ -69,6 +69,15 @@ def test_the_options_become_the_definition(holdfast, tmp_path):
     assert "Warning" not in output
 
 
+@pytest.mark.parametrize(
+    ("options", "hostname"), [("", "my-db-0"), ("--hostname a.b", "a.b"), ("--hostname ''", "")]
+)
+def test_the_instance_keeps_its_host_name(holdfast, options, hostname):
+    output, added = holdfast(f"run --image team/my_db:1 -v /db:1GB {options}")
+    assert added.spec.pods[0].hostname(0) == hostname
+    assert ("pod my-db has no `hostname`" in output) == (not hostname)
+
+
 @pytest.mark.parametrize("value", ["hunter2", " hunter2 '\"\\{{x}}#\nü ", "false"])
 def test_a_password_reaches_the_task_but_neither_file_nor_output(holdfast, tmp_path, value):
     env = {"PASSWORD": value, "db.password": value, "URL": "db://me:hunter2@host"}

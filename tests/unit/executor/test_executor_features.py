@@ -29,6 +29,7 @@ USES = {
     features.TRANSFER: PLAIN._replace(transfer=Transfer("s", True, "10.0.0.5", 3000, ("data",))),
     features.ENCRYPTION: PLAIN._replace(encryption=(VolumeKey("data", "v-1", "ab" * 16),)),
     features.ENTRY: PLAIN._replace(entry=Entry(user="app")),
+    features.HOSTNAME: PLAIN._replace(hostname="db-0"),
     features.PULL: PLAIN._replace(pull=Pull("/store")),
     features.PORT_CHECKS: PLAIN._replace(port_checks=(PortCheck("health", "tcp", 80),)),
     features.MOUNTS: PLAIN._replace(container={"type": "MESOS"}, mounts=(Mount("data", "/data"),)),
@@ -46,7 +47,7 @@ def test_each_field_of_a_launch_is_one_of_0_1_0_or_has_a_feature():
     assert {kind.__name__: " ".join(kind._fields) for kind in kinds} == {
         "TaskLaunch": "command environment templates hook rlimits output secrets certificates"
         " container kill_signal repository reports beside entry for_0_2_0 volumes transfer"
-        " pull encryption port_checks mounts",
+        " pull encryption port_checks mounts hostname",
         "ConfigTemplate": "name content destination render",
         "Hook": "name command timeout_seconds",
         "Volume": "path settings",

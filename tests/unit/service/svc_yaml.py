@@ -225,6 +225,7 @@ def _pod(pod: PodSpec) -> Yaml:
         "secrets": {secret.name: _secret(secret) for secret in pod.secrets},
         "mounts": {m.target: {"from": m.source, "mode": str(m.mode)} for m in pod.mounts},
         "remount": list(pod.remount),
+        **({"hostname": list(pod.hostnames)} if pod.hostnames else {}),
         "scratch": list(pod.scratch),
         "host-volumes": {
             v.name: {

@@ -93,6 +93,7 @@ RESTARTING = [
     with_task(shm_size_mb=5),
     with_task(ports=(PortSpec("web", 80, vip=VipSpec("web", 1)),)),
     with_pod(image="busybox"),
+    with_pod(hostnames=("db-{index}",)),
     with_pod(networks=(NetworkSpec("mesos-bridge"),)),
     with_pod(secrets=(SecretSpec("s", "a", "A"),)),
     with_pod(host_volumes=(HostVolumeSpec("h", "/a", "a"),)),

@@ -63,6 +63,7 @@ class Pod:
     """`user` is for `scheduler.user`. `files` has the name of each fetched file by its old path,
     `mounted` the source in the sandbox for each path, and `host_data` what only some agents have.
     `in_sandbox` has the persistent and external volumes by their path in Marathon's sandbox.
+    `docker_network` and `shares_uts` come from Docker's options `network` and `uts`.
     """
 
     source: Fields
@@ -71,6 +72,8 @@ class Pod:
     image: str
     under_docker: bool = False
     user: str = ""
+    docker_network: str = ""
+    shares_uts: bool = False
     keys: dict[str, Any] = field(default_factory=dict)
     tasks: dict[str, Task] = field(default_factory=dict)
     files: dict[str, str] = field(default_factory=dict)

@@ -5,7 +5,8 @@ import shlex
 from posixpath import isabs, normpath
 from typing import Any
 
-from holdfast.service.external_volumes import INDEX, PORTWORX, VOLUME_SET
+from holdfast.service.external_volumes import PORTWORX, VOLUME_SET
+from holdfast.service.model.pods import INDEX
 from holdfast_cli.start.marathon.draft import Pod, Task, free_name
 from holdfast_cli.start.marathon.fields import Fields
 

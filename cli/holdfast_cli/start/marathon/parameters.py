@@ -9,6 +9,7 @@ from holdfast.service.writer import Raw
 from holdfast_cli.start.marathon.draft import Pod, Task
 from holdfast_cli.start.marathon.external import add_external, of_driver
 from holdfast_cli.start.marathon.fields import Fields
+from holdfast_cli.start.marathon.hostname import read_hostname
 from holdfast_cli.start.marathon.volumes import mount_host_path
 
 _VOLUME = re.compile(r"(?:(.*):)?(/[^:]*)(?::([a-zA-Z,]+))?")
@@ -17,7 +18,8 @@ _SIZE = re.compile(r"([0-9]{1,15})([kmg]?)b?")
 _MEGABYTES = {"": 2**-20, "k": 2**-10, "m": 1, "g": 1024}
 _ADVICE = {
     "log-.*": "read the output with `holdfast logs`",
-    "net.*|hostname|dns.*|add-host|link|publish.*|expose": "use `networks` and `ports`",
+    "net.*|dns.*|add-host|link|publish.*|expose": "use `networks` and `ports`",
+    "uts": "without `hostname`, a pod in the host's network has the name of its agent",
     "cpu.*|memory.*|oom-.*": "use `cpus`, `memory` and `resource-limits`",
     "env.*": "write the variables into `env` or `secrets`",
     "tmpfs": "name the path in `scratch`",
@@ -31,6 +33,9 @@ def read_parameters(pod: Pod, task: Task, docker: Fields) -> None:
     drivers = ["local", *(v.get("driver-name") for v in pod.named("external-volumes").values())]
     drivers += [value for _, key, value in given if key == "volume-driver"]
     for at, key, value in given:
+        if key in ("net", "network"):
+            pod.docker_network = value
+        pod.shares_uts |= (key, value) == ("uts", "host")
         if key == "volume" and (found := _VOLUME.fullmatch(value)):
             name, path, flags = found.groups("")
             writes = "ro" not in flags.split(",")
@@ -44,6 +49,8 @@ def read_parameters(pod: Pod, task: Task, docker: Fields) -> None:
                 )
         elif key in ("v", "volume", "volumes", "volumes-from", "mount"):
             at.error("", "its data would not be on a volume; use the key `volume` with NAME:/PATH")
+        elif key == "hostname":
+            read_hostname(pod, at, value)
         elif key == "workdir":
             if not task.run_first(f"cd {shlex.quote(value)}"):
                 why = "the server would start in the image's WORKDIR, and might keep its data there"

@@ -14,6 +14,7 @@ from holdfast.service.usual_settings import text_setting, with_usual_settings
 from holdfast_cli.start.marathon.data import check_data
 from holdfast_cli.start.marathon.draft import Pod, free_name
 from holdfast_cli.start.marathon.fields import Fields, by_key
+from holdfast_cli.start.marathon.hostname import name_instances
 from holdfast_cli.start.marathon.left_out import list_unread
 from holdfast_cli.start.marathon.ports import join_protocols
 from holdfast_cli.start.marathon.scheduling import pin_to_hosts
@@ -47,6 +48,7 @@ def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, An
     for pod in _in_order(found, report):
         own = free_name(pod.id.removeprefix(group) or posixpath.basename(group), pods)
         check_data(pod)
+        name_instances(pod, own)
         settings |= pin_to_hosts(pod, f"NODE_HOSTS_{env_name(own)}" if found[1:] else "NODE_HOSTS")
         for task in pod.tasks.values():
             # A check would take a name such as 80 for the number of the port.

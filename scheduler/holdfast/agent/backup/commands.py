@@ -15,10 +15,11 @@ from contextlib import contextmanager, suppress
 from typing import Any, Callable, Iterator, Mapping, Sequence
 
 from holdfast.agent.backup import cover, ending, mounts, processes
-from holdfast.agent.backup.container import CONTAINER, LAUNCH_MARK, enter, libc
+from holdfast.agent.backup.container import CONTAINER, LAUNCH_MARK, enter, libc, take_hostname
 from holdfast.agent.backup.download import FOLDER
 from holdfast.agent.backup.output import Output
 from holdfast.agent.backup.rules.trouble import Failed, Trouble
+from holdfast_executor.contract.hostname import ENV_HOSTNAME
 
 SHELL = """\
 test -x /bin/bash && exec /bin/bash --posix "$1" -o pipefail -c "$2$0"
@@ -95,6 +96,8 @@ def start(
     def prepare() -> None:
         if pid:
             enter(pid)
+        if pid and ENV_HOSTNAME in environment:
+            take_hostname(environment[ENV_HOSTNAME])
         if place:
             cover.lay(place)
         if preexec_fn is not None:

@@ -17,7 +17,7 @@ LAUNCH_MARK = "HOLDFAST_LAUNCH"
 SANDBOX = "/mnt/mesos/sandbox"
 START_SECONDS = 60.0
 
-CLONE_NEWNS, CLONE_NEWUSER = 0x00020000, 0x10000000
+CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWUSER = 0x00020000, 0x04000000, 0x10000000
 MS_BIND, MS_REC, MS_PRIVATE, MS_SLAVE = 4096, 16384, 1 << 18, 1 << 19
 MS_RDONLY, MS_REMOUNT, MS_RELATIME = 1, 32, 1 << 21
 
@@ -63,6 +63,12 @@ def enter(pid: str) -> None:
     mount("none", "/", MS_REC | MS_PRIVATE)  # from now on nobody else sees what is mounted
     mount("proc", "/proc", 0, "proc")  # this process is not in the container's
     os.chdir(SANDBOX)
+
+
+def take_hostname(name: str) -> None:
+    """Continue under the host name that svc.yml gives the container. Raises OSError."""
+    done(libc.unshare(CLONE_NEWUTS), "unshare")
+    done(libc.sethostname(name.encode(), len(name)), "sethostname")
 
 
 def unshare(namespaces: int) -> bool:

@@ -52,6 +52,7 @@ from holdfast.agent.backup.rules.trouble import Failed, Trouble
 from holdfast.agent.backup.rules.work import Mode, Work
 from holdfast.agent.backup.target import Volumes
 from holdfast_executor.contract.encryption import ENV_SCRATCH
+from holdfast_executor.contract.hostname import ENV_HOSTNAME
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
 from holdfast_executor.contract.task_state import read_state
 
@@ -277,7 +278,9 @@ class OnAgent:
             linked = files.reached_by_links(self._volumes)
 
             def isolate(key: str) -> Callable[[], None]:
-                return isolated(place, self._volumes, linked, downloads and key == "restore")
+                online = downloads and key == "restore"
+                hostname = environment.get(ENV_HOSTNAME, "")
+                return isolated(place, self._volumes, linked, online, hostname)
 
             later.enter_context(disk.guarded([FOLDER], Trouble.UNDECIDED))
             yield Volumes(self._volumes, environment, self._told, self._lines, isolate, place)

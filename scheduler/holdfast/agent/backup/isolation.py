@@ -10,6 +10,7 @@ import shutil
 import socket
 import stat
 import struct
+import tempfile
 from contextlib import suppress
 from typing import Callable, Sequence
 
@@ -25,6 +26,7 @@ from holdfast.agent.backup.container import (
 )
 from holdfast.agent.backup.download import FOLDER
 from holdfast_executor.contract.encryption import TEMPORARY, disk_path
+from holdfast_executor.contract.hostname import HOSTS_FILE, hosts_with
 
 NAMESPACES = 0x00020000 | 0x08000000 | 0x20000000
 """CLONE_NEWNS, CLONE_NEWIPC and CLONE_NEWPID."""
@@ -102,19 +104,22 @@ def _is_plain(found: os.stat_result) -> bool:
 
 
 def isolated(
-    place: str, volumes: Sequence[str], linked: Sequence[str], online: bool
+    place: str, volumes: Sequence[str], linked: Sequence[str], online: bool, hostname: str = ""
 ) -> Callable[[], None]:
     """Return what to call in a new process before it becomes the command.
 
     It has the folder `place`, made by `stand_in`, instead of this one, and cannot change the
     `linked` paths, where the service has files, too. All that it starts ends with it. If the
     machine does not allow that, the process ends with the exit code NOT_ISOLATED. A command that is
-    `online` keeps the network, and the PLACES_OF_SOCKETS, which resolvers of names need.
+    `online` keeps the network, and the PLACES_OF_SOCKETS, which resolvers of names need. For any
+    other command, the `hostname` that svc.yml gives its container resolves to the loopback address.
     """
 
     def isolate() -> None:
         try:
             is_root = _isolate(place, volumes, linked, online)
+            if hostname and not online:
+                _resolve_to_loopback(hostname)
             _become_first()
             _own_proc(is_root)
         except OSError as error:
@@ -122,6 +127,15 @@ def isolated(
             os._exit(NOT_ISOLATED)
 
     return isolate
+
+
+def _resolve_to_loopback(hostname: str) -> None:
+    """Replace /etc/hosts by a file in the stand-in: the instance's address cannot be reached."""
+    handle, path = tempfile.mkstemp(prefix=".hosts-", dir=".")
+    with open(handle, "wb") as file:
+        os.fchmod(handle, 0o644)
+        file.write(hosts_with(hostname, "127.0.0.1"))
+    mount(path, HOSTS_FILE, MS_BIND)
 
 
 def _own_proc(is_root: bool) -> None:

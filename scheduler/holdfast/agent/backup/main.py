@@ -203,7 +203,10 @@ def run(arguments: Sequence[str]) -> NoReturn:
     """Run the program."""
     masked = _masking(os.environ)
     try:
-        line = main(Work.decode(arguments[0]), dict(os.environ), masked)
+        work = Work.decode(arguments[0])
+        if work.has_agents_hostname:
+            work = work._replace(hostname=os.uname().nodename)
+        line = main(work, dict(os.environ), masked)
         ending.finish()
     except (Failed, OSError) as error:
         ending.finish()

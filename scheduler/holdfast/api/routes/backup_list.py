@@ -1,7 +1,7 @@
 """Routes that list, show and delete backups."""
 
 from functools import partial
-from typing import Annotated, Any, cast
+from typing import Annotated, Any, NotRequired, cast
 
 from fastapi import HTTPException, Query, Response
 from starlette.concurrency import run_in_threadpool
@@ -34,7 +34,8 @@ class ManifestBody(TypedDict):
     instances. `notes` are what the service has noted. `had_files`: the volumes were not empty.
     `links_out` names the first links whose targets are not in the backup. `failed_lines` names
     the lines of its commands that failed without ending them: it may lack data. `killed` names the
-    tasks that did not end in time when they were stopped for it.
+    tasks that did not end in time when they were stopped for it. `hostname` is the host name that
+    the instance had in its image.
     """
 
     service: Annotated[str, Example("hello")]
@@ -51,6 +52,7 @@ class ManifestBody(TypedDict):
     links_out: Annotated[list[str], Example(["data/pg -> /mnt/large/pg"])]
     failed_lines: Annotated[list[str], Example(["line 2 of `command`"])]
     killed: Annotated[list[str], Example(["server"])]
+    hostname: NotRequired[Annotated[str, Example("hello-0")]]
 
 
 class BackupBody(TypedDict):
@@ -157,7 +159,8 @@ def _body(backup: Backup, last: frozenset[str]) -> BackupBody:
     stored, manifest = backup.stored, None
     if backup.manifest is not None:
         told: dict[str, Any] = {**backup.manifest.to_json(), "length": backup.manifest.size}
-        manifest = cast(ManifestBody, {key: told[key] for key in ManifestBody.__annotations__})
+        keys = (key for key in ManifestBody.__annotations__ if key in told)
+        manifest = cast(ManifestBody, {key: told[key] for key in keys})
     return {
         "id": backup.id,
         "name": backup.name,

@@ -41,6 +41,7 @@ from holdfast.core.updates.update import as_ordered, order_refused
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
 from holdfast.service.changed_values import Change, changed_values
+from holdfast.service.hostnames import unkept_hostnames
 from holdfast.service.image_volumes import volume_warnings
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
@@ -133,7 +134,8 @@ async def check_definition(
     )
     if cannot is not None:
         return as_json(_check_body([cannot]))
-    warnings = [_problem(each) for each in (*unchecked, *volume_warnings(spec))]
+    hostnames = unkept_hostnames(view.service if view else None, spec)
+    warnings = [_problem(each) for each in (*unchecked, *volume_warnings(spec), *hostnames)]
     found = {"images": list(image_bodies(spec)), "warnings": warnings}
     images = {key: value for key, value in found.items() if value}
     if view is None:

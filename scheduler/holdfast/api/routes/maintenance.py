@@ -1,7 +1,7 @@
 """Routes for planned maintenance."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Annotated, NotRequired
 
 from fastapi import HTTPException, Query, Response
@@ -28,6 +28,7 @@ from holdfast.core.progress.evacuations import copies_on, emptying
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.progress.storage_hosts import copies_held
 from holdfast.core.view import View
+from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import type_of
 
 router = new_router("maintenance")
@@ -105,6 +106,7 @@ class MaintenanceCheckBody(TypedDict):
     nor the records know: nothing is known of the machines that you meant. Those of `pods` that are
     `replicated` have their volumes in a storage, and `storage` names the hosts that are part of it.
     `last_copies` describes the unused volumes for whose sake the hosts must come back.
+    `hostname_warnings` are for those of `pods` that would get another host name by a move.
     """
 
     hosts: Annotated[list[str], Example(["10.0.0.9"])]
@@ -128,6 +130,7 @@ class MaintenanceCheckBody(TypedDict):
     replicated: NotRequired[list[str]]
     storage: NotRequired[list[str]]
     last_copies: NotRequired[list[str]]
+    hostname_warnings: NotRequired[list[str]]
     misspelt: NotRequired[Misspelt]
 
 
@@ -192,9 +195,19 @@ async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
             if last.keeps_host in names and id_ not in view.intents:
                 text = f"volume {id_} is on {last.keeps_host}. {last}"
                 body.setdefault("last_copies", []).append(told_of(name, text))
+    if warnings := list(_hostname_warnings(views, names)):
+        body["hostname_warnings"] = warnings
     if wrong := await misspelt(context, names):
         body["misspelt"] = wrong
     return as_json({**body, **_of_storages(context.views, names)})
+
+
+def _hostname_warnings(views: Mapping[str, View], hosts: list[str]) -> Iterator[str]:
+    for service, view in views.items():
+        for name, pod in sorted(view.pods.items()):
+            host = pod.reservation.hostname if pod.reservation else ""
+            if host in hosts and (warning := hostname_warning(view.service, name, host)):
+                yield told_of(service, warning)
 
 
 @router.get("/maintenance/plan", responses=documented(ok(MaintenancePlanBody), 400))

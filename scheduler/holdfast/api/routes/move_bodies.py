@@ -20,6 +20,7 @@ from holdfast.core.progress.moves import (
 )
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.view import View
+from holdfast.service.hostnames import hostname_warning
 
 
 class MoveBody(TypedDict):
@@ -40,7 +41,8 @@ class MoveBody(TypedDict):
     to them while `source_in_maintenance`. What is not known is null. `replicated` is present if
     its volumes are: then nothing is copied, and no volume is retired. `storage` is present
     if the move converts the volumes to that class, or to `local` ones. `last_copies` has a
-    warning for each retired volume that may be the last copy of its data.
+    warning for each retired volume that may be the last copy of its data. `hostname_warning` is
+    present if the move changes the host name in the instance's image.
     """
 
     id: Annotated[str, Example("7c1f0b6e")]
@@ -77,6 +79,7 @@ class MoveBody(TypedDict):
     text: Annotated[str, Example("move of hello-0 from 10.0.0.7 to 10.0.0.9: 1.2 GB of 4.0 GB")]
     replicated: NotRequired[bool]
     storage: NotRequired[str]
+    hostname_warning: NotRequired[str]
 
 
 def move_bodies(views: Mapping[str, View]) -> list[MoveBody]:
@@ -134,4 +137,7 @@ def move_body(view: View, move: Move, last: Mapping[str, LastCopy] | None = None
         body["replicated"] = True
     if move.storage:
         body["storage"] = move.storage
+    warning = hostname_warning(view.service, name, move.source_host)
+    if warning and (move.target_host or move.to) != move.source_host:
+        body["hostname_warning"] = warning
     return body

@@ -27,7 +27,8 @@ from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View
-from holdfast.service.instance_names import type_of
+from holdfast.service.hostnames import hostname_warning
+from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec
 
 
@@ -181,6 +182,8 @@ class InstanceBody(TypedDict):
     while one is under way: the id of the backup, and the point in time if there is one. Until a
     replaced or restored instance is launched, `former_tasks` names the tasks of the former one.
     `move` is present while it moves, and after a move has failed: `/v1/moves` has the numbers.
+    `hostname` is present if svc.yml sets it, and `hostname_warning` if the instance would get
+    another host name on another agent.
     `new_volumes` is present if a replacement or a restore would give it volumes that are plain,
     smaller or short of inodes.
     """
@@ -205,6 +208,8 @@ class InstanceBody(TypedDict):
     former_tasks: NotRequired[Annotated[list[str], Example(["hello-0-server"])]]
     move: NotRequired[Annotated[str, Example("move of hello-0 from 10.0.0.7: 1.2 GB of 4.0 GB")]]
     new_volumes: NotRequired[Annotated[list[str], Example(["The new volume is NOT encrypted"])]]
+    hostname: NotRequired[Annotated[str, Example("hello-0")]]
+    hostname_warning: NotRequired[Annotated[str, Example("The host name of hello-0 CHANGES")]]
 
 
 class PodBody(TypedDict):
@@ -432,6 +437,10 @@ def instance_body(view: View, name: str) -> InstanceBody:
         body["move"] = moving
     if warnings := list(shortfalls(view, view.evidence, name)):
         body["new_volumes"] = warnings
+    if (spec := _spec(view, name)) is not None and spec.hostnames:
+        body["hostname"] = spec.hostname(type_and_index(name)[1])
+    if held and (warning := hostname_warning(view.service, name, held.hostname)):
+        body["hostname_warning"] = warning
     if name in view.verdicts:
         body["decision"] = verdict_body(view.verdicts[name])
     return body

@@ -18,6 +18,7 @@ from holdfast.core import orders as od
 from holdfast.core.instances.new_volumes import shortfalls
 from holdfast.core.moves.rebalance import Proposal, propose
 from holdfast.core.progress.moves import used_bytes
+from holdfast.service.hostnames import hostname_warning
 
 router = new_router("moves")
 
@@ -26,7 +27,7 @@ class ProposedMoveBody(TypedDict):
     """It `mends` these rules; without any it makes way for a later move. `size` is that of the
     instance's files in bytes, null if they are not measured. `replicated` is present if its
     volumes are: then nothing is copied, and `size` is 0. `new_volumes` is present if the new
-    volumes would be plain or smaller."""
+    volumes would be plain or smaller, and `hostname_warning` if the host name changes."""
 
     instance: Annotated[str, Example("hello-2")]
     source: Annotated[str, Example("10.0.0.7")]
@@ -35,6 +36,7 @@ class ProposedMoveBody(TypedDict):
     size: Annotated[int | None, Example(4000000000)]
     replicated: NotRequired[bool]
     new_volumes: NotRequired[Annotated[list[str], Example(["The new volume is NOT encrypted"])]]
+    hostname_warning: NotRequired[Annotated[str, Example("The host name of hello-0 CHANGES")]]
 
 
 class UnmendedBody(TypedDict):
@@ -106,6 +108,8 @@ async def show_rebalance(context: Current, own: OwnAnswer) -> Response:
             move["replicated"] = True
         elif warnings := list(shortfalls(view, view.evidence, move["instance"], copied=True)):
             move["new_volumes"] = warnings
+        if warning := hostname_warning(view.service, move["instance"], move["source"]):
+            move["hostname_warning"] = warning
     return as_json(body)
 
 

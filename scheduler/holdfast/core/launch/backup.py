@@ -61,6 +61,7 @@ class BackupFacts:
     data_class: str = ""
     readable: tuple[str, ...] | None = None
     client_of_encrypted: bool = False
+    has_agents_hostname: bool = False
 
 
 NO_FACTS = BackupFacts()
@@ -136,6 +137,8 @@ def as_backup(
         timeout=facts.timeout,
         memory_mb=task.memory_mb,
         check_every=backup.check_every,
+        hostname=launch.hostname,
+        has_agents_hostname=facts.has_agents_hostname,
     )
     source = pod.source if mode is Mode.RESTORE else facts.source
     if source is not None:

@@ -18,6 +18,7 @@ from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast.service.backup_section import is_encrypted, writable_mounts
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.hosted import backup_folder, index_folder
+from holdfast.service.hostnames import has_agents_hostname
 from holdfast.service.model import PodSpec, SnapshotMode
 from holdfast_executor.contract.replicated import replicated_ids
 
@@ -64,6 +65,7 @@ def backup_facts(
         data_class=ledger.guardrails.class_name,
         readable=ledger.guardrails.readable,
         client_of_encrypted=not spec.volume_paths and any(map(is_encrypted, ledger.service.pods)),
+        has_agents_hostname=has_agents_hostname(spec),
     )
 
 

@@ -11,7 +11,7 @@ from holdfast.core.instances.limits import raised_limits
 from holdfast.core.launch.ports import port_mappings
 from holdfast.core.records.pods import Port
 from holdfast.mesos.operations import as_labels
-from holdfast.service.external_volumes import INDEX, PORTWORX, external_volume_name
+from holdfast.service.external_volumes import PORTWORX, external_volume_name
 from holdfast.service.model import (
     CsiSpec,
     ExternalVolumeSpec,
@@ -23,6 +23,7 @@ from holdfast.service.model import (
     SeccompSpec,
     TaskSpec,
 )
+from holdfast.service.model.pods import INDEX
 
 Json = dict[str, Any]
 

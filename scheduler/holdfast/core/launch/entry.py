@@ -7,10 +7,11 @@ from holdfast_executor.contract.entry import ENV_OWNER, Entry
 
 
 def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -> Entry | None:
-    """Return None for a `cmd` without `user` and mounts, which Mesos starts by itself."""
+    """Return None for a `cmd` without `user`, mounts and `hostname`. Mesos starts it by itself."""
     if task.backup is not None:  # it stays root, but the image may have no shell
-        return Entry(config={}) if any(each.runs_image for each in pod.tasks) else None
-    if not (task.runs_image or task.user or pod.mounts_into_image):
+        is_needed = pod.hostnames or any(each.runs_image for each in pod.tasks)
+        return Entry(config={}) if is_needed else None
+    if not (task.runs_image or task.user or pod.mounts_into_image or pod.hostnames):
         return None
     signal = str(task.kill_signal or "")
     user = task.user or ("" if task.runs_image else "root")  # any other `scheduler.user` stays

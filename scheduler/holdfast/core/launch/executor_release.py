@@ -110,6 +110,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     return TaskLaunch(
         command=task.cmd,
         entry=entry_of(spec, task),
+        hostname=spec.hostname(0),
         environment={},
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         kill_signal=str(task.kill_signal or "SIGTERM"),

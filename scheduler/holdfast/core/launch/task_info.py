@@ -333,6 +333,7 @@ def _data(
     made = TaskLaunch(
         command=spec.cmd,
         entry=entry_of(launch.spec, spec, launch.agent),
+        hostname=launch.spec.hostname(launch.pod.index),
         environment={
             **environment,
             **_replaced(launch.pod),

@@ -25,6 +25,7 @@ from holdfast.core.records.moves import (
     MovePhase,
 )
 from holdfast.core.records.pods import Pod
+from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import type_of
 from holdfast.service.volume_kinds import storages_of
 
@@ -264,7 +265,15 @@ def _refuse_bad_numbers(order: Order) -> None:
 
 
 def _remarks(ledger: Ledger, pod: Pod) -> str:
-    return _kept_kind(ledger, pod) + _new_volumes(ledger, pod) + _left_behind(ledger, pod)
+    remarks = (_other_hostname, _kept_kind, _new_volumes, _left_behind)
+    return "".join(remark(ledger, pod) for remark in remarks)
+
+
+def _other_hostname(ledger: Ledger, pod: Pod) -> str:
+    """Return a warning if the move changes the host name in the instance's image."""
+    move = ledger.moves[pod.name]
+    warning = hostname_warning(ledger.service, pod.name, move.source_host)
+    return f". {warning}" if warning and move.to != move.source_host else ""
 
 
 def _new_volumes(ledger: Ledger, pod: Pod) -> str:

@@ -42,6 +42,7 @@ CAVEAT_WORDS = {
     Caveat.INPUT_LEFT: "`restore` ended before it had read all, so data may be MISSING",
     Caveat.RESTORED_PARTLY: "data is or may be LEFT OUT",
     Caveat.RESTORED_NOTHING: "`restore` has brought NO data back",
+    Caveat.OTHER_HOSTNAME: "the host name has changed, so a server such as RabbitMQ starts EMPTY",
 }
 """They do not depend on the last line of the task, which may be cut or masked."""
 

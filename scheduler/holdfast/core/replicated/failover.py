@@ -16,6 +16,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired, Task
 from holdfast.core.replicated.near_copy import pass_over
 from holdfast.mesos.messages import TaskState
+from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import task_id
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 
@@ -42,7 +43,10 @@ def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], no
             replace_at=None,
         )
     )
-    return f"{name} leaves {pod.reservation.hostname}, and starts on another agent with its data"
+    agent = pod.reservation.hostname
+    text = f"{name} leaves {agent}, and starts on another agent with its data"
+    warning = hostname_warning(ledger.service, name, agent) if has_served(pod) else None
+    return f"{text}. {warning}" if warning else text
 
 
 def _carried_over(

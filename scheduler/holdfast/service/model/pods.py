@@ -196,6 +196,9 @@ class SeccompSpec:
 
 ANY_ROLE: Final = "*"
 
+INDEX: Final = "{index}"
+"""Stands for the instance's index in a host name, and in the names of external volumes."""
+
 
 @dataclass(frozen=True, slots=True)
 class AfterReplaceSpec:
@@ -243,6 +246,7 @@ class PodSpec:
     `lost_majority` a new instance joins only through a majority; it says what to do without one.
     `mounts` include those that volumes ask for. An update may take the data away from the paths in
     `remount`. `scratch` has the `VOLUME`s of the image whose files may be lost.
+    `hostnames` are those of the instances in their order; the last is also for all further ones.
     """
 
     type: str
@@ -283,6 +287,13 @@ class PodSpec:
     remount: tuple[str, ...] = ()
     scratch: tuple[str, ...] = ()
     tool_folders: tuple[ToolFolder, ...] = ()
+    hostnames: tuple[str, ...] = ()
+
+    def hostname(self, index: int) -> str:
+        """Return the host name in the containers of an instance; "" if svc.yml gives it none."""
+        if not self.hostnames:
+            return ""
+        return self.hostnames[min(index, len(self.hostnames) - 1)].replace(INDEX, str(index))
 
     @property
     def image_reference(self) -> str | None:

@@ -385,3 +385,30 @@ def test_validate_names_the_import(importer):
     importer.file.write_text('[{"id": "a", "cmd": "echo {{#x}}"}]')
     assert importer.type("validate", importer.file) == 9
     assert f"holdfast import {importer.file} FOLDER" in importer.output
+
+
+BRIDGE = [{"mode": "container/bridge"}]
+
+
+@pytest.mark.parametrize(
+    ("document", "names"),
+    [
+        (app(), ["", ""]),
+        (app(options={"hostname": ""}), ["", ""]),
+        (app(options={"hostname": "my_rabbit"}), ["my_rabbit", "my_rabbit"]),
+        (app(options={"hostname": "007"}, networks=BRIDGE), ["007", "007"]),
+        (app(networks=BRIDGE), ["db-0", "db-1"]),
+        (app(docker={"network": "BRIDGE"}), ["db-0", "db-1"]),
+        (app(options={"net": "overlay"}), ["db-0", "db-1"]),
+        (app(engine="MESOS", networks=BRIDGE), ["db-0", "db-1"]),
+        (app(options={"uts": "host"}, networks=BRIDGE), ["", ""]),
+        ({"id": "db", "cmd": "db", "networks": BRIDGE}, ["", ""]),
+    ],
+)
+def test_only_an_app_that_had_its_agents_name_gets_no_hostname(importer, document, names):
+    pod = importer.pod({**document, "instances": 2})
+    assert [pod.hostname(0), pod.hostname(1)] == names
+
+
+def test_a_host_name_that_cannot_be_kept_is_refused(importer):
+    assert "may need this name" in importer.refusal(app(options={"hostname": "$HOST"}))

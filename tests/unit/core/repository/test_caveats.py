@@ -218,3 +218,13 @@ def test_only_volumes_that_had_files_are_said_to_have_none(had_files, words):
     db.do()
     db.files, db.rows = False, [b"row"]
     assert f"{words}, so backup" in db.do()
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_told"),
+    [("a", "b", True), ("a", "a", False), ("", "b", False), ("a", "", False)],
+)
+def test_a_restore_under_another_host_name_says_so(db, before, after, is_told):
+    db.do(hostname=before)
+    assert ("hostname" in db.backups()[-1].manifest.to_json()) == bool(before)
+    assert codes(db.do(Mode.RESTORE, hostname=after)) == ["other-hostname"] * is_told

@@ -197,6 +197,7 @@ def _save(
         links_out=tuple(links),
         failed_lines=tuple(instance.failed_lines()),
         killed=tuple(dict.fromkeys((*work.killed, *instance.restarted()))),
+        hostname=work.hostname,
     )
     if made.is_receipt and manifest.noted_bytes(made.notes, manifest.TOOL_BYTES) is None:
         why = f"the note {manifest.TOOL_BYTES} must be a number of bytes"

@@ -32,6 +32,7 @@ class Caveat(IntEnum):
     MAY_LACK_WRITES = 16384
     RESTORED_PARTLY = 32768
     RESTORED_NOTHING = 65536
+    OTHER_HOSTNAME = 131072
 
     @property
     def code(self) -> str:

@@ -51,7 +51,8 @@ class Manifest(NamedTuple):
     saved volumes whose targets were not saved, as `LINK -> TARGET`. `killed` are the tasks that did
     not end in time when they were stopped for it, or that ended or started while it was read.
     `failed_lines` name the lines of `before` and `command` that failed without ending it, so data
-    may be missing. A manifest may lack these three.
+    may be missing. A manifest may lack these three. `hostname` is the host name in the instance's
+    image, if it has one that lasts.
     """
 
     snapshot: str
@@ -76,6 +77,7 @@ class Manifest(NamedTuple):
     links_out: tuple[str, ...] = ()
     failed_lines: tuple[str, ...] = ()
     killed: tuple[str, ...] = ()
+    hostname: str = ""
 
     @property
     def is_receipt(self) -> bool:
@@ -89,7 +91,10 @@ class Manifest(NamedTuple):
     def to_json(self) -> dict[str, Any]:
         volumes = [volume._asdict() for volume in self.volumes]
         lists = {key: list(getattr(self, key)) for key in _LISTS}
-        return {**self._asdict(), "volumes": volumes, **lists}
+        document = {**self._asdict(), "volumes": volumes, **lists}
+        if not self.hostname:
+            del document["hostname"]
+        return document
 
     def encode(self) -> str:
         """Return it as a text without the commas that separate restic's tags."""
@@ -116,10 +121,11 @@ _TYPES: Mapping[str, type | tuple[type, ...]] = {
     **dict.fromkeys(("unpacks", "for_all", "had_files"), bool),
     **dict.fromkeys(("volumes", "data", *_LISTS), list),
     "digest": str,
+    "hostname": str,
     "ended": (int, float),
     "notes": dict,
 }
-_OPTIONAL: Mapping[str, Any] = {"had_files": False, **{key: [] for key in _LISTS}}
+_OPTIONAL: Mapping[str, Any] = {"had_files": False, "hostname": "", **{key: [] for key in _LISTS}}
 
 
 def decode(text: str) -> Manifest | Unreadable:

@@ -68,7 +68,7 @@ def restore(work: Work, instance: Instance) -> str:
             details, lacks = _reported(work, target.result())
             if work.commands.new_identity.strip() not in ("", "true"):  # an image may lack a shell
                 target.run("new-identity", work.commands.new_identity, _variables(backup))
-        return backup, details, lacks + noticed
+        return backup, details, _of_hostname(work, backup) + lacks + noticed
 
     try:
         backup, details, noticed = _with_repair(work, repository, fill)
@@ -81,6 +81,15 @@ def restore(work: Work, instance: Instance) -> str:
             instance.say(f"The backup list still says that it cannot be restored: {error}")
     outcome = f"restored {work.instance} from backup {backup.short_id}"
     return _succeeded(outcome, instance, noticed, details)
+
+
+def _of_hostname(work: Work, backup: Stored) -> list[Noticed]:
+    """Return a caveat if the server gets another host name than the data was written under."""
+    had = backup.manifest.hostname if backup.manifest else ""
+    if not had or work.hostname in ("", had):
+        return []
+    words = f"It was {had}, and is {work.hostname}. The pod's `hostname` can set it to {had}"
+    return [Noticed(Caveat.OTHER_HOSTNAME, words)]
 
 
 def _reported(work: Work, line: str) -> tuple[list[str], list[Noticed]]:

@@ -76,6 +76,9 @@ class Work(NamedTuple):
     A new backup is tagged with the `data_class`. A test restore reads only backups of the classes
     that are `readable`; None stands for all. `all_folders` are those of the service in the
     repository; None if only its index tells.
+
+    `hostname` is the host name in the instance's image; "" without an image, or if each container
+    gets another name. If it `has_agents_hostname`, the program fills that name in.
     """
 
     mode: Mode
@@ -113,6 +116,8 @@ class Work(NamedTuple):
     data_class: str = ""
     readable: tuple[str, ...] | None = None
     all_folders: tuple[str, ...] | None = None
+    hostname: str = ""
+    has_agents_hostname: bool = False
 
     @property
     def instance(self) -> str:
