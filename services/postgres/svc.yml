@@ -534,6 +534,8 @@ pods:
           {{#SITE_PASSWORD}}
           standby-init: {template: standby/__init__.py, dest: standby/__init__.py, render: false}
           standby-main: {template: standby/__main__.py, dest: standby/__main__.py, render: false}
+          standby-archive: {template: standby/archive.py, dest: standby/archive.py, render: false}
+          standby-history: {template: standby/history.py, dest: standby/history.py, render: false}
           standby-checks: {template: standby/checks.py, dest: standby/checks.py, render: false}
           standby-plain: {template: standby/plain.py, dest: standby/plain.py, render: false}
           standby-source-facts: {template: standby/source_facts.py, dest: standby/source_facts.py, render: false}

@@ -391,7 +391,7 @@ class Archive(NamedTuple):
         files: List[Path] = []
         for index, segment in enumerate(segments):
             # A record can end in a later segment. pg_waldump wants one timeline in all names.
-            while len(files) < 2 or is_all_one_record(_first_page(files[-1])):
+            while len(files) < 2 or is_all_one_record(first_page(files[-1])):
                 following = segments[index + len(files) :]
                 file = self._fetch(following[0].name) if following else None
                 if file is None:
@@ -456,7 +456,7 @@ def _dump(*words: str) -> Iterator[str]:
         yield from dump.stdout
 
 
-def _first_page(file: Path) -> bytes:
+def first_page(file: Path) -> bytes:
     with file.open("rb") as segment:
         return segment.read(PAGE)
 

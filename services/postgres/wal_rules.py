@@ -115,6 +115,15 @@ def is_all_one_record(beginning: bytes) -> bool:
     return len(beginning) >= PAGE_BEGINS.size and PAGE_BEGINS.unpack_from(beginning)[4] > room
 
 
+def is_begun(segment: Segment, beginning: bytes) -> bool:
+    """Return whether a file in pg_wal has WAL of its segment. PostgreSQL prepares later files by
+    renaming old ones, whose first page still names the old position."""
+    if len(beginning) < PAGE_BEGINS.size:
+        return False
+    position: int = PAGE_BEGINS.unpack_from(beginning)[3]
+    return position == segment.number * (SEGMENT_MB << 20)
+
+
 def number_at(position: int) -> int:
     return position // (SEGMENT_MB << 20)
 
@@ -212,7 +221,7 @@ def require_alone(
     `begins` are the `beginnings` of this database's timeline, and `archived` the `whole_segments`.
     What a restore has taken back is not in its history either, but ends before its timeline begins.
     """
-    foreign = [each for each in archived if each != _in_history(begins, each.number)]
+    foreign = [each for each in archived if each != segment_in_history(begins, each.number)]
     for timeline in sorted({each.timeline for each in foreign}):
         last = last_commit([each for each in foreign if each.timeline == timeline], commits)
         if last is None or last < now - IN_USE:
@@ -225,7 +234,7 @@ def require_alone(
             )
 
 
-def _in_history(begins: Mapping[int, int], number: int) -> Segment:
+def segment_in_history(begins: Mapping[int, int], number: int) -> Segment:
     """Return the segment that recovery reads at that place of the log."""
     return Segment(max(t for t in begins if number_at(begins[t]) <= number), number)
 
@@ -303,7 +312,7 @@ def require_reached(
             " or a newer one from `holdfast backup list`"
         )
 
-    read_by_recovery = partial(_in_history, begins)
+    read_by_recovery = partial(segment_in_history, begins)
     present, segments = set(archived), unbroken(position, begins, archived)
     end = number_at(position) + len(segments)
     last = last_commit(segments, commits)
@@ -355,7 +364,7 @@ def unbroken(
     """Return the segments that recovery reads from that position, up to the first missing one."""
     present, found = set(archived), []
     number = number_at(position)
-    while (segment := _in_history(begins, number)) in present:
+    while (segment := segment_in_history(begins, number)) in present:
         found.append(segment)
         number += 1
     return found

@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 from typing import Collection
 
@@ -103,6 +104,10 @@ def get(variable: str, name: str, file: str) -> int:
     repository = Repository.named(variable)
     assert repository is not None
     service, system = os.environ["FRAMEWORK_NAME"], wal.system_of(DATA)
+    if variable == "SOURCE_TOOL":  # only a service with a second site has that package
+        decided = import_module("standby.archive").fetch(repository, system, name, Path(file))
+        if decided is not None:
+            return int(decided)
     if name.endswith(".history"):
         with tempfile.TemporaryDirectory(prefix="wal-", dir=SANDBOX) as place:
             wal.fetch_history(archives.Both(service, system, Path(place), repository), name, file)

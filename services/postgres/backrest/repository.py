@@ -131,11 +131,29 @@ class Repository:
 
     def stanzas(self, system: str = "") -> Dict[str, List[rules.Backup]]:
         """Return the backups of one database, or of each."""
-        found = json.loads(self.run(system, "info", "--output=json"))
+        return {stanza["name"]: stanza["backup"] for stanza in self._info(system)}
+
+    def last_writes(self) -> Dict[str, float]:
+        """Return when each database last stored a segment, by the clock of the storage."""
+        found = {}
+        for stanza in self._info(""):
+            for archive in (each for each in stanza["archive"] if each["max"]):
+                folder = f"archive/{stanza['name']}/{archive['id']}/{archive['max'][:16]}"
+                files = json.loads(self.run("", "repo-ls", "--output=json", folder))
+                times = (each["time"] for each in files.values() if "time" in each)
+                found[stanza["name"]] = max(times, default=0)
+        return found
+
+    def major_of(self, system: str) -> int:
+        """Return the major version of a database that has a backup."""
+        return int(self._info(system)[0]["db"][-1]["version"])
+
+    def _info(self, system: str) -> List[Dict[str, Any]]:
+        found: List[Dict[str, Any]] = json.loads(self.run(system, "info", "--output=json"))
         for status in (each["status"] for stanza in found for each in stanza["repo"]):
             if status["code"] == 99:  # `info` succeeds even then
                 raise Unreachable(" ".join(status["message"].split())[:400])
-        return {stanza["name"]: stanza["backup"] for stanza in found}
+        return found
 
     def backups(self, system: str) -> List[rules.Backup]:
         return self.stanzas(system).get(system, [])

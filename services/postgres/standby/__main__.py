@@ -8,7 +8,7 @@ from member import become_user
 from wal import Unreachable
 from wal_rules import Refused
 
-from standby import report, setup, source, switch
+from standby import keeper, report, setup, source, switch
 from standby.rules import COMMAND
 
 
@@ -40,6 +40,8 @@ def arguments() -> argparse.Namespace:
 
 def status() -> None:
     sight = switch.look()
+    if not sight.archived:
+        sight = keeper.with_archive(sight)
     print(report.summary(sight))
     for alert in report.alerts(sight):
         if alert.key not in ("role", "lag"):  # the summary has these

@@ -2,7 +2,8 @@
 
 Usage: python3 -m standby.keeper PID   runs beside that Patroni
 
-The leader stops writes for a switch, finds the source's leader, and measures the lag.
+The leader stops writes for a switch, finds the source's leader, compares the two histories, and
+measures the lag.
 """
 
 import json
@@ -12,11 +13,13 @@ import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
-from typing import List, NoReturn
+from typing import List, NoReturn, Optional
 
 import patroni_settings
+import wal
 import wal_rules
 from alert_rules import MINUTE, Alert
 from instance import HOST, NAME, say
@@ -25,13 +28,15 @@ from pg_hba import SITE_ROLE
 from serving import NO_TIMEOUTS
 from store import Store, parsed
 
-from standby import plain, report, rules, setup, source
+from standby import archive, plain, report, rules, setup, source
+from standby.history import History
 from standby.report import Sight
 from standby.rules import STANDBY, Settings, site
 
 FOUND = Path("site.json")
 """The leader's alerts and metrics."""
 ROUND_SECONDS, LOOK_SECONDS = 0.5, 5.0
+ARCHIVE_SECONDS = 20.0
 SHUT_DOWN = re.compile(
     r"cluster state: +shut down\n.*Latest checkpoint location: +(\S+)", re.DOTALL
 )
@@ -48,6 +53,46 @@ def look(settings: Settings, leader: str = HOST) -> Sight:
     if not any(each.writes for each in found):
         found, why = source.servers()
     return Sight(os.environ["FRAMEWORK_NAME"], settings, own, rules.best(found), why, time.time())
+
+
+def with_archive(sight: Sight) -> Sight:
+    """Add what the source's archive says, if that is needed. It can take minutes to fail."""
+    if not source.ARCHIVE or not sight.needs_archive:
+        return sight
+    try:
+        return sight._replace(archived=archive.present_history(source.ARCHIVE))
+    except (OSError, wal.Unreachable, wal_rules.Refused) as error:
+        return sight._replace(archive_error=str(error))
+
+
+def with_last_archive(sight: Sight) -> Sight:
+    """Add what this member has last read there as the leader. That never waits."""
+    archived = _found().get("archived")
+    return sight._replace(archived=History(*archived)) if archived else sight
+
+
+class ArchiveWatch:
+    """Reads the source's archive in a thread, so that a slow archive delays no change of role."""
+
+    def __init__(self) -> None:
+        self._pool = ThreadPoolExecutor(1)
+        self._reading: Optional[Future[Sight]] = None
+        self._next_read = 0.0
+        self._archived: Optional[History] = None
+        self._error = ""
+
+    def added_to(self, sight: Sight) -> Sight:
+        """Add the last result. A history stays known while the archive fails."""
+        if not sight.needs_archive:
+            self._reading, self._archived, self._error = None, None, ""
+            return sight
+        if self._reading and self._reading.done():
+            read, self._reading = self._reading.result(), None
+            self._archived, self._error = read.archived or self._archived, read.archive_error
+        if not self._reading and time.monotonic() > self._next_read:
+            self._next_read = time.monotonic() + ARCHIVE_SECONDS
+            self._reading = self._pool.submit(with_archive, sight)
+        return sight._replace(archived=self._archived, archive_error=self._error)
 
 
 def _found() -> Settings:
@@ -77,6 +122,7 @@ class Keeper:
         self._patroni, self._store = patroni, Store()
         self._must_reload = self._has_admitted = False
         self._next_look = 0.0
+        self._archive = ArchiveWatch()
 
     def run(self) -> NoReturn:
         told = ""
@@ -132,7 +178,7 @@ class Keeper:
         seen = self._store.read("config")
         if NAME in site(parsed(seen)).get("discard", ()):
             return {}
-        sight = look(parsed(seen))
+        sight = self._archive.added_to(look(parsed(seen)))
         wanted, other = published(sight.settings), sight.other
         if sight.own.writes and not self._has_admitted:
             source.run(here(), ADMIT + "'" + os.environ["SITE_PASSWORD"].replace("'", "''") + "'")
@@ -157,7 +203,7 @@ class Keeper:
             rules.require_same_rules(site(wanted), theirs)
         except wal_rules.Refused as refusal:
             found.append(Alert("rules", 0, str(refusal)))
-        return {"alerts": found, "metrics": report.metrics(sight)}
+        return {"alerts": found, "metrics": report.metrics(sight), "archived": sight.archived}
 
 
 if __name__ == "__main__":

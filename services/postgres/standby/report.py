@@ -3,9 +3,11 @@
 from datetime import datetime, timezone
 from typing import Iterator, NamedTuple, Optional
 
-from alert_rules import MINUTE, NOTE, Alert
+from alert_rules import LONGEST, MINUTE, NOTE, Alert
 from wal_rules import MOST_BEHIND
 
+from standby import history
+from standby.history import History
 from standby.rules import COMMAND, STANDBY, Server, Settings, can_follow, has_all, site
 
 QUIET_SECONDS = 15 * MINUTE  # a leader with an archive commits at least every five minutes
@@ -13,7 +15,8 @@ QUIET_SECONDS = 15 * MINUTE  # a leader with an archive commits at least every f
 
 class Sight(NamedTuple):
     """The leader here, and the best server of the source. `silence` tells why there is none; it
-    is empty without SOURCE_HOSTS."""
+    is empty without SOURCE_HOSTS. `archived` is the source's present history by its archive, and
+    `archive_error` says why the last attempt to read it has failed."""
 
     service: str
     settings: Settings
@@ -21,6 +24,25 @@ class Sight(NamedTuple):
     other: Optional[Server]
     silence: str
     now: float
+    archived: Optional[History] = None
+    archive_error: str = ""
+
+    @property
+    def needs_archive(self) -> bool:
+        """Whether this is a standby that can learn its source's history only from the archive."""
+        follows = bool(self.settings.get(STANDBY)) and "stopped_at" not in site(self.settings)
+        return follows and not (self.other and self.other.writes)
+
+    @property
+    def divergence(self) -> Optional[str]:
+        """Why this standby cannot follow its source; None if it can, or if that is not known."""
+        if self.other and self.other.writes:
+            if can_follow(self.settings, self.own, self.other):
+                return None
+            return history.why_diverged(self.own, self.other) or "both sites have taken writes"
+        if self.archived and self.needs_archive:
+            return history.why_diverged_from_archive(self.own, self.archived)
+        return None
 
     @property
     def lag_bytes(self) -> Optional[int]:
@@ -46,6 +68,8 @@ def summary(sight: Sight) -> str:
         return "this site takes writes" if sight.own.writes else "this site is being promoted"
     if "stopped_at" in site(sight.settings):
         return "this site is READ-ONLY: its writes were stopped, and it follows no other site"
+    if sight.divergence:
+        return f"this site is READ-ONLY and CANNOT FOLLOW, with commits up to {sight.last_commit}"
     if sight.other and sight.lag_bytes is not None:
         lag = f"{sight.lag_bytes >> 20} MB behind"
         since = f", with commits up to {sight.last_commit}" if sight.lag_bytes >> 20 else ""
@@ -56,9 +80,10 @@ def summary(sight: Sight) -> str:
 def loss(sight: Sight) -> str:
     """Return what a forced promotion gives up."""
     known = f" (at least {sight.lag_bytes} bytes of WAL)" if sight.lag_bytes else ""
+    abandoned = f", on an ABANDONED history: {sight.divergence}" if sight.divergence else ""
     return (
-        f"The last commit here is from {sight.last_commit}. A forced promotion LOSES all later"
-        f" commits of the source{known}, and cannot stop a source that does not answer"
+        f"The last commit here is from {sight.last_commit}{abandoned}. A forced promotion LOSES all"
+        f" later commits of the source{known}, and cannot stop a source that does not answer"
     )
 
 
@@ -83,10 +108,11 @@ def alerts(sight: Sight) -> Iterator[Alert]:
     if "switch" in state:
         text = "a switch to this site is unfinished, so perhaps NO site takes writes. Type"
         yield Alert("switch", MINUTE, f"{text} `{COMMAND} promote`, or `{COMMAND} cancel`")
-    elif other and other.writes and not can_follow(sight.settings, own, other):
+    elif sight.divergence:
         text = (
-            "this site has WAL that the source lacks, and cannot follow it. Save the rows that you"
-            f" need. Then DELETE all data here: `{COMMAND} follow --discard {sight.service}`"
+            f"{sight.divergence}. This site has WAL that the source lacks, and cannot follow it."
+            " Save the rows that you need. Then DELETE all data here:"
+            f" `{COMMAND} follow --discard {sight.service}`"
         )
         yield Alert("diverged", MINUTE / 2, text)
     elif "stopped_at" in state:
@@ -100,6 +126,9 @@ def alerts(sight: Sight) -> Iterator[Alert]:
 
 
 def _of_lag(sight: Sight) -> Iterator[Alert]:
+    if sight.archive_error:
+        text = "it is not known whether this site still follows its source. Check SOURCE_ARCHIVE:"
+        yield Alert("archive unread", 3 * MINUTE, f"{text} {sight.archive_error}"[:LONGEST])
     if sight.other and not sight.own.streams:
         text = (
             "this site gets no changes from its source. `holdfast logs` says why. If the source"

@@ -15,7 +15,7 @@ Only the standby that has asked for a stop takes it back, and first stores `canc
 promotion changes the same record, so at most one of the two happens.
 """
 
-from typing import Any, Dict, Mapping, NamedTuple, Optional, Sequence, Set, Tuple
+from typing import Any, Dict, Mapping, NamedTuple, Optional, Sequence, Set
 
 from patroni_settings import without_site
 from wal_rules import Refused, Switch
@@ -121,17 +121,6 @@ def barring(settings: Settings, archive: Optional[str]) -> Settings:
 def best(servers: Sequence[Server]) -> Optional[Server]:
     """Return the server with the latest data."""
     return max(servers, key=lambda s: (s.timeline, s.writes, s.position), default=None)
-
-
-def latest_backup(stanzas: Mapping[str, Sequence[Settings]]) -> Tuple[str, str]:
-    """Return the stanza and the label of pgBackRest's newest backup without damaged pages."""
-    sound = ((name, each) for name in stanzas for each in stanzas[name] if not each["error"])
-    if not (found := [(each["timestamp"]["stop"], name, each["label"]) for name, each in sound]):
-        raise Refused(
-            "SOURCE_ARCHIVE has no sound backup of the service SOURCE_NAME. Make one at the source,"
-            " with BACKUP_TOOL=pgbackrest"
-        )
-    return max(found)[1:]
 
 
 def end_of_timeline(own: Server, other: Server) -> Optional[int]:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -15,6 +16,7 @@ import patroni_settings
 import pg_hba
 import programs
 import wal
+import wal_rules
 from alert_rules import NOT_ARCHIVED
 from backrest.repository import OWN, Repository
 from instance import NAME, in_own_group, say
@@ -22,7 +24,8 @@ from member import BOOTSTRAP, BUSY, DATABASE, NEW, SETTINGS, program, put, sandb
 from store import Store, parsed
 from wal_rules import Refused
 
-from standby import checks, plain, rules, source
+from standby import archive, checks, plain, rules, source, source_rules
+from standby.history import History
 from standby.rules import STANDBY, Settings, site
 
 PARTIAL, COPY = Path("data/site-partial"), Path("data/site-copy")
@@ -32,6 +35,8 @@ FIRST_SETTINGS = Path("data/site-bootstrap.yml")
 AUTHORITIES = Path("sites.ca")
 OF_FORMER_DATA = ("history", "status", "optime/leader", "sync", "failsafe")
 RETRY_SECONDS = 10.0
+RECOVERED = re.compile(r"recovery ending location: +(\S+)\n.*ending loc's timeline: +(\d+)")
+"""In the output of pg_controldata: how far a standby has changed its files."""
 ALLOW_STOP = (sys.executable, "-c", "import instance; instance.watch(lambda asked: '')")
 """Answers the disruption check while no member has data, so that an update can fix a setting."""
 BARRED = (
@@ -51,8 +56,8 @@ def change(store: Store, how: Callable[[Settings], Settings]) -> Settings:
 
 def own_rules() -> Dict[str, str]:
     """Return what the other site compares with its own."""
-    archive = f"{wal.ARCHIVE.rstrip('/')}/{os.environ['FRAMEWORK_NAME']}" if wal.ARCHIVE else ""
-    return {"archive": str(OWN or archive), "data_class": os.environ.get("DATA_CLASS", "")}
+    former = f"{wal.ARCHIVE.rstrip('/')}/{os.environ['FRAMEWORK_NAME']}" if wal.ARCHIVE else ""
+    return {"archive": str(OWN or former), "data_class": os.environ.get("DATA_CLASS", "")}
 
 
 def is_barred(settings: Settings) -> bool:
@@ -118,8 +123,31 @@ def prepare() -> Sequence[str]:
         for file in (BOOTSTRAP, FIRST_SETTINGS):
             shutil.copy(file, SETTINGS)
         settings = settings or json.loads(FIRST_SETTINGS.read_text())["bootstrap"]["dcs"]
-    write_local(settings or patroni_settings.saved(DATABASE))
+    settings = settings or patroni_settings.saved(DATABASE)
+    if settings.get(STANDBY):
+        drop_foreign_histories(DATABASE)
+    write_local(settings)
     return (*python_of_patroni(), "-I", "standby/renamed.py")
+
+
+def drop_foreign_histories(database: Path) -> None:
+    """Remove the history files of newer timelines that the data cannot follow. A standby gets them
+    when it connects to a restored source, and PostgreSQL would not start with them."""
+    if not (database / "global/pg_control").exists() or (database / "backup_label").exists():
+        return
+    try:
+        found = RECOVERED.search(patroni_settings.control_data(database))
+    except (OSError, subprocess.SubprocessError) as error:  # PostgreSQL fails, too, and says why
+        say(f"the position of the data is not known: {error}")
+        return
+    if not found or found[2] == "0":  # it has not run as a standby yet
+        return
+    position, timeline = wal_rules.offset(found[1]), int(found[2])
+    while (newest := History("", *wal.own_history(database))).timeline > timeline:
+        if newest.has_position(timeline, position):
+            return
+        say(f"the data here cannot follow timeline {newest.timeline} of the source")
+        (database / f"pg_wal/{newest.timeline:08X}.history").unlink()
 
 
 def python_of_patroni() -> Sequence[str]:
@@ -165,12 +193,22 @@ def checked_source(has_copy: bool = False) -> Tuple[str, Settings]:
     if source.ARCHIVE:
         rules.require_same_rules(own_rules(), {"archive": str(source.ARCHIVE)})
         if not source.HOSTS:
-            rules.latest_backup(source.ARCHIVE.stanzas())
+            checked_backup(source.ARCHIVE)
             return "", {}
     host = plain.host() if source.IS_PLAIN else source.writer().host
     if not source.IS_PLAIN:
         rules.require_same_rules(own_rules(), site(source.settings(host)))
     return host, checks.check(host, has_copy)
+
+
+def checked_backup(repository: Repository) -> Tuple[str, str]:
+    """Return the stanza and the label of the backup to copy. Raises Refused, wal.Unreachable."""
+    system, backup = archive.backup_to_copy(repository)
+    own = programs.major_of(os.environ["POSTGRES_BIN"])
+    checks.require_none(
+        source_rules.of_version(repository.major_of(system), own, programs.setting_name())
+    )
+    return system, backup["label"]
 
 
 def copy() -> None:
@@ -208,7 +246,7 @@ def copy_backup(repository: Repository) -> None:
     """Only its files tell whether a backup fits. If it does not, all others are deleted."""
     if (PARTIAL / "PG_VERSION").exists():
         require_fitting_backup()
-    repository.restore(*rules.latest_backup(repository.stanzas()), PARTIAL)
+    repository.restore(*checked_backup(repository), PARTIAL)
     require_fitting_backup()
 
 
@@ -230,5 +268,5 @@ def inherited(folder: Path) -> Settings:
     for name in ("max_connections", "wal_keep_size"):  # they follow from the service's settings
         parameters.pop(name, None)
     kept = {"postgresql": {"parameters": parameters}, pg_hba.DECLARED: theirs.get(pg_hba.DECLARED)}
-    archive = str(source.ARCHIVE or site(theirs).get("archive", ""))
-    return rules.barring({key: value for key, value in kept.items() if value}, archive)
+    barred = str(source.ARCHIVE or site(theirs).get("archive", ""))
+    return rules.barring({key: value for key, value in kept.items() if value}, barred)

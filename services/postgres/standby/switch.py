@@ -44,7 +44,7 @@ def wait(obstacle: Callable[[], str], seconds: float) -> None:
 def look() -> Sight:
     if not (leader := store.writing_host()):
         raise OSError("this site has no leader. `holdfast status` says why")
-    return keeper.look(store.object("config"), leader)
+    return keeper.with_last_archive(keeper.look(store.object("config"), leader))
 
 
 def require_unpaused(settings: Settings, where: str) -> None:
@@ -246,7 +246,12 @@ def demote() -> None:
 def follow() -> None:
     """Have all members delete their data, and this one copy the source."""
     require_unpaused(store.object("config"), "here")
-    host, _ = setup.checked_source()
+    try:
+        host, _ = setup.checked_source()
+    except (Refused, OSError, wal.Unreachable) as error:
+        raise Refused(
+            f"nothing was deleted, because the source cannot be copied: {error}"
+        ) from None
     names = sorted({instance.NAME, *instance.peers(), *store.members(), *store.object("failsafe")})
     theirs, own = source.server(host) if host else None, members().values()
 

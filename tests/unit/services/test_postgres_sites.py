@@ -107,13 +107,6 @@ def test_a_site_follows_only_a_source_that_has_all_its_wal(rules, at):
         assert not rules.can_follow(STOPPED, at(100, 70), twin)
 
 
-def test_a_site_begins_with_the_newest_sound_backup(rules):
-    made = [{"label": f"b{n}", "timestamp": {"stop": n}, "error": n == 3} for n in (1, 2, 3)]
-    assert rules.latest_backup({"6": made[:1], "7": made[1:]}) == ("7", "b2")
-    with pytest.raises(Refused, match="no sound backup"):
-        rules.latest_backup({"7": made[2:]})
-
-
 @pytest.mark.parametrize(
     ("theirs", "system", "stops"),
     [(WRITER, "7", True), (STANDBY, "7", False), (WRITER, "8", False)],
