@@ -6,9 +6,11 @@ mounted after its start. So the containerizer mounts the cluster's hosts file in
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import os
+import zlib
 
 TYPE_CHECKING = False  # without the import of `typing`, which would slow down every launch
 if TYPE_CHECKING:
@@ -49,7 +51,7 @@ def with_hosts_file(launch_info: str) -> str:
     has_network = CLONE_NEWUTS in (*cloned, *info.get("enter_namespaces", ()))
     if "rootfs" in info or has_network or CLONE_NEWNS not in cloned:
         return launch_info
-    mount = {"source": os.environ[HOSTS_FILE], "target": MACHINE_HOSTS, "flags": MS_BIND}
+    mount = {"source": current_hosts_file(), "target": MACHINE_HOSTS, "flags": MS_BIND}
     info.setdefault("mounts", []).append(mount)
     return json.dumps(info)
 
@@ -57,5 +59,20 @@ def with_hosts_file(launch_info: str) -> str:
 def with_hosts_flag(arguments: Sequence[str]) -> list[str]:
     """Return the flags of `network-cni-setup`, so that an image gets the cluster's hosts file."""
     flag = "--etc_hosts_path="
-    ours = flag + os.environ[HOSTS_FILE]
-    return [ours if each == flag + MACHINE_HOSTS else each for each in arguments]
+    return [flag + current_hosts_file() if f == flag + MACHINE_HOSTS else f for f in arguments]
+
+
+def current_hosts_file() -> str:
+    """Return a file with the agents' names, and with what the machine's hosts file has now."""
+    with open(os.environ[HOSTS_FILE], "rb") as agents, open(MACHINE_HOSTS, "rb") as machine:
+        content = agents.read() + machine.read()
+    path = f"{os.environ[HOSTS_FILE]}.{zlib.crc32(content):08x}"
+    if not os.path.exists(path):
+        draft = f"{path}.{os.urandom(4).hex()}"  # other containers may start at the same time
+        with open(draft, "wb") as file:
+            file.write(content)
+        os.chmod(draft, 0o644)
+        with contextlib.suppress(FileExistsError):
+            os.link(draft, path)
+        os.unlink(draft)
+    return path

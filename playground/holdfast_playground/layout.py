@@ -62,7 +62,7 @@ class Layout:
 
     @property
     def hosts(self) -> Path:
-        """The /etc/hosts of containers. It exists only if agents have host names of their own."""
+        """The agents' lines for /etc/hosts. It exists only if they have names of their own."""
         return self.launcher / "hosts"
 
     @property

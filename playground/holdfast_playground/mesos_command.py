@@ -172,10 +172,9 @@ def agent_hosts(state: ClusterState) -> str:
 
 def write_hosts_file(layout: Layout, state: ClusterState) -> None:
     """Write the file by which agents get host names of their own, if this machine allows them."""
-    machine = Path(hostnames.MACHINE_HOSTS)
-    if state.launcher == "linux" and machine.exists() and hostnames.are_possible():
-        layout.hosts.write_bytes(agent_hosts(state).encode() + machine.read_bytes())
-        layout.hosts.chmod(0o644)
+    has_hosts = os.path.exists(hostnames.MACHINE_HOSTS)
+    if state.launcher == "linux" and has_hosts and hostnames.are_possible():
+        layout.hosts.write_text(agent_hosts(state))
 
 
 def cluster_cgroup(state: ClusterState) -> str:
