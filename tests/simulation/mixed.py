@@ -18,6 +18,8 @@ from tests.simulation.parts.adoption.part import Adoption
 from tests.simulation.parts.backups import faults as backup_faults
 from tests.simulation.parts.backups import services as backup_services
 from tests.simulation.parts.backups.part import Backups
+from tests.simulation.parts.clones import faults as clone_faults
+from tests.simulation.parts.clones.part import Clones
 from tests.simulation.parts.conversions import faults as conversion_faults
 from tests.simulation.parts.conversions.part import Conversions
 from tests.simulation.parts.drills import faults as drill_faults
@@ -203,11 +205,18 @@ def adoption(mix: Mix) -> None:
     mix.add([part], work, (each.__name__ for each in adoption_faults.TROUBLES))
 
 
+def clones(mix: Mix) -> None:
+    sequels = ("original_off", "pod_restart", "resize", "pod_move", "pod_replace destroy")
+    work = [f"clone {each}" for each in (*sequels, "original_off destroy_duplicate")]
+    mix.add([Clones()], work, clone_faults.OF_CLONES)
+
+
 CAPABILITIES = {
     each.__name__: each
     for each in (
         *(moves, backups, replicated, encryption, leaders, triggers, guardrails, drills),
         *(records, many, adoption),
+        clones,
     )
 }
 BESIDE_ADOPTION = {"moves", "backups", "leaders", "triggers", "guardrails", "drills", "many"}
@@ -217,11 +226,13 @@ BESIDE_ADOPTION = {"moves", "backups", "leaders", "triggers", "guardrails", "dri
 def drawn(seed: int) -> list[str]:
     """Return the capabilities of a seed: mostly a few, and now and then all."""
     chance = random.Random(f"capabilities {seed}")
-    usual = [name for name in CAPABILITIES if name != "adoption"]
+    usual = [name for name in CAPABILITIES if name not in ("adoption", "clones")]
     (count,) = chance.choices((2, 3, 4, 6, len(usual)), (9, 9, 4, 2, 1))
     names = chance.sample(usual, count)
     if BESIDE_ADOPTION.issuperset(names) and random.Random(f"adopts {seed}").random() < 0.25:
         names.append("adoption")
+    if random.Random(f"clones {seed}").random() < 0.2:
+        names.append("clones")
     if chance.random() < 0.15:
         names.append("overlap")
     if chance.random() < 0.15:

@@ -35,6 +35,9 @@ def unexplained(world) -> Iterator[str]:
         for left in view.retired.values()
         for id_ in left.reservation.resource_ids
     }
+    duplicates = {
+        (each.host.agent_id, id_) for each in view.duplicates.values() for id_ in each.resource_ids
+    }
     yield from _too_small(world)
     for agent in world.agents:
         if not agent.reachable:
@@ -46,7 +49,7 @@ def unexplained(world) -> Iterator[str]:
             listed = volume or f"{id_}/{kind[0]}@{agent.id}"
             if resources.role(kind) != world.target.role or where in held:
                 continue
-            if listed in view.quarantined:
+            if listed in view.quarantined or (agent.id, id_) in duplicates:
                 continue
             if where not in retired:
                 yield f"{kind[0]} of {id_} on {agent.hostname} is neither known nor quarantined"

@@ -10,6 +10,7 @@ from tests.simulation.part import Part
 from tests.simulation.world import World
 
 ORDER = (
+    "clones",
     *("many", "rebuilds", "guardrails", "images", "triggers", "leaders", "drills", "backups"),
     *("keys", "conversions", "storage", "moves", "adoption", "overlap", "slices", "uncached"),
 )

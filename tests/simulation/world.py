@@ -87,7 +87,7 @@ class World:
     scheduler_type: type[Scheduler] = Scheduler
     records_type: type[Records] = Records
     updated = staticmethod(updated)
-    moves = storage = backups = keys = leaders = triggers = drills = guardrails = None
+    clones = moves = storage = backups = keys = leaders = triggers = drills = guardrails = None
     """The parts that other parts look for, if the world has them."""
     tenants: Sequence["World"] = ()
     """The other services of the framework."""

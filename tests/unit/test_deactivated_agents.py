@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from holdfast.engine.deactivated_agents import DeactivatedAgents
+from holdfast.engine.agent_watch import AgentWatch
 from holdfast.mesos import machines
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory
@@ -21,8 +21,8 @@ def test_changes_are_posted_and_an_answer_counts_for_five_minutes(monkeypatch):
         return {"agents": list(map(of_agent, agents))}
 
     monkeypatch.setattr(machines, "ask_operator", answer)
-    ask = partial(machines.ask_deactivated, Access(), "http://master")
-    watch = DeactivatedAgents(ask, lambda event: posted.append(event.since), lambda: now)
+    ask = partial(machines.ask_agents, Access(), "http://master")
+    watch = AgentWatch(ask, lambda event: posted.append(event.since), lambda: now)
     for now in (20.0, 40.0):  # noqa: B007 - the clock reads it
         watch.look()
     assert posted == [{"agent-2": 20.0}]
@@ -33,3 +33,26 @@ def test_changes_are_posted_and_an_answer_counts_for_five_minutes(monkeypatch):
     now = 340.0
     watch.look()
     assert posted[1:] == [{}]
+
+
+def test_the_reservations_of_an_agent_are_posted_once_when_it_joins(monkeypatch):
+    labels = {"labels": [{"key": "resource_id", "value": "r1"}]}
+    cpus = {"name": "cpus", "type": "SCALAR", "scalar": {"value": 1}}
+    reserved = cpus | {"reservations": [{"type": "DYNAMIC", "role": "db", "labels": labels}]}
+    agents, posted = {"original": [reserved], "empty": [cpus]}, []
+
+    def answer(_session, _url, _call, each):
+        listed = (
+            {"agent_info": {"id": {"value": id_}}, "active": True, "total_resources": resources}
+            for id_, resources in agents.items()
+        )
+        return {"agents": list(map(each, listed))}
+
+    monkeypatch.setattr(machines, "ask_operator", answer)
+    ask = partial(machines.ask_agents, Access(), "http://master")
+    watch = AgentWatch(ask, lambda event: posted.append(event.reserved), lambda: 0.0)
+    watch.look()
+    agents["clone"] = [reserved]
+    watch.look()
+    watch.look()
+    assert posted == [{"r1": ("original",)}, {"r1": ("clone",)}]

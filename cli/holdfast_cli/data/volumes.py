@@ -285,6 +285,7 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
     that left their data together, because a backup was restored to all, return together.
 
     With ID@SNAPSHOT the instance gets a new replicated volume with the data of that snapshot.
+    With the id of a duplicate, the host that has the duplicate becomes the recorded one.
     """
     typed, id = id, snapshots.full_id(api, id)
     confirmation.check(id, also=[typed])
@@ -302,6 +303,8 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
             f" copy of it, without what was written since.{_what_is_kept(api, volume, snapshot)}"
         )
         confirmation.ask(text, "Return to it?", id, typed)
+    elif not yes and volume["state"] == "duplicate":
+        confirmation.ask(_what_using_a_duplicate_means(volume), "Use it?", id, typed)
     elif not yes and volume["state"] in returns and not is_partial:
         confirmation.ask(_what_restoring_means(api, volume), "Give it back?", id, typed)
     elif "gives_up" in volume:
@@ -310,6 +313,14 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
         output.warn(f"NOT returned, and still in use with the present data: {', '.join(stays)}")
     confirmation.end_dry_run(f"{_description(volume)} It is not a complete, retired volume.")
     return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
+
+
+def _what_using_a_duplicate_means(volume: dict[str, Any]) -> str:
+    return (
+        f"{_description(volume)}\n{volume['agent']} becomes the recorded host. If it is a clone,"
+        f" {volume['pod']} loses all that it has written since the cloning.\nMake sure that"
+        f" {volume['pod']} no longer runs on the other host. The data there is kept."
+    )
 
 
 def _lost_writes(volume: dict[str, Any]) -> str:

@@ -25,7 +25,7 @@ json_option = click.option(
     "--json", "as_json", is_flag=True, help="Print the API's JSON, for programs."
 )
 
-LEFT_ALONE = ("quarantined", "foreign")
+LEFT_ALONE = ("quarantined", "foreign", "duplicate")
 """States of volumes that an uninstall keeps, because no record of the service has them."""
 
 _COLOURS = {
@@ -38,7 +38,7 @@ _COLOURS = {
     "yellow": (
         *("WAITING", "DELAYED", "UNREACHABLE", "UNPLACED"),
         *("retired", "quarantined", "foreign", "warning", "restart", "resize"),
-        *("degraded", "unsafe"),
+        *("degraded", "unsafe", "duplicate"),
     ),
     "red": (
         *("ERROR", "FAILED", "LOST", "DROPPED", "GONE", "GONE_BY_OPERATOR", "UNKNOWN"),

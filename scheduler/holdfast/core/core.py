@@ -223,6 +223,10 @@ class Core:
             if isinstance(event, od.Command):
                 self._take(event, now)
         parts.tasks.step(now)
+        if parts.duplicates.follow_records(now):
+            parts.demand.sweep(now)
+        for message in parts.duplicates.take_messages():
+            parts.out.log(message, warning=True)
         parts.unreachable.look(parts.offers.values(), now)
         parts.unmounts.look(parts.offers.values(), self._session.subscribed_at, now)
 
@@ -249,7 +253,7 @@ class Core:
             case ev.OffersReceived(offers, held_since):
                 parts.out.count("offers.received", len(offers))
                 times = (now, parts.news.backlog_since, held_since)
-                batch = OfferBatch.of(offers)
+                batch = parts.duplicates.screen(OfferBatch.of(offers), now)
                 parts.offers.add(batch, min(each for each in times if each is not None))
                 parts.unreachable.offered(batch, now)
                 parts.inverse_offers.seen(offers, now)
@@ -268,6 +272,7 @@ class Core:
                 if executor_id is None:
                     parts.unreachable.failed(agent_id, now)
                     parts.inspections.forget(agent_id)
+                    parts.duplicates.agent_lost(agent_id)
                     concerned = unsettled_on
                 parts.unmounts.executor_exited(event)
                 parts.evaluator.unexpected.executor_exited(executor_id)
@@ -311,6 +316,9 @@ class Core:
                 parts.evaluator.launcher.signer = shortage.signer
             case ev.AgentsDeactivated(since):
                 parts.coordinator.set_deactivated(since)
+            case ev.AgentsJoined(reserved):
+                if parts.duplicates.is_any_among(reserved):
+                    parts.demand.sweep(now)
             case ev.VolumesMeasured():
                 note_volumes(self.ledger, event, now)
             case ev.ChecksReported(tasks):
@@ -349,6 +357,7 @@ class Core:
         parts.inverse_offers.disconnected()
         parts.failed_calls.clear()
         parts.evaluator.unexpected.releases.clear()
+        parts.duplicates.clear()
         session.home_region = event.master.region
         parts.demand.subscribed(parts.demand.suppressed)
         self.ledger.framework = self.ledger.framework.renewed(event.framework_id)
@@ -420,7 +429,8 @@ class Core:
         parts.uninstall.offered(parts.offers.values(), now)
         self._match((), parts.uninstall.closing_agents(), now)
         self._follow_up(parts.uninstall.needs(), now)
-        parts.out.send(*parts.uninstall.step(parts.evaluator.unexpected.quarantined, now))
+        kept = parts.duplicates.as_quarantined() | parts.evaluator.unexpected.quarantined
+        parts.out.send(*parts.uninstall.step(kept, now))
 
     # -- decide: what is to start, stop or wait, and why ----------------------------------------
 
@@ -529,6 +539,7 @@ class Core:
         needs |= {f"who has what was on {agent_id}" for agent_id in parts.unreachable.silent}
         if waits and parts.inspections.answers:
             needs.add(f"{parts.inspections.answers} agents have answered what they support")
+        needs.update(parts.duplicates.needs(now))
         if parts.evaluator.unexpected.looks_again(now):
             needs.add("a second look at what is left behind")
         moving = filter(None, map(ledger.pods.get, ledger.moves))
@@ -536,7 +547,7 @@ class Core:
         urgent |= dict.fromkeys(
             parts.move_offers.needs(now), any(pod.data_outlives_agent for pod in moving)
         )
-        is_left = bool(ledger.retired or ledger.intents)
+        is_left = bool(ledger.retired or ledger.intents or parts.duplicates.known)
         parts.demand.update(urgent, is_left, now, expects_more=bool(parts.gate.down.names))
         parts.quotas.ask(waits or bool(parts.headroom.waiting), now)
 

@@ -224,6 +224,16 @@ class AgentsDeactivated:
 
 
 @dataclass(frozen=True, slots=True)
+class AgentsJoined:
+    """Agents have registered that have reservations. An idle service gets no offer from them.
+
+    `reserved` has the ids of those agents, by the `resource_id` of each reservation.
+    """
+
+    reserved: Mapping[str, tuple[str, ...]]
+
+
+@dataclass(frozen=True, slots=True)
 class FetchErrorRead:
     """The answer to a `ReadFetchError`. The text is "" when the agent does not tell."""
 
@@ -339,6 +349,7 @@ Event = (
     | RelabelAnswered
     | Surveyed
     | AgentsDeactivated
+    | AgentsJoined
     | ProgressReported
     | FetchErrorRead
     | VolumesMeasured

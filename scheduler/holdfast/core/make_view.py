@@ -37,6 +37,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         retired=dict(ledger.retired),
         intents=dict(ledger.intents),
         quarantined=dict(parts.evaluator.unexpected.quarantined),
+        duplicates=dict(parts.duplicates.known),
         orders=dict(ledger.orders),
         counters=dict(parts.out.counters),
         files=dict(ledger.files),

@@ -10,6 +10,7 @@ from holdfast.core.backups.repositories import RepositoryTroubles
 from holdfast.core.backups.restore_order import RestoreOrders
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
+from holdfast.core.commands.duplicates import DuplicateCommands
 from holdfast.core.commands.for_drills import ForDrills
 from holdfast.core.commands.handler import CommandHandler
 from holdfast.core.disruption.disruption_check import DisruptionChecks
@@ -149,6 +150,7 @@ class Parts:
         self.relabelling = Relabelling(ledger, self.out, self.offers, new_id)
         self.quotas = Quotas(self.out)
         self.evaluator = OfferEvaluator(ledger, settings, new_id, self.inspections, self.headroom)
+        self.duplicates = self.evaluator.duplicates
         self.countdown = Countdown(ledger, self.recovery, self.inspections)
         self.move_offers = MoveOffers(ledger, self.out, settings, new_id, self.inspections)
         self.moves = MoveRunner(
@@ -187,6 +189,9 @@ class Parts:
             self.demand.sweep,
             self.growth,
             self.adopter,
+            DuplicateCommands(
+                ledger, self.duplicates, self.offers, self.unreachable, self.out, self.demand.sweep
+            ),
             self.errors,
         )
         self.schedule = BackupSchedule(

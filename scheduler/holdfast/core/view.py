@@ -32,6 +32,7 @@ from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.status import RoleStatus
 from holdfast.core.shortage import Shortage, Signer
 from holdfast.core.tasks.progress import Report
+from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
@@ -138,6 +139,8 @@ class View:
     counters: Mapping[str, int]
     plans: Sequence[Plan] = ()
     explanations: Mapping[str, Explanation] = field(default_factory=dict)
+    duplicates: Mapping[str, Duplicate] = field(default_factory=dict)
+    """The reservations that other hosts than the recorded ones offer, by their own ids."""
     files: Mapping[str, str] = field(default_factory=dict)
     deployed: str | None = None
     updating: bool = False

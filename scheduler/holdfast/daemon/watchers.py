@@ -13,11 +13,11 @@ from holdfast.daemon.policy_file import PolicyFile
 from holdfast.daemon.starting import hear
 from holdfast.drills.faults import FaultCommands
 from holdfast.drills.site import SiteWatch
-from holdfast.engine.deactivated_agents import DeactivatedAgents
+from holdfast.engine.agent_watch import AgentWatch
 from holdfast.engine.exit import end_without_zookeeper
 from holdfast.engine.loop import Engine
 from holdfast.mesos.connection import SchedulerConnection
-from holdfast.mesos.machines import ask_deactivated
+from holdfast.mesos.machines import ask_agents
 from holdfast.notify.routes import Routes
 from holdfast.secrets.key_mirror import KeyMirror
 from holdfast.service.hosted import backup_folders
@@ -40,9 +40,9 @@ def watch_policy(leader: Leader, engine: Engine, policy: PolicyFile) -> None:
 
 
 def watch_agents(leader: Leader, engine: Engine, master: SchedulerConnection) -> None:
-    """Tell the core which agents are deactivated."""
-    agents = DeactivatedAgents(
-        lambda: ask_deactivated(leader.access, master.master_url),
+    """Tell the core which agents are deactivated, and which have joined."""
+    agents = AgentWatch(
+        lambda known: ask_agents(leader.access, master.master_url, known),
         engine.post,
         engine.now,
     )

@@ -1,6 +1,6 @@
 """The agents that the master knows, with their state and their free resources (GET_AGENTS)."""
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -46,16 +46,32 @@ def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
         raise NoInventory(f"cannot parse the answer of {master_url}: {error!r}") from error
 
 
-def ask_deactivated(access: Access, master_url: str | None) -> list[str]:
-    """Return the ids of the deactivated agents. Raises NoInventory."""
+@dataclass(frozen=True, slots=True)
+class ListedAgent:
+    """A registered agent. `resource_ids` are the labels of its reservations, if it is new."""
 
-    def id_if_deactivated(agent: Json) -> str | None:
-        is_so = _state(agent) is AgentState.DEACTIVATED
-        return agent["agent_info"]["id"]["value"] if is_so else None
+    id: str
+    registration: str
+    """Differs each time that the agent registers."""
+    is_deactivated: bool
+    resource_ids: frozenset[str]
+
+
+def ask_agents(access: Access, master_url: str | None, known: Container[str]) -> list[ListedAgent]:
+    """Return the registered agents. `known` are former `registration`s. Raises NoInventory."""
+
+    def listed(agent: Json) -> ListedAgent:
+        id_ = agent["agent_info"]["id"]["value"]
+        registration = f"{id_} {agent.get('reregistered_time')}"
+        resources = () if registration in known else agent.get("total_resources", ())
+        reserved = (parse_resource(each) for each in resources if each.get("reservations"))
+        labels = (each.labels.get(RESOURCE_ID) for each in reserved)
+        is_deactivated = _state(agent) is AgentState.DEACTIVATED
+        return ListedAgent(id_, registration, is_deactivated, frozenset(filter(None, labels)))
 
     with access.session() as session:
-        known = ask_operator(session, master_url, "GET_AGENTS", id_if_deactivated)
-    return list(filter(None, known.get("agents", ())))
+        answer = ask_operator(session, master_url, "GET_AGENTS", listed)
+    return list(answer.get("agents", ()))
 
 
 def parse_machines(known: Json) -> Iterator[Machine]:

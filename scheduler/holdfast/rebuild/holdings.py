@@ -72,7 +72,9 @@ class Holding:
         return (self.agent.id, self.framework_id) == (other.agent.id, other.framework_id)
 
     def has_run(self, task: SeenTask) -> bool:
-        """Return whether the task was launched on it."""
+        """Return whether the task was launched on it, and not on another host that has its id."""
+        if task.labels.get("offer_hostname", self.agent.hostname) != self.agent.hostname:
+            return False
         if task.reservations:
             return self.id in task.reservations
         return self.is_whole and task.agent_id == self.agent.id

@@ -24,6 +24,7 @@ from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
+from holdfast.rebuild.duplicates import without_duplicates
 from holdfast.rebuild.holdings import Holding, holdings_of, is_half_copy, left_behind
 from holdfast.rebuild.images import with_seen_pins
 from holdfast.rebuild.instances import Instance, find_instances
@@ -83,7 +84,7 @@ class FoundService:
         """`ids` are those that its framework may have had. Raises CannotRebuild."""
         self._service, self._cluster, self._choices = service, cluster, choices
         self._wanted = [f"{pod.type}-{index}" for pod, index in service.instances()]
-        self.instances = find_instances(service, cluster, ids)
+        self.instances = without_duplicates(find_instances(service, cluster, ids))
         self._service = service = with_seen_pins(service, self.instances)
         self.holdings = {name: holdings_of(each) for name, each in self.instances.items()}
         self.present: dict[str, Holding] = {}

@@ -23,6 +23,8 @@ from tests.simulation import neighbour
 from tests.simulation.bad_states.stage import NAME, definition, soon
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.clock import START
+from tests.simulation.parts.clones.faults import make_clone
+from tests.simulation.parts.clones.part import Clones
 from tests.unit.mesos.login_server import login_server
 
 STATES = Table()
@@ -155,6 +157,19 @@ def a_volume_has_no_record(stage):
     neighbour.neighbour(stage.world, 0)
     stage.restart()
     return lambda: stage.type("holdfast volumes destroy foreign-1", "foreign-1")
+
+
+@STATES.row(Code.RESERVATION_DUPLICATED)
+def a_machine_is_cloned(stage):
+    stage.begin(definition(), 6, Clones())
+    stage.until(lambda: stage.scheduler.view.deployed and not stage.codes())
+    make_clone(stage.world, 0)
+
+    def destroy():
+        (id_,) = stage.scheduler.view.duplicates
+        stage.type(f"holdfast volumes destroy {id_}", id_)
+
+    return destroy
 
 
 @STATES.row(Code.DEFINITION_REFUSED, health=500)

@@ -1,6 +1,7 @@
 """The core, event by event: what it stores, and what it sends."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import pytest
 
@@ -400,12 +401,13 @@ def test_retired_volume_is_found_again_under_a_new_agent_id() -> None:
     driver.status(driver.task_id("db-0"), TaskState.UNREACHABLE)
     driver(od.ReplacePod("db-0", empty=("db-0",), id="c"))
     driver.offer(offer(2))
-    driver.offer(offer(7, reserved=reserved))
+    back = replace(offer(7, reserved=reserved), hostname="host-1", ip="10.0.0.1")
+    driver.offer(back)
     (left,) = driver.core.ledger.retired.values()
     assert left.reservation.agent_id == "agent-7"
     driver(ev.StatusReceived(TaskStatus(left.tasks[0].id, TaskState.GONE, agent_id="agent-7")))
     driver(od.DestroyVolume(left.reservation.volumes[0].id, id="d"))
-    driver.offer(offer(7, reserved=reserved), after=1)
+    driver.offer(back, after=1)
     driver.offer(offer(7), after=10)
     driver.offer(offer(7), after=10)
     assert not driver.core.ledger.retired

@@ -103,7 +103,8 @@ class Agent:
             self._last_offer = state, self._new_offer(free_cpus)
         made = self._last_offer[1]
         host = self.hostname or made.hostname
-        return replace(made, id=id_, unavailability=self.unavailability, hostname=host)
+        ip = host.replace("host-", "10.0.0.")  # a machine keeps its address under a new agent id
+        return replace(made, id=id_, unavailability=self.unavailability, hostname=host, ip=ip)
 
     def _new_offer(self, free_cpus: float) -> Offer:
         holders = [*(t.info for t in self.tasks.values()), *self.executors().values()]

@@ -191,11 +191,14 @@ def _of_records(view: View, unlisted: AgentState) -> Iterator[AgentBody]:
         yield _agent(held.agent_id, held.hostname, state(held.agent_id), held.zone, held.region)
     for item in view.quarantined.values():
         yield _agent(item.agent_id, item.hostname, state(item.agent_id))
+    for host in (duplicate.host for duplicate in view.duplicates.values()):
+        yield _agent(host.agent_id, host.hostname, state(host.agent_id))
 
 
 def _volumes(service: str, view: View) -> Iterator[tuple[str, AgentVolumeBody]]:
     """Yield each volume with the id of its agent. A replicated one is on none."""
     where = {item.id: item.agent_id for item in view.quarantined.values()}
+    where |= {each.id: each.host.agent_id for each in view.duplicates.values()}
     where |= {volume.id: held.agent_id for held in reservations(view) for volume in held.volumes}
     for each in (each for each in volumes_body(view, view.at) if "replicated" not in each):
         volume: AgentVolumeBody = {

@@ -31,12 +31,14 @@ from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import orders as od
 from holdfast.core.offers.unexpected_resources import is_anothers, reservation_name
 from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_owner, roles
+from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import RECEIVER, SENDER, TRANSFER_PREFIX
 from holdfast.core.records.pods import Reservation
 from holdfast.core.view import View
+from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.mesos.inventory import Inventory, NoInventory, Running
 from holdfast.mesos.messages import Held
 from holdfast.service.instance_names import executor_id
@@ -168,7 +170,11 @@ def _whose(views: Mapping[str, View], name: str) -> str:
 
     A task that no records know may be killed by any service.
     """
-    keeps = (service for service, view in views.items() if name in view.quarantined)
+    keeps = (
+        service
+        for service, view in views.items()
+        if name in view.quarantined or name in view.duplicates
+    )
     service = next(keeps, next(iter(views), None))
     if service is None:
         raise HTTPException(409, "There are no services any more. Nothing was changed.")
@@ -335,8 +341,11 @@ def _held_body(
     name = resource.persistence_id or reservation_name(id_, resource.name, item.agent_id)
     pod, hint = owners.get(id_, (resource.labels.get(POD), ""))
     kept = view.quarantined.get(name)
+    duplicate = _duplicate_with(view, item)
     foreign = None
-    if id_ in owners:
+    if duplicate is not None:
+        name, kind = duplicate.id, OrphanClass.FORGOTTEN
+    elif id_ in owners:
         kind = OrphanClass.EXPLAINED
     else:
         ids = {view.framework_id or "", *view.former_ids}
@@ -346,6 +355,10 @@ def _held_body(
     frees = kind is not OrphanClass.EXPLAINED
     if not frees:
         pass
+    elif duplicate is not None:
+        frees = name not in view.intents
+        hint = f"{duplicate.what} is recorded on {duplicate.recorded_where}. "
+        hint += "`--free` with its name destroys this duplicate" if frees else "It will be freed"
     elif principal not in (None, view.service.principal):
         frees, hint = False, f"principal {principal!r} reserved it and can free it"
     elif is_anothers(view, resource):
@@ -377,9 +390,20 @@ def _held_body(
         "pod": pod,
         "applicable": frees,
         "hint": hint,
-        "last_copy": None,
+        "last_copy": last_copy_warning(view, duplicate) if duplicate is not None else None,
         **owned(foreign),
     }
+
+
+def _duplicate_with(view: View, item: Held) -> Duplicate | None:
+    """Return the duplicate that the resource is a part of, if any."""
+    resource_id = item.resource.labels.get(RESOURCE_ID)
+    for duplicate in view.duplicates.values():
+        is_part = item.resource.persistence_id in duplicate.volumes
+        is_part = is_part or resource_id in duplicate.resource_ids
+        if is_part and duplicate.host.agent_id == item.agent_id:
+            return duplicate
+    return None
 
 
 def _running_body(framework_id: str | None, users: Users, item: Running, now: float) -> OrphanBody:

@@ -105,7 +105,7 @@ class VolumeState(StrEnum):
 
     QUARANTINED: created by this service, but not in the records. FOREIGN: created by others.
     MOVE_TARGET: an instance is being copied to it. Only a replicated volume is CREATING, or MISSING
-    in its storage.
+    in its storage. DUPLICATE: another host than the recorded one offers it.
     """
 
     CREATING = "creating"
@@ -113,6 +113,7 @@ class VolumeState(StrEnum):
     MOVE_TARGET = "move-target"
     RETIRED = "retired"
     QUARANTINED = "quarantined"
+    DUPLICATE = "duplicate"
     FOREIGN = "foreign"
     MISSING = "missing"
     TO_BE_DESTROYED = "to-be-destroyed"

@@ -15,6 +15,7 @@ from holdfast.api.routes.volume_bodies import (
 )
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.volumes import AnyVolume
+from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.progress.replicated import claim_of, copied_from, growing_to, pending_change
 from holdfast.core.records.causes import CauseCode
@@ -30,6 +31,7 @@ from holdfast.core.replicated.foreign import later_than
 from holdfast.core.replicated.returning import staying
 from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
+from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.core.volumes.from_agent import gives_up
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast_executor.contract.volume_use import VANISHED
@@ -101,6 +103,29 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
                     view, item.id, its, EncryptionState.UNPROVEN.value
                 )
             yield _ordered(view, body, now)
+    for duplicate in view.duplicates.values():
+        yield _ordered(view, _duplicate_body(view, duplicate, now), now)
+
+
+def _duplicate_body(view: View, duplicate: Duplicate, now: float) -> VolumeBody:
+    """Return one entry for all volumes of the duplicate, because commands take them together."""
+    volumes = duplicate.volumes.values()
+    body: VolumeBody = {
+        "id": duplicate.id,
+        "state": VolumeState.DUPLICATE.value,
+        "pod": duplicate.pod,
+        "agent": duplicate.host.hostname,
+        "path": ", ".join(sorted(each.container_path or "" for each in volumes)) or None,
+        "size": sum((each.amount for each in volumes), 0.0),
+        "used": None,
+        "disk": None,
+        "reason": f"{duplicate.what} is recorded on {duplicate.recorded_where}",
+        "since": duplicate.since,
+        "age": max(0.0, now - duplicate.since),
+    }
+    if warning := last_copy_warning(view, duplicate):
+        body["last_copy"] = warning
+    return body
 
 
 def _body(

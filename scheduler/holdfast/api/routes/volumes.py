@@ -238,7 +238,8 @@ async def restore_volume(context: Current, id: VolumeOrSnapshot, force: Force = 
     offered the volume. Refused if more than `max-unavailable` instances would be down, or if
     the disruption check of the pod does not allow it, unless `force` is true.
 
-    For a snapshot, the instance gets a new volume with that data.
+    For a snapshot, the instance gets a new volume with that data. For a duplicate, its host
+    becomes the recorded one.
     """
     _volume(context, id, or_snapshot=True)
     return await context.execute(od.RestoreVolume(id, force=force))

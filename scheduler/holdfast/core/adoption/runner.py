@@ -36,6 +36,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Adopting, Pod, Stage
 from holdfast.core.records.preparation import on_data
 from holdfast.core.records.survey import OldAgent, OldService, Survey
+from holdfast.core.volumes.duplicate import Host, is_same_host
 from holdfast.mesos.messages import Offer
 
 ASK_SECONDS = 3.0
@@ -135,8 +136,9 @@ class AdoptionRunner:
         for pod, _ in adopting(self._ledger):
             if pod.is_foreign and pod.reservation and isinstance(self._there.get(pod.name), str):
                 for id_, agent in agents:
-                    if id_ != pod.reservation.agent_id and is_on(pod, agent.resources):
-                        held = replace(pod.reservation, hostname=agent.hostname, ip=agent.ip)
+                    held = pod.reservation
+                    is_back = is_same_host(held, Host(id_, agent.hostname, agent.ip))
+                    if is_back and id_ != held.agent_id and is_on(pod, agent.resources):
                         self._ledger.put_pod(replace(pod, reservation=replace(held, agent_id=id_)))
 
     def _ask(self, record: Adoption, deed: Deed, now: float) -> None:

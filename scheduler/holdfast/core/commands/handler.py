@@ -14,6 +14,7 @@ from holdfast.core.backups.restore import restore_all, restore_pod
 from holdfast.core.backups.restore_order import UNCHECKED_TIME, Restore, RestoreOrders, Waits
 from holdfast.core.certificate_renewal import rotate
 from holdfast.core.commands.backups import verify_backup
+from holdfast.core.commands.duplicates import DuplicateCommands
 from holdfast.core.commands.exec import admit_command
 from holdfast.core.commands.news import NewsWait
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
@@ -112,6 +113,7 @@ class CommandHandler:
         sweep: Callable[[float], None],
         growth: GrowthRules,
         adopter: AdoptionRunner,
+        duplicates: DuplicateCommands,
         errors: tuple[str, ...],
     ) -> None:
         """`kill` has a task killed, `sweep` looks for what is left behind; both at a time."""
@@ -128,6 +130,7 @@ class CommandHandler:
         self._sweep = sweep
         self._growth = growth
         self._adopter = adopter
+        self._duplicates = duplicates
         self._give_back = GiveBack(ledger, keepers, new_id, self._pass_gate, self._has_left)
         self._errors = errors
         self._news = NewsWait(gate.news)
@@ -224,6 +227,8 @@ class CommandHandler:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name
             raise Conflict(f"{name} is being uninstalled and accepts no other commands")
+        if (answer := self._duplicates.carry_out(command, now)) is not None:
+            return Outcome.DONE, answer
         adoption.refuse_meanwhile(self._ledger, command, self._adopter.may_be_there)
         if not self._uninstall.begun and self._news.waits(command, now):
             raise _Deferred

@@ -177,6 +177,14 @@ class Code(StrEnum):
         "has too many instances down",
         "The volumes are kept, but the service may have lost its quorum or its last spare copy.",
     )
+    # Before those of a lost agent, whose advice is wrong if that machine has a new name.
+    RESERVATION_DUPLICATED = (
+        "reservation-duplicated",
+        WARNING,
+        "offers a reservation of another host",
+        "The data on both hosts is kept. Only that on the recorded host is used. A clone lacks all"
+        " that was written since it was made.",
+    )
     DECISION_NEEDED = (
         "decision-needed",
         CRITICAL,

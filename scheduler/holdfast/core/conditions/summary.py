@@ -15,6 +15,7 @@ from holdfast.core.conditions.cluster import of_cluster
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import SERVICE, Condition
 from holdfast.core.conditions.drills import of_drills
+from holdfast.core.conditions.duplicates import of_duplicates
 from holdfast.core.conditions.encryption import of_encryption
 from holdfast.core.conditions.endpoints import of_endpoints
 from holdfast.core.conditions.guard import applied
@@ -96,6 +97,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(of_encryption, view) + _applied(of_drills, view) + _applied(of_labels, view)
     found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
     found += _applied(of_guardrails, view) + _applied(of_image_volumes, view)
+    found += _applied(of_duplicates, view)
     return found
 
 

@@ -30,6 +30,7 @@ _PASSING = (
     *(ev.VolumesMeasured, ev.ChecksReported, ev.ProgressReported, ev.RoleAnswered, ev.Tick),
     *(ev.AgentInspected, ev.QuotasTold, ev.FetchErrorRead, ev.RepositoriesChecked),
     *(od.Command, od.DefineService, ev.EchoWanted),
+    ev.AgentsJoined,
 )
 
 

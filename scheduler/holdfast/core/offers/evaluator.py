@@ -16,6 +16,7 @@ from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.cannot_encrypt import leave_agent, left_out, must_leave
+from holdfast.core.offers.duplicates import Duplicates
 from holdfast.core.offers.evaluation import Evaluation
 from holdfast.core.offers.guardrails import forbidden_start
 from holdfast.core.offers.headroom import Headroom
@@ -99,6 +100,7 @@ class OfferEvaluator:
         self.other_work = 0
         """How many events and instances this step has looked at. Each counts as half a task."""
         self.unexpected = UnexpectedResources(ledger)
+        self.duplicates = Duplicates(ledger, self.unexpected)
         self.launcher = Launcher(ledger, settings, new_id)
 
     def use(
@@ -141,6 +143,8 @@ class OfferEvaluator:
         for key, pool in answered.items():
             result.ask += in_use.get(key, ())
             if operations := self.unexpected.clean(pool, result.decisions, now):
+                todo[key] += operations
+            if operations := self.duplicates.clean(pool, result.decisions, now):
                 todo[key] += operations
         self._answer(answered, todo, wanted, waits, closing, result, now)
         return result

@@ -50,7 +50,7 @@ class OfferedAgents:
         self._changed: dict[PoolKey, int] = {}
 
     def holding(self, held: Reservation) -> AgentPool | None:
-        """Return the first agent that offers any part of the reservation."""
+        """Return the agent that offers any part of the reservation: see `duplicates.py`."""
         numbers = [self._holding[id_] for id_ in held.resource_ids if id_ in self._holding]
         return self._pools[min(numbers)] if numbers else None
 

@@ -27,6 +27,7 @@ from holdfast.core.records.pods import Retired
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.unrecorded import WAY_BACK, newest
 from holdfast.core.records.writers import awaits_unmount, may_write
+from holdfast.core.volumes.duplicate import OnAgent
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
@@ -182,7 +183,7 @@ class UnexpectedResources:
         known = self._ledger.retired[left.id]
         here = replace(known.reservation, region=pool.region, zone=pool.zone)
         if here.agent_id != pool.agent_id and not may_write(self._ledger, known.former):
-            here = replace(here, agent_id=pool.agent_id, hostname=pool.hostname, ip=pool.ip)
+            here = replace(here, agent_id=pool.agent_id)
         if here != known.reservation:
             self._ledger.put_retired(replace(known, former=replace(known.former, reservation=here)))
 
@@ -227,18 +228,7 @@ class UnexpectedResources:
     ) -> str:
         name = _name(pool, id_, resource)
         if name not in self.quarantined:
-            size = resource.amount or sum(end - begin + 1 for begin, end in resource.ranges)
-            self.quarantined[name] = Quarantined(
-                id=name,
-                kind="volume" if resource.persistence_id else resource.name,
-                size=size,
-                agent_id=pool.agent_id,
-                hostname=pool.hostname,
-                labels=dict(resource.labels),
-                since=now,
-                principal=resource.principal,
-                owner=foreign,
-            )
+            self.quarantined[name] = as_quarantined(pool, resource, foreign, now)
             self._there.setdefault(pool.key, {})[name] = None
             whose = "no record knows it" if foreign is None else f"it belongs to {foreign}"
             decisions.append(
@@ -333,9 +323,27 @@ def is_anothers(known: StoredService, resource: Resource) -> bool:
     return is_shared and resource.labels.get(SERVICE) != known.service.name
 
 
-def _name(pool: AgentPool, id_: str, resource: Resource) -> str:
+def as_quarantined(
+    agent: OnAgent, resource: Resource, owner: str | None, since: float
+) -> Quarantined:
+    """Return the entry of the quarantine for an offered resource."""
+    return Quarantined(
+        id=_name(agent, resource.labels.get(RESOURCE_ID, ""), resource),
+        kind="volume" if resource.persistence_id else resource.name,
+        size=resource.amount or sum(end - begin + 1 for begin, end in resource.ranges),
+        agent_id=agent.agent_id,
+        hostname=agent.hostname,
+        labels=dict(resource.labels),
+        since=since,
+        principal=resource.principal,
+        owner=owner,
+        ip=agent.ip,
+    )
+
+
+def _name(agent: OnAgent, id_: str, resource: Resource) -> str:
     """Return what operators call something that no record explains."""
-    return resource.persistence_id or reservation_name(id_, resource.name, pool.agent_id)
+    return resource.persistence_id or reservation_name(id_, resource.name, agent.agent_id)
 
 
 def reservation_name(resource_id: str, kind: str, agent_id: str) -> str:

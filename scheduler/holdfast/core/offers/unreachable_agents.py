@@ -22,6 +22,7 @@ from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import UNCERTAIN, Pod, Reservation, Retired
 from holdfast.core.tasks.reconciler import Reconciler
+from holdfast.core.volumes.duplicate import is_same_host
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 
 OUT_OF_REACH = UNCERTAIN | {TaskState.GONE_BY_OPERATOR}
@@ -127,7 +128,8 @@ class UnreachableAgents:
                 for offer in here
                 for resource in offer.resources
             )
-            others = {offer.agent_id for offer in here} - {held.agent_id}
+            others = {offer.agent_id for offer in here if is_same_host(held, offer)}
+            others.discard(held.agent_id)
             self._note(name, min(others) if others and not offered else None)
 
     def failed(self, agent_id: str, now: float) -> None:
@@ -195,12 +197,11 @@ def vacant(held: Reservation, pool: AgentPool) -> bool:
 
     All volumes must be on offer: an executor uses all of them, and its locks keep the next one off
     each as long as it lives. What has no volumes has no lock either, and proves nothing. Nor does
-    another host, which may have a copy, or a volume that may be offered while it is in use.
+    a volume that may be offered while it is in use.
     """
     return (
         bool(held.volumes)
         and pool.agent_id != held.agent_id
-        and pool.hostname == held.hostname
         and all(
             any(
                 resource.persistence_id == volume.id and not resource.is_shared

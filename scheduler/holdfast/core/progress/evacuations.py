@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
@@ -51,6 +52,13 @@ def emptying(view: View, host: str) -> Emptying:
                     give_up = f"type `holdfast volumes destroy {id_}`, or `holdfast volumes forget"
                     give_up += f" {id_}` if the machine never returns"
                 lasting.append(f"{text}. Only if nobody needs that data, {give_up}")
+    for id_, duplicate in view.duplicates.items():
+        is_kept_here = duplicate.host.hostname == host and id_ not in view.intents
+        if is_kept_here and (warning := last_copy_warning(view, duplicate)):
+            lasting.append(
+                f"{id_} is still on {host}. {warning}. Only if nobody needs that data, type"
+                f" `holdfast volumes destroy {id_}`"
+            )
     return Emptying(tuple(there), failed, (*waits, *lasting), tuple(lasting))
 
 

@@ -22,3 +22,4 @@ class Quarantined:
     since: float
     principal: str | None = None
     owner: str | None = None
+    ip: str = ""

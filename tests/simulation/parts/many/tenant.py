@@ -163,6 +163,7 @@ class Tenant(World):
             view = self.newest.view
             self._was_quarantined |= view.quarantined.keys()
             if view.uninstalling is not None:
+                self._was_quarantined |= {item.id for item in view.uninstalling.left}
                 self._forgotten |= {lost.hostname for lost in view.uninstalling.forgotten}
 
     def look_at_the_end(self) -> None:

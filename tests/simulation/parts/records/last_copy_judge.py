@@ -71,6 +71,8 @@ class LastCopyJudge:
                 self._violate(f"volume {id_} has the last copy of rows, and nothing says so")
         for agent in (known.agent for known in world.master.agents.values()):
             own = there & agent.volumes.keys()
+            if world.clones:  # the rows are those of the original
+                own -= agent.cloned_volumes
             is_needed = self._rows(own) - self._rows(kept - own)
             if is_needed and self._is_called_empty(view, agent.hostname):
                 self._violate(f"{agent.hostname} has the last copy of rows, and is called empty")

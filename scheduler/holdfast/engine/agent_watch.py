@@ -1,12 +1,13 @@
-"""Asks the master which agents an operator has deactivated: Mesos tells no scheduler of that."""
+"""Asks the master which agents are deactivated or new: Mesos tells no scheduler of either."""
 
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Mapping, Sequence
 
 import structlog
 
-from holdfast.core.events import AgentsDeactivated
+from holdfast.core.events import AgentsDeactivated, AgentsJoined
 from holdfast.mesos.inventory import NoInventory
+from holdfast.mesos.machines import ListedAgent
 from holdfast.pace import Pace
 
 EVERY_SECONDS = 20.0
@@ -16,20 +17,24 @@ PACE = Pace(share=0.01)
 KEPT_SECONDS = 300.0
 """While the master does not answer, its last answer counts for so long."""
 
-log = structlog.get_logger("holdfast.engine.deactivated_agents")
+log = structlog.get_logger("holdfast.engine.agent_watch")
 
 
-class DeactivatedAgents:
-    """Posts each change. `ask` returns their ids, or raises NoInventory; `clock` is the core's."""
+class AgentWatch:
+    """Posts each change. `clock` is the core's.
+
+    `ask` is given the known registrations. It returns all agents, or raises NoInventory.
+    """
 
     def __init__(
         self,
-        ask: Callable[[], Iterable[str]],
-        post: Callable[[AgentsDeactivated], object],
+        ask: Callable[[Container[str]], Sequence[ListedAgent]],
+        post: Callable[[AgentsDeactivated | AgentsJoined], object],
         clock: Callable[[], float],
     ) -> None:
         self._ask, self._post, self._clock = ask, post, clock
         self._told: Mapping[str, float] = {}
+        self._known: frozenset[str] = frozenset()
         self._answered: float | None = clock()
 
     def run(self, stop: threading.Event) -> None:
@@ -42,14 +47,21 @@ class DeactivatedAgents:
         """Ask once."""
         now = self._clock()
         try:
-            ids = self._ask()
+            agents = self._ask(self._known)
             self._answered = now
         except NoInventory as problem:
             if self._answered is None or now - self._answered < KEPT_SECONDS:
                 return
             log.warning("deactivated agents are not noticed", why=str(problem))
-            ids, self._answered = [], None
-        since = {id_: self._told.get(id_, now) for id_ in ids}
+            agents, self._answered = [], None
+        since = {each.id: self._told.get(each.id, now) for each in agents if each.is_deactivated}
         if since != self._told:
             self._told = since
             self._post(AgentsDeactivated(since))
+        self._known = frozenset(agent.registration for agent in agents)
+        reserved: dict[str, tuple[str, ...]] = {}
+        for agent in agents:
+            for resource_id in agent.resource_ids:
+                reserved[resource_id] = (*reserved.get(resource_id, ()), agent.id)
+        if reserved:
+            self._post(AgentsJoined(reserved))

@@ -1,0 +1,85 @@
+"""A recorded reservation that another host offers, and the rule for what is the same host."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import NamedTuple, Protocol, Self
+
+from holdfast.mesos.messages import Resource
+
+ID_PREFIX = "duplicate-"
+"""The ids of duplicates begin with this, so a stored order to destroy one is recognized."""
+
+
+class OnAgent(Protocol):
+    """An offer, a reservation, or anything else that is on an agent."""
+
+    @property
+    def agent_id(self) -> str: ...
+    @property
+    def hostname(self) -> str: ...
+    @property
+    def ip(self) -> str: ...
+
+
+class Host(NamedTuple):
+    """An agent, with the name and the address of its machine."""
+
+    agent_id: str
+    hostname: str
+    ip: str
+
+    @classmethod
+    def of(cls, place: OnAgent) -> Self:
+        return cls(place.agent_id, place.hostname, place.ip)
+
+    def label(self, other: "Host") -> str:
+        """Return the host name, with the address if the other host has the same name."""
+        return f"{self.hostname} ({self.ip})" if self.hostname == other.hostname else self.hostname
+
+
+def is_same_host(recorded: OnAgent, other: OnAgent) -> bool:
+    """Return whether the other agent runs on the recorded machine.
+
+    An agent that keeps its id may change its address. An agent with a new id must have both the
+    recorded name and the recorded address, because a clone often keeps the name of its original.
+    """
+    if recorded.agent_id == other.agent_id:
+        return True
+    return recorded.hostname == other.hostname and recorded.ip == other.ip
+
+
+@dataclass(frozen=True, slots=True)
+class Duplicate:
+    """The parts of one reservation that a host other than the recorded one offers.
+
+    That host is a clone, or the recorded machine under a new name or address, or has its disk.
+    Mesos does not tell which.
+    """
+
+    id: str
+    """The name for operators. It differs from the ids of the volumes, which both hosts have."""
+    pod: str
+    """The pod instance that has the reservation, or had it."""
+    host: Host
+    recorded: Host
+    role: str
+    resource_ids: frozenset[str]
+    """The `resource_id` labels of the parts that the host has offered."""
+    volumes: Mapping[str, Resource]
+    """The volumes that the host has offered, by persistence id."""
+    since: float
+
+    @property
+    def where(self) -> str:
+        return self.host.label(self.recorded)
+
+    @property
+    def recorded_where(self) -> str:
+        return self.recorded.label(self.host)
+
+    @property
+    def what(self) -> str:
+        """What both hosts have, for messages."""
+        if not self.volumes:
+            return f"the reservation of {self.pod}"
+        return f"volume {', '.join(self.volumes)} of {self.pod}"
