@@ -73,6 +73,8 @@ def field_name(field: str) -> str:
     """Return the key of svc.yml for a field of the model."""
     if field == "pin":
         return "image digest"
+    if field == "hostnames":
+        return "hostname"
     plain = field.removesuffix("_mb").replace("_", "-")
     return "volumes" if plain in ("shared-volumes", "replicated-volumes") else plain
 

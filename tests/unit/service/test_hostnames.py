@@ -4,6 +4,8 @@ import pytest
 
 from holdfast.core.launch.entry import entry_of
 from holdfast.core.launch.executor_release import required_by
+from holdfast.service.changes import refusals
+from holdfast.service.differences import differences
 from holdfast.service.encode import to_json
 from holdfast.service.hostnames import hostname_warning, unkept_hostnames
 from holdfast.service.update_warnings import update_warnings
@@ -100,6 +102,13 @@ def test_leaving_an_agent_changes_only_the_name_that_came_from_it(keys, is_warne
 def test_an_update_that_changes_a_name_needs_consent(before, after, message):
     warnings = update_warnings(service(DATA, *before), service(DATA, *after), deployed=True)
     assert [message in each.message for each in warnings] == [True] * bool(message)
+
+
+def test_a_preview_and_a_rule_name_the_key_as_svc_yml_does():
+    rule = "validation: [{path: pods.db.hostname, unchanged: true}]\n"
+    old, new = (model(text(f"hostname: {name}") + rule) for name in "ab")
+    assert list(differences(old, new)) == ["db.hostname"]
+    assert [each.path for each in refusals(old, new)] == ["pods.db.hostname"]
 
 
 def test_a_missing_key_is_mentioned_for_new_pods_and_for_automatic_failover():

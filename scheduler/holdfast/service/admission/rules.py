@@ -23,6 +23,7 @@ _ALIASES = {
     "memory": ("memory_mb",),
     "size": ("size_mb",),
     "shm_size": ("shm_size_mb",),
+    "hostname": ("hostnames",),
     "volumes": ("volumes", "shared_volumes"),
     "volume": ("volumes", "shared_volumes"),
     "resource_limits": ("limits",),
