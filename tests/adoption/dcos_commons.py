@@ -3,6 +3,7 @@
 import json
 import uuid
 
+import requests
 from kazoo.client import KazooClient
 
 from holdfast.mesos import calls, operations
@@ -96,6 +97,23 @@ class DcosCommons(OldFramework):
         zookeeper.delete(f"{self.root}/lock", recursive=True)
         zookeeper.stop()
 
+    def replace(self, index, host):
+        """POST /v1/pod/NAME/replace: the pod gets new reservations, and the former ones are
+        released when they are offered."""
+        with self.lock:
+            del self.infos[index]
+            self.hosts[index] = host
+
+    def tear_down(self):
+        """Remove the service without its uninstall: end the framework, and delete its records."""
+        self.stop()
+        url = f"{self.cluster.leader()}/teardown"
+        requests.post(url, data={"frameworkId": self.id}, timeout=30).raise_for_status()
+        zookeeper = KazooClient(self.cluster.zookeeper_address)
+        zookeeper.start()
+        zookeeper.delete(self.root, recursive=True)
+        zookeeper.stop()
+
     def _store(self, path, data):
         self._zookeeper.ensure_path(f"{self.root}/{path}")
         self._zookeeper.set(f"{self.root}/{path}", data)
@@ -137,7 +155,8 @@ class DcosCommons(OldFramework):
                 own = len(info["resources"])
                 yield self._launch(index, offer, now[:own], now[own:], info["discovery"])
                 return
-        index, disk = len(self.infos), self.free_disk(offer, self.disk, self.amounts[2])
+        index = min(set(range(self.count + 1)) - self.infos.keys())
+        disk = self.free_disk(offer, self.disk, self.amounts[2])
         if index < self.count and offer.hostname == self.hosts[index] and disk:
             yield from self._deploy(index, offer, disk)
 

@@ -102,6 +102,13 @@ class Marathon(OldFramework):
             self._scale(0)
             self.app, self.instances = None, []
 
+    def wipe_and_scale_up(self):
+        """Wipe the stopped instances (TaskKiller.kill with `wipe`), and scale the app up again."""
+        with self.lock:
+            count = len(self.instances)
+            self.instances = [each for each in self.instances if not each.stopped]
+            self._scale(count)
+
     def _deployments(self):
         ends = any(each.stopped and each.state in ACTIVE for each in self.instances)
         self._grows = self._grows and not self.is_deployed()  # TaskStartActor waits for all

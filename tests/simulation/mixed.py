@@ -202,7 +202,7 @@ def adoption(mix: Mix) -> None:
     adoption_services.adoptable(mix.svc, old)
     part = Adoption(old, undoes=mix.chance.random() < 0.3, starts_at=adoption_faults.BEGIN)
     work = ("", "finish", "finish", "undo_one adopt finish", "undo adopt")
-    mix.add([part], work, (each.__name__ for each in adoption_faults.TROUBLES))
+    mix.add([part], work, (each.__name__ for each in adoption_faults.TROUBLES), ["old_replaces"])
 
 
 def clones(mix: Mix) -> None:

@@ -86,6 +86,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         adoption=ledger.adoption,
         adoption_waits=parts.adopter.waits,
         adoption_lost=parts.adopter.lost,
+        twins=parts.adopter.twins,
         switchovers=ledger.switchovers,
         announced=ledger.announced,
         policy_in_force=ledger.policy,

@@ -27,6 +27,7 @@ from holdfast.core.records.revisions import Revision
 from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.triggers import TriggerRecord
+from holdfast.core.records.twins import Twin
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.status import RoleStatus
@@ -194,6 +195,8 @@ class View:
     home_region: str | None = None
     replicas: Replicas = field(default_factory=Replicas)
     adoption: Adoption | None = None
+    twins: Sequence[Twin] = ()
+    """The second copies that an old scheduler has of adopted instances."""
     adoption_waits: str = ""
     adoption_lost: Mapping[str, str] = field(default_factory=dict)
     switchovers: Sequence[Switchover] = ()

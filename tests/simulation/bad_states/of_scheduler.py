@@ -23,6 +23,10 @@ from tests.simulation import neighbour
 from tests.simulation.bad_states.stage import NAME, definition, soon
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.clock import START
+from tests.simulation.parts.adoption import services as adoption_services
+from tests.simulation.parts.adoption.faults import old_replaces
+from tests.simulation.parts.adoption.old_schedulers import Marathon
+from tests.simulation.parts.adoption.part import Adoption
 from tests.simulation.parts.clones.faults import make_clone
 from tests.simulation.parts.clones.part import Clones
 from tests.unit.mesos.login_server import login_server
@@ -170,6 +174,23 @@ def a_machine_is_cloned(stage):
         stage.type(f"holdfast volumes destroy {id_}", id_)
 
     return destroy
+
+
+@STATES.row(Code.ADOPTION_TWIN)
+def marathon_replaces_an_adopted_instance(stage):
+    old = Marathon()
+    stage.begin(adoption_services.definition(old), 4, Adoption(old))
+    stage.wait(10.0)
+    stage.world.adoption.start()
+    stage.until(lambda: any("adopt finish" in each.command for each in stage.conditions()))
+    old_replaces(stage.world, 0)
+
+    def delete_the_app_and_finish():
+        old.tear_down()
+        stage.until(lambda: Code.ADOPTION_TWIN not in stage.codes())
+        stage.type("holdfast adopt finish --confirm sim")
+
+    return delete_the_app_and_finish
 
 
 @STATES.row(Code.DEFINITION_REFUSED, health=500)

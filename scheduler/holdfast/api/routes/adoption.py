@@ -14,7 +14,9 @@ from holdfast.api.server.parameters import Flag
 from holdfast.core import orders as od
 from holdfast.core.adoption.compare import compare
 from holdfast.core.adoption.status import progress, summary
-from holdfast.core.records.survey import Survey
+from holdfast.core.adoption.twins import why_not_finished
+from holdfast.core.records.adoption import Adoption
+from holdfast.core.records.survey import OldService, Survey
 
 router = new_router("adoption", prefix="/v1/adoption")
 
@@ -95,7 +97,12 @@ async def plan_adoption(context: Current, source: Source = "") -> Response:
         }
         for each in found.matches
     ]
-    problems = {"obstacles": found.obstacles, "differences": found.differences}
+    obstacles = list(found.obstacles)
+    if isinstance(old := survey.old, OldService):
+        record = Adoption(source, old.scheduler, old.framework_id)
+        if why := why_not_finished(found.twins, record, context.view):
+            obstacles.append(why)
+    problems = {"obstacles": obstacles, "differences": found.differences}
     return as_json({"instances": instances, **problems})
 
 

@@ -4,11 +4,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from posixpath import normpath
 
-from holdfast.core.adoption.labels import amount_of, ports_of
-from holdfast.core.placement.owner import RESOURCE_ID, SERVICE, role_for
+from holdfast.core.adoption.labels import amount_of, ports_of, reserved_for
+from holdfast.core.adoption.twins import find_twins
+from holdfast.core.placement.owner import SERVICE, role_for
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.pods import Pod, Port, Volume
 from holdfast.core.records.survey import OldAgent, OldInstance, OldService, Survey
+from holdfast.core.records.twins import Twin
 from holdfast.mesos.messages import RELABELS_SINCE, Resource
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec
@@ -63,11 +65,15 @@ class Match:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Each of the `obstacles` has its remedy. `differences` do not prevent the adoption."""
+    """Each of the `obstacles` has its remedy. `differences` do not prevent the adoption.
+
+    `twins` are in no match. They prevent only its end.
+    """
 
     matches: Sequence[Match]
     obstacles: Sequence[str]
     differences: Sequence[str] = ()
+    twins: Sequence[Twin] = ()
 
 
 def compare(service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod]) -> Comparison:
@@ -80,12 +86,16 @@ def compare(service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod]) -> Co
         return Comparison((), obstacles)
     obstacles += _too_old("the master", survey.master_version)
     wanted, left = _still_to_adopt(service, old, pods)
+    twins = find_twins(service, pods, survey, now=0.0)
+    for twin in twins:
+        left.pop(twin.old.name, None)
+    count = old.count - sum(not twin.old.stopped for twin in twins)
     pairs = _pairs(service, old.scheduler, wanted, left)
     stopped = sum(each.stopped for each in left.values())
-    if old.scheduler is OldScheduler.MARATHON and old.count and (stopped or old.count != len(left)):
+    if old.scheduler is OldScheduler.MARATHON and count and (stopped or count != len(left)):
         # When the app grows again, Marathon could start a stale volume in place of a given one.
         obstacles.append(
-            f"the app is to run {old.count} instances, and has volumes for {len(left)}, of which"
+            f"the app is to run {count} instances, and has volumes for {len(left)}, of which"
             f" {stopped} are stopped. Let all run, or wipe those whose data you do not need"
         )
     if not len(pairs) == len(left) == len(wanted):
@@ -103,21 +113,22 @@ def compare(service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod]) -> Co
                 f" another id now, let {old.scheduler} start the instance once"
             )
             continue
-        match = Match(spec, index, instance, agent, _reserved(instance, agent))
+        match = Match(spec, index, instance, agent, reserved_for(instance, agent))
         matches.append(match)
         obstacles += _of_reservations(service, match, old, survey.logs_in)
         obstacles += _of_definition(service, match)
     differences = [text for match in matches for text in _differences(match)]
-    if not old.count:
+    if not old.count and matches:
         differences.append("the app is suspended, but each instance starts when it is adopted")
-    return Comparison(matches, list(dict.fromkeys(obstacles)), list(dict.fromkeys(differences)))
+    obstacles, differences = list(dict.fromkeys(obstacles)), list(dict.fromkeys(differences))
+    return Comparison(matches, obstacles, differences, twins)
 
 
 def _still_to_adopt(
     service: ServiceSpec, old: OldService, pods: Mapping[str, Pod]
 ) -> tuple[list[tuple[PodSpec, int]], dict[str, OldInstance]]:
-    """Return the instances of both sides, without the adopted ones that a rebuild has found."""
-    own = {name: pod for name, pod in pods.items() if pod.adoption is None}
+    """Return the instances of both sides, without those that Holdfast has already."""
+    own = {name: pod for name, pod in pods.items() if not pod.is_foreign}
     taken = {volume.id for pod in own.values() for volume in pod.local_volumes}
     wanted = [(spec, n) for spec, n in service.instances() if f"{spec.type}-{n}" not in own]
     others = ((name, each) for name, each in old.instances.items() if name not in own)
@@ -138,16 +149,6 @@ def _pairs(
         (spec, index, old[name])
         for (spec, index), name in zip(wanted, names, strict=False)
         if name in old
-    ]
-
-
-def _reserved(instance: OldInstance, agent: OldAgent) -> list[Resource]:
-    of_volumes = [r.labels for r in agent.resources if r.persistence_id in instance.volumes]
-    return [
-        each
-        for each in agent.resources
-        if each.labels.get(RESOURCE_ID) in instance.resource_ids
-        or (each.labels and each.labels in of_volumes)
     ]
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.placement.owner import RESOURCE_ID, Owner
 from holdfast.core.records.pods import Pod, Reservation, Seen
-from holdfast.core.records.survey import OldAgent, OldTask
+from holdfast.core.records.survey import OldAgent, OldInstance, OldTask
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Json, Resource
 from holdfast.mesos.parse import parse_resource
@@ -68,6 +68,17 @@ def holding_of(pod: Pod, agent: OldAgent) -> Holding | None:
         return None
     tasks = [task for task in agent.tasks if any(each in labels for each in task.labels)]
     return Holding(pod.reservation, original, *there, tasks)
+
+
+def reserved_for(instance: OldInstance, agent: OldAgent) -> list[Resource]:
+    """Return what the agent has of the instance as its old scheduler describes it."""
+    of_volumes = [r.labels for r in agent.resources if r.persistence_id in instance.volumes]
+    return [
+        each
+        for each in agent.resources
+        if each.labels.get(RESOURCE_ID) in instance.resource_ids
+        or (each.labels and each.labels in of_volumes)
+    ]
 
 
 def is_on(pod: Pod, resources: Iterable[Resource]) -> bool:

@@ -1,11 +1,12 @@
 """Carries out `adopt start`, `undo` and `finish`, and refuses what would close the way back."""
 
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import replace
 
 from holdfast.core import orders as od
 from holdfast.core.adoption.compare import Match, compare, why_forgotten
 from holdfast.core.adoption.labels import amount_of
+from holdfast.core.adoption.twins import why_not_finished
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.availability import is_down
 from holdfast.core.records.adoption import Adoption, OldScheduler
@@ -14,6 +15,7 @@ from holdfast.core.records.pods import Adopting, Pod, Reservation, Stage
 from holdfast.core.records.preparation import on_data
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.survey import OldService, Survey
+from holdfast.core.records.twins import Twin
 from holdfast.inputs.problems import Problem
 from holdfast.mesos.operations import plain
 from holdfast.service.model import ServiceSpec
@@ -171,9 +173,11 @@ def undo(ledger: Ledger, command: od.UndoAdoption, old: OldService | str, now: f
     return text + without_way_back(ledger)
 
 
-def finish(ledger: Ledger, now: float) -> str:
+def finish(ledger: Ledger, twins: Sequence[Twin], now: float) -> str:
     """Order the end of the way back, and say how to remove the old scheduler."""
     record = _record(ledger, finishing=True)
+    if why := why_not_finished(twins, record, ledger):
+        raise Conflict(f"{why}. {UNCHANGED}")
     left = [pod.name for pod, _ in adopting(ledger) if pod.is_foreign]
     if left or not record.source:
         which = ", ".join(left) or "the service"

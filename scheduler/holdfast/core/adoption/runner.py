@@ -20,6 +20,7 @@ from holdfast.core.adoption.labels import (
 )
 from holdfast.core.adoption.old_tasks import as_seen
 from holdfast.core.adoption.orders import adopting, forget_instances
+from holdfast.core.adoption.twins import find_twins
 from holdfast.core.disruption.gate import AT_ONCE, Action, Gate, StopRequest
 from holdfast.core.effects import AskOldScheduler, Deed
 from holdfast.core.events import Surveyed
@@ -36,6 +37,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Adopting, Pod, Stage
 from holdfast.core.records.preparation import on_data
 from holdfast.core.records.survey import OldAgent, OldService, Survey
+from holdfast.core.records.twins import Twin
 from holdfast.core.volumes.duplicate import Host, is_same_host
 from holdfast.mesos.messages import Offer
 
@@ -87,6 +89,7 @@ class AdoptionRunner:
         self._next = self._failure = self._waits = ""
         self._fails_since, self._failure_lasts = inf, False
         self.old: OldService | str = NOT_ASKED
+        self.twins: Sequence[Twin] = ()
 
     @property
     def waits(self) -> str:
@@ -120,6 +123,7 @@ class AdoptionRunner:
         if (record := ledger.adoption) is None or not record.source:
             self._choose("")
             self._there.clear()
+            self.twins = ()
             self.old, self._heard_all, self._failure, self._waits = NOT_ASKED, -inf, "", ""
             return
         self._follow([(offer.agent_id, offer) for offer in offers])
@@ -158,6 +162,7 @@ class AdoptionRunner:
         ids = [pod.reservation.agent_id for pod in pods if pod.reservation]
         if for_all and isinstance(self.old, OldService):
             ids += (each.agent_id for each in self.old.instances.values())
+        ids += (twin.old.agent_id for twin in self.twins if for_all)
         name, agents = self._ledger.service.name, tuple(dict.fromkeys(ids))
         self._out.send(AskOldScheduler(self._open.id, name, record.source, agents, deed))
 
@@ -169,6 +174,9 @@ class AdoptionRunner:
         self.old = survey.old
         self._heard_all = asked.at if asked.is_for_all else self._heard_all
         self._follow([(id_, a) for id_, a in survey.agents.items() if not isinstance(a, str)])
+        if asked.is_for_all:
+            self._note_twins(survey, now)
+        may_finish = record.finishing and asked.is_for_all and not self.twins
         for pod, its in adopting(self._ledger):
             if (there := self._look(pod, survey)) is None:
                 continue
@@ -178,7 +186,7 @@ class AdoptionRunner:
                 self._sweep(now)
             elif its.stage is Stage.BETWEEN and deed == NOTHING:
                 deed = self._cross(record, pod, its, there, survey.logs_in, now)
-            elif record.finishing and its.stage is Stage.ADOPTED and deed == NOTHING:
+            elif may_finish and its.stage is Stage.ADOPTED and deed == NOTHING:
                 deed = Deed(calls=tuple(calls_to_release(there.held.agent_id, there.old)))
                 if not deed.calls:
                     self._ledger.put_pod(replace(pod, adoption=None))
@@ -188,6 +196,13 @@ class AdoptionRunner:
         self._failure_lasts = now - self._fails_since >= ASK_SECONDS
         self._end(record, now)
         return deed if abs(now - asked.at) <= STALE_SECONDS else NOTHING
+
+    def _note_twins(self, survey: Survey, now: float) -> None:
+        ledger, before = self._ledger, self.twins
+        self.twins = find_twins(ledger.service, ledger.pods, survey, now, before)
+        known = {twin.old.name for twin in before}
+        for twin in (each for each in self.twins if each.old.name not in known):
+            self._out.log(twin.description, warning=True)
 
     def _look(self, pod: Pod, survey: Survey) -> Holding | str | None:
         """Return what the agent has of the instance; None if it was not asked."""
@@ -286,7 +301,7 @@ class AdoptionRunner:
 
     def _end(self, record: Adoption, now: float) -> None:
         ledger = self._ledger
-        if record.finishing and not adopting(ledger):
+        if record.finishing and not adopting(ledger) and not self.twins:
             ledger.put_adoption(None)
             self._out.log("the adoption is finished")
         elif isinstance(self.old, OldService) and not self.old.fenced:

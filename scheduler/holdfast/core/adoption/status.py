@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from holdfast.core.adoption.orders import adopting, without_way_back
+from holdfast.core.adoption.twins import why_not_finished
 from holdfast.core.records.adoption import why_not_ours
 from holdfast.core.records.pods import Pod, Stage
 from holdfast.core.view import View
@@ -33,11 +34,23 @@ def progress(view: View) -> Iterator[Progress]:
         else:
             serves = pod.name not in view.upkeep.down
             words = "is adopted" if serves else "is adopted, and must start and stay ready"
+            if any(twin.pod == pod.name for twin in view.twins):
+                words += f", but {record.scheduler} has a twin of it"
             yield Progress(pod, its.wanted and serves, words)
 
 
 def summary(view: View) -> tuple[str, str]:
     """Return the state in words, and the operator's next command; "" while it goes on by itself."""
+    record = view.adoption
+    assert record is not None
+    text, command = stage_summary(view)
+    if why := why_not_finished(view.twins, record, view):
+        text += f". The adoption cannot finish: {why}"
+    return text, command
+
+
+def stage_summary(view: View) -> tuple[str, str]:
+    """Return the same as `summary`, without the twins."""
     record, found = view.adoption, list(progress(view))
     assert record is not None
     if not record.source:
@@ -46,6 +59,8 @@ def summary(view: View) -> tuple[str, str]:
         return text, "holdfast adopt plan --from SOURCE"
     ours = sum(not pod.is_foreign for pod in view.pods.values())
     text = f"{ours} of {len(view.pods)} instances are adopted from {record.scheduler}"
+    if record.finishing and view.twins:
+        return text, "holdfast adopt finish"
     if record.finishing or not all(each.done for each in found) or not ours:
         busy = (f"{each.pod.name} {each.words}" for each in found if not each.done)
         return f"{text}; {view.adoption_waits or next(busy, 'the adoption is ending')}", ""

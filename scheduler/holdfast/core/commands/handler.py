@@ -178,7 +178,9 @@ class CommandHandler:
             _on(od.SwitchOver, self._switch_over),
             _on(od.StartAdoption, lambda c, now: adoption.start(ledger, c, self._new_id, now)),
             _on(od.UndoAdoption, lambda c, now: adoption.undo(ledger, c, self._adopter.old, now)),
-            _on(od.FinishAdoption, lambda c, now: adoption.finish(ledger, now)),
+            _on(
+                od.FinishAdoption, lambda c, now: adoption.finish(ledger, self._adopter.twins, now)
+            ),
             _on(od.RotateCertificates, self._rotate),
             _on(od.StoreFile, lambda c, now: store_file(ledger, c.target, c.content)),
             _on(od.RefreshState, lambda c, now: confirm_records(ledger)),

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from holdfast.core.adoption.status import progress, summary
+from holdfast.core.adoption.status import progress, stage_summary
+from holdfast.core.adoption.twins import way_out
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, Condition, instance
 from holdfast.core.conditions.data import affecting
@@ -17,7 +18,8 @@ def of_adoption(view: View) -> Iterator[Condition]:
     """An adoption that waits for an operator, or makes no progress, is a warning."""
     if (record := view.adoption) is None:
         return
-    found, (text, command) = list(progress(view)), summary(view)
+    found, (text, command) = list(progress(view)), stage_summary(view)
+    command = SHOW if command and view.twins else command
     changed = max((record.since, *(e.pod.adoption.since for e in found if e.pod.adoption)))
     changed = changed or view.begun
     severity = WARNING if command or view.at - changed >= STALLED_SECONDS else INFO
@@ -28,6 +30,10 @@ def of_adoption(view: View) -> Iterator[Condition]:
     yield affecting(
         view, Code.ADOPTING, SERVICE, changed, text, command or SHOW, severity, waiting, data
     )
+    for twin in view.twins:
+        subject = instance(twin.pod) if twin.pod else SERVICE
+        text = f"{twin.description}. {way_out(record, view)}"
+        yield affecting(view, Code.ADOPTION_TWIN, subject, twin.since, text, SHOW)
     for pod, _, words in found:
         its, subject = pod.adoption, instance(pod.name)
         if its is None or not pod.is_foreign or view.upkeep.down.get(pod.name) is not False:

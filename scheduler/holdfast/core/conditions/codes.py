@@ -130,6 +130,13 @@ class Code(StrEnum):
     )
     DEPLOYING = "deploying", INFO, "is being deployed", _UNTOUCHED
     ADOPTING = "adopting", INFO, "is being adopted", "The data stays on its volumes."
+    ADOPTION_TWIN = (
+        "adoption-twin",
+        CRITICAL,
+        "has a twin under its old scheduler",
+        "Holdfast keeps the adopted volumes. The twin has other volumes, which began EMPTY. What"
+        " clients write to the twin is missing from the adopted ones.",
+    )
     DECOMMISSIONING = "decommissioning", INFO, "removes instances", "Their volumes are kept."
     UNINSTALLING = "uninstalling", INFO, "is being uninstalled", "Its volumes are destroyed."
     UNINSTALLED = "uninstalled", INFO, "is uninstalled", "Its backups, if any, are kept."

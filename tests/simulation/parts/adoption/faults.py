@@ -55,6 +55,19 @@ def old_wipes(world, pick):
     old.wipe(chosen(list(old.instances), pick))
 
 
+def old_replaces(world, pick):
+    """An adopted instance looks failed to its old scheduler, and somebody replaces it there."""
+    part, pods = world.adoption, world.judge.plans.pods
+    adopted = sorted(name for name, pod in pods.items() if pod.adoption and not pod.is_foreign)
+    if name := chosen(adopted, pick):
+        if not isinstance(part.old, Marathon):
+            part.old.start(by_force=True)
+        free = [agent for agent in world.agents if not agent.volumes]
+        if (agent := chosen(free, pick)) and part.old.replace(name, agent):
+            world.judge.twins_since[name] = world.clock.now
+            world.seen.add("a twin")
+
+
 def old_restarts(world, pick):
     """The app is restarted or updated, which the manual forbids meanwhile."""
     if isinstance(old := world.adoption.old, Marathon):
@@ -94,7 +107,7 @@ def agent_freezes(world, pick):
 ORDERS = (adopt, adopt_first, undo, undo_one, finish)
 TROUBLES = (old_returns, old_restarts, old_task_crash, old_away, survey_slow, agent_freezes)
 LOSSES = (old_removed, old_wipes, replace_adopted)
-OWN = {each.__name__: each for each in (*ORDERS, *TROUBLES, *LOSSES)}
+OWN = {each.__name__: each for each in (*ORDERS, *TROUBLES, *LOSSES, old_replaces)}
 
 DEATHS = (
     *("kill", "crash", "second_scheduler", "session_lost", "store_away", "master_failover"),
@@ -124,5 +137,9 @@ def plan(seed: int) -> list[Fault]:
         at = chance.choice((BEGIN, chance.uniform(BEGIN, until)))
         waits = at == BEGIN and f"{chance.choice(MOMENTS)}/"
         timed.append((chance.choice((at, chance.uniform(at, until))), f"{waits or ''}{name}"))
+    twins = random.Random(f"twins {seed}")
+    if twins.random() < 0.2:
+        at = twins.uniform(BEGIN, until + 60.0)
+        timed.append(twins.choice(((at, "old_replaces"), (BEGIN, "adopted/old_replaces"))))
     timed.sort(key=lambda each: each[0])
     return [Fault(round(at, 2), kind, chance.randrange(10_000)) for at, kind in timed]

@@ -82,6 +82,8 @@ class AdoptionJudge(Judge):
         self._crossing: set[str] = set()
         """The instances that were ever stored as being between the schedulers."""
         self._has_source = False
+        self.twins_since: dict[str, float] = {}
+        """By instance, when the old scheduler replaced it."""
 
     @property
     def old(self):
@@ -92,6 +94,27 @@ class AdoptionJudge(Judge):
         down, now = self.plans.down_since, self._clock.now
         for pod, instance in self.old.instances.items():
             down[pod] = inf if instance.serves else min(down.get(pod, inf), now)
+
+    def evident_twins(self) -> list[str]:
+        """Return the instances of Holdfast whose twins a scheduler has had the time to find."""
+        part, lately = self.world.adoption, self._clock.now - KNOWN_SECONDS
+        if max(part.away_until, part.slow_until) > lately:
+            return []
+        found = []
+        for name, since in self.twins_since.items():
+            twin, pod = self.old.twins[f"twin-{name}"], self.plans.pods.get(name)
+            is_ours = pod is not None and not pod.is_old
+            is_in_sight = twin.agent.reachable and not twin.agent.was_away_since(lately)
+            exists = twin.is_kept and twin.volumes <= twin.agent.volumes.keys()
+            if (
+                since < lately
+                and is_ours
+                and exists
+                and is_in_sight
+                and twin.agent_id == twin.agent.id
+            ):
+                found.append(name)
+        return found
 
     # -- what is stored ---------------------------------------------------------------------------
 
@@ -107,6 +130,8 @@ class AdoptionJudge(Judge):
             elif stage_of(pod) is Stage.ADOPTED and stage_of(former) is not Stage.ADOPTED:
                 self._confirmed(name)
         for record in (data for path, data in writes if path == ADOPTION_PATH):
+            if record is None and (names := self.evident_twins()):
+                self.violate("TWIN", f"the adoption is finished, and {names} have twins")
             if self._has_source and record and not record["source"]:
                 self._undone()
             self._has_source = bool(record and record["source"])
@@ -261,6 +286,15 @@ class AdoptionConditions(ConditionJudge):
         lately = self._world.clock.now - KNOWN_SECONDS
         heard = max(self._deaf, self._world.schedulers[-1].subscribed_at)
         known = {n: so for n, (so, since) in self._steady.items() if max(since, heard) < lately}
+        is_shown = any(each.code is Code.ADOPTION_TWIN for each in found)
+        is_open = view.adoption is not None and view.adoption.source
+        if (
+            is_open
+            and heard < lately
+            and not is_shown
+            and (names := self._world.judge.evident_twins())
+        ):
+            self._violate("TWIN", f"{names} have twins, and no condition says so")
         listed = {each.instance for each in listeners(view, ENDPOINT) if each.ready}
         for name in (name for name, serves in known.items() if serves != (name in listed)):
             self._violate("COUNTED", f"{name} serves: {known[name]}; the endpoint has {listed}")

@@ -58,6 +58,8 @@ class OldFramework:
     def begin(self, world, clock) -> None:
         self.world, self.clock, self.master = world, clock, world.master
         self.instances: dict[str, Instance] = {}
+        self.twins: dict[str, Instance] = {}
+        """The replacements that it has made, by `twin-` and the name of the instance."""
         self.destroyed: set[str] = set()
         for (spec, index), agent in zip(world.spec.instances(), world.agents, strict=False):
             pod = f"{spec.type}-{index}"
@@ -94,7 +96,7 @@ class OldFramework:
             return
         for known in self.master.agents.values():
             for id_ in known.foreign:
-                instance = self.instances[id_.partition(".")[0]]
+                instance = (self.instances | self.twins)[id_.partition(".")[0]]
                 if instance.stopped or not instance.is_kept:
                     known.send(partial(known.agent.kill_old, id_))
             is_offered = known.connected and known.id not in self.master.schedule.drained
@@ -110,7 +112,7 @@ class OldFramework:
             plain = resources.popped(resources.without_disk(unexpected))
             self.master.convert(known, unexpected, plain)
             return
-        for each in self.instances.values():
+        for each in self._all():
             used = self._needed(each, offer) if each.is_kept and not each.stopped else None
             if used and resources.minus(offer, used) is not None:
                 run = OldRun(f"{each.pod}.{self.clock.new_id()}", each.pod, used)
@@ -118,17 +120,41 @@ class OldFramework:
                 each.agent_id, known.foreign[run.id] = known.id, used
                 known.send(partial(known.agent.start_old, run))
 
+    def _all(self) -> list[Instance]:
+        return [*self.instances.values(), *self.twins.values()]
+
+    def replace(self, pod: str, agent: SharedAgent) -> Instance | None:
+        """An operator gives the instance up, and gets a new one with empty volumes on the agent."""
+        known, key = self.master.agents.get(agent.id), f"twin-{pod}"
+        if known is None or not agent.reachable or key in self.twins or not self._is_subscribed():
+            return None
+        spec = self.world.spec.pod(pod.rpartition("-")[0])
+        made = resources.bag(self._resources(key, spec))
+        plain = resources.popped(resources.without_disk(made))
+        self.master.allocator.rescind_all(known.id)
+        if resources.minus(self.master.allocator._available(known), plain) is None:
+            return None
+        self.wipe(pod)
+        self.master.convert(known, plain, made)
+        self.twins[key] = Instance(self._name(key), key, agent, agent.id, made)
+        self.world.log(f"old scheduler: replaces {pod} on {agent.hostname}")
+        return self.twins[key]
+
+    def tear_down(self) -> None:
+        """An operator removes the old service as the condition on twins says."""
+        self.remove()
+
     def _running(self, task_id: str) -> Known | None:
         return next((k for k in self.master.agents.values() if task_id in k.foreign), None)
 
     def wipe(self, pod: str) -> None:
         """An operator gives the instance up."""
-        instance = self.instances[pod]
+        instance = (self.instances | self.twins)[pod]
         instance.doomed_at = min(instance.doomed_at, self.clock.now)
 
     def remove(self) -> None:
         """An operator deletes the app, or uninstalls the service."""
-        for pod in self.instances:
+        for pod in self.instances | self.twins:
             self.wipe(pod)
 
     def stop(self) -> None:
@@ -151,10 +177,10 @@ class DcosCommons(OldFramework):
     def __init__(self, spares_others: bool) -> None:
         self.spares_others = spares_others
         self.started = self.runs = True
-        self.uninstalls = False
+        self.uninstalls = self.is_torn_down = False
 
     def _name(self, pod):
-        return pod
+        return pod.removeprefix("twin-")
 
     def _labels(self, pod):
         owner = {"framework_id": FRAMEWORK_ID} if self.spares_others else {}
@@ -167,7 +193,7 @@ class DcosCommons(OldFramework):
 
     def _is_subscribed(self):
         """It exits at its start while there is another lease than its own (CuratorLocker)."""
-        self.runs = self.started and (self.runs or not self.fenced)
+        self.runs = self.started and not self.is_torn_down and (self.runs or not self.fenced)
         if self.runs and self.uninstalls:
             super().remove()
         return self.runs
@@ -181,7 +207,7 @@ class DcosCommons(OldFramework):
         is_anothers = labels.get("framework_id", FRAMEWORK_ID) != FRAMEWORK_ID
         if "resource_id" not in labels or (self.spares_others and is_anothers):
             return False
-        kept = (each for each in self.instances.values() if each.is_kept)
+        kept = (each for each in self._all() if each.is_kept)
         return all(labels["resource_id"] not in self._ids(each) for each in kept)
 
     def _needed(self, instance, offer):
@@ -208,6 +234,14 @@ class DcosCommons(OldFramework):
     def remove(self):
         self.uninstalls = self.started = True
 
+    def tear_down(self):
+        """Mesos ends the tasks of the framework, and the operator deletes its records."""
+        self.is_torn_down, self.runs, self.fenced = True, False, False
+        for each in self._all():
+            each.doomed_at = min(each.doomed_at, self.clock.now)
+            for id_ in list(each.agent.old_runs):
+                each.agent.kill_old(id_)
+
     def act(self, deed: Deed) -> None:
         self.fenced = self.fenced if deed.fence is None else deed.fence
         if deed.kill and not self.master.up:
@@ -218,11 +252,13 @@ class DcosCommons(OldFramework):
                 known.send(partial(known.agent.kill_old, task_id))
 
     def read(self) -> OldService:
+        if self.is_torn_down:
+            return OldService(OldScheduler.DCOS_COMMONS, obstacles=("there is no such service",))
         found = {
             each.name: self._described(
                 each, resource_ids=self._ids(each), doomed="" if each.is_kept else "is given up"
             )
-            for each in self.instances.values()
+            for each in self._all()
         }
         return OldService(
             *(OldScheduler.DCOS_COMMONS, FRAMEWORK_ID, found, len(found), self.runs, self.fenced),
@@ -249,7 +285,7 @@ class Marathon(OldFramework):
         return True
 
     def _kept(self):
-        return [each for each in self.instances.values() if each.is_kept]
+        return [each for each in self._all() if each.is_kept]
 
     def _is_unexpected(self, kind):
         """OfferMatcherReconciler."""
@@ -285,8 +321,14 @@ class Marathon(OldFramework):
             stopped[0].stopped, meant[0].stopped = False, True
 
     def wipe(self, pod):
-        self.count -= self.instances[pod].is_kept and not self.instances[pod].stopped
+        instance = (self.instances | self.twins)[pod]
+        self.count -= instance.is_kept and not instance.stopped
         super().wipe(pod)
+
+    def replace(self, pod, agent):
+        twin = super().replace(pod, agent)
+        self.count += twin is not None
+        return twin
 
     def start(self, by_force=False):
         if by_force and self.was_running:

@@ -131,7 +131,7 @@ class Adoption(Part):
         return OldAgent(agent.hostname, ip, MESOS, has, at_master, tasks, agent.region, agent.zone)
 
     def first_look(self) -> Survey:
-        listed = self.listed(each.agent_id for each in self.old.instances.values())
+        listed = self.listed(each.agent_id for each in self.old._all())
         agents = {id_: self.ask_agent(id_, each) for id_, each in listed.items()}
         return Survey(self.read(), agents, MESOS)
 
@@ -189,6 +189,9 @@ class Adoption(Part):
 
     def let_go(self) -> None:
         view, instances = self.world.newest.view, self.old.instances.values()
+        if view.twins and not any(pod.is_foreign for pod in view.pods.values()):
+            self.seen.add("an old service is removed for a twin")
+            self.old.tear_down()
         if (record := view.adoption) is None or record.finishing:
             return
         if not record.source:

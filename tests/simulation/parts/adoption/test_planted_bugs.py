@@ -121,6 +121,22 @@ def leaves_the_app_scaled_down(patch):
     patch.setattr(runner, "as_seen", lambda *arguments: replace(usual(*arguments), owed=False))
 
 
+def overlooks_twins(patch):
+    patch.setattr(runner, "find_twins", lambda *arguments: [])
+
+
+def finishes_beside_a_twin(patch):
+    usual = runner.AdoptionRunner._take
+
+    def take(self, record, asked, event, now):
+        if record.finishing:
+            self._note_twins, self.twins = lambda *arguments: None, ()
+        return usual(self, record, asked, event, now)
+
+    patch.setattr(runner.AdoptionRunner, "_take", take)
+    patch.setattr(orders, "why_not_finished", lambda *arguments: None)
+
+
 PLANTED = [
     (changes_the_role, "ROLE", ADOPT),
     (keeps_the_old_labels, "HARMED", ADOPT),
@@ -139,6 +155,8 @@ PLANTED = [
     (stops_the_next_while_one_is_down, "TURN", "10:adopt_first:0,70:cut_long:2,80:adopt:0"),
     (hides_old_instances_from_clients, "COUNTED", "10:adopt_first:0,100:adopt:0"),
     (leaves_the_app_scaled_down, "UNDONE", "10:adopt_first:0,50:undo:0"),
+    (overlooks_twins, "TWIN", "10:adopt_first:0,60:old_replaces:0,200:adopt:0", "commons"),
+    (finishes_beside_a_twin, "TWIN", f"{ADOPT},120:old_replaces:0,160:finish:0"),
 ]
 """Each with the rule that it breaks, and the faults and the old scheduler that show that."""
 

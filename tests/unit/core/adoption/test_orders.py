@@ -43,7 +43,8 @@ def wanted(ledger):
 
 def told(ledger):
     known = {name: getattr(ledger, name) for name in ("adoption", "pods", "service")}
-    return summary(SimpleNamespace(**known, adoption_waits="", upkeep=SimpleNamespace(down={})))
+    upkeep = SimpleNamespace(down={})
+    return summary(SimpleNamespace(**known, adoption_waits="", twins=(), upkeep=upkeep))
 
 
 @pytest.mark.parametrize(
@@ -100,7 +101,7 @@ def test_the_only_instance_to_adopt_is_one_that_is_down():
 def test_an_adoption_is_not_finished_early_and_keeps_its_source():
     ledger = adopting(ADOPTED, BETWEEN)
     with pytest.raises(Conflict, match="db-1 is not adopted"):
-        orders.finish(ledger, 0.0)
+        orders.finish(ledger, (), 0.0)
     with pytest.raises(Conflict, match="is being adopted from"):
         orders.start(ledger, od.StartAdoption(f"{SOURCE}2"), NEW_ID, 0.0)
 
