@@ -41,6 +41,12 @@ class SharedAgent(Agent):
         for run in list(self.old_runs.values()):
             self.end_old(run)
 
+    def wipe(self) -> None:
+        """Old tasks that outlive their agent's records are not simulated."""
+        for run in list(self.old_runs.values()):
+            self.end_old(run)
+        super().wipe()
+
     def drain(self) -> None:
         super().drain()
         for id_ in self.old_runs:

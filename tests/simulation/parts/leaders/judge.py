@@ -74,7 +74,7 @@ class LeaderJudge(Judge):
             return
         if code in FOR_UPDATE:
             self._must_be_last(pod.name, "is stopped")
-        (endpoint,) = self._target.endpoints
+        (endpoint,) = (each for each in self._target.endpoints if each.role)
         tried = any(each.task == _servers(pod)[0].id for each in self.switchovers.values())
         if endpoint.switchover and not tried and (fit := self._could_lead(pod.name)):
             self.violate("HANDED", f"the leader {pod.name} is stopped, and {fit[0]} was not asked")
