@@ -160,3 +160,4 @@ nav:
       - Executors run probes and end faults: decisions/0012-executors-run-probes-and-end-faults.md
       - The executor translates OCI manifests: decisions/0013-the-executor-translates-oci-manifests.md
       - restic keeps the receipts of backup tools: decisions/0014-restic-keeps-the-receipts-of-backup-tools.md
+      - Each volume has a stamp: decisions/0015-each-volume-has-a-stamp.md

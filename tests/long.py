@@ -17,6 +17,7 @@ SEEDS = {
     "replicated": 10_000,
     "conversions": 3_000,
     "records": 3_000,
+    "stamps": 3_000,
     "encryption": 3_000,
     "encrypted-replicas": 3_000,
     "guardrails": 3_000,

@@ -10,6 +10,7 @@ from holdfast_executor.contract.replicated import mounted_epochs, replicated_ids
 from holdfast_executor.contract.report import EVERY_SECONDS, CheckState, Report, encode
 from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeState
 from holdfast_executor.reactor import Reactor, Timer
+from holdfast_executor.stamps.step import Stamps
 from holdfast_executor.volumes.meter import VolumeMeter, measured_volumes, reserved_sizes
 from holdfast_executor.volumes.paths import in_subfolders
 
@@ -34,12 +35,15 @@ class Reporter:
         reactor: Reactor,
         groups: dict[int, str],
         checks: Callable[[], Mapping[str, Mapping[str, CheckState]]],
+        stamps: Stamps,
         send: Callable[[str], None],
     ) -> None:
         """`groups` are the process groups that the executor knows, with their owners."""
         self._reactor = reactor
         self._groups = groups
         self._checks = checks
+        self._stamps = stamps
+        self._is_stamping = False
         self._send = send
         self._meters: dict[str, VolumeMeter] = {}
         self._later: dict[str, VolumeMeter] = {}
@@ -106,7 +110,9 @@ class Reporter:
         self.measure_now()
 
     def _state(self, id_: str) -> VolumeState:
-        state = self._meters[id_].state()
+        stamp = next((each.encode() for each in self._stamps.durable() if each.volume == id_), "")
+        error = self._stamps.errors().get(id_, "")
+        state = self._meters[id_].state()._replace(stamp=stamp, stamp_error=error)
         if id_ not in self._replicated or self._hangs_for is None:
             return state
         path, epoch = self._replicated[id_]
@@ -118,7 +124,14 @@ class Reporter:
 
     def _round(self) -> None:
         self._reactor.call_later(EVERY_SECONDS, self._round)
+        was_stamping, self._is_stamping = self._is_stamping, True
         self._measure(PATIENCE_SECONDS, anew=False)
+        if not was_stamping:  # else the disk hangs, and the last write has not ended
+            self._stamps.before_report(self._on_stamped)
+
+    def _on_stamped(self) -> None:
+        self._is_stamping = False
+        self._on_idle()
 
     def _look(self, sandbox: str, was_full: bool) -> None:
         is_full = _is_full(sandbox)
@@ -135,7 +148,8 @@ class Reporter:
         self._on_idle()
 
     def _on_idle(self) -> None:
-        if self._waiting is None or not any(meter.busy for meter in self._meters.values()):
+        is_busy = self._is_stamping or any(meter.busy for meter in self._meters.values())
+        if self._waiting is None or not is_busy:
             self._end_round()
 
     def _end_round(self) -> None:

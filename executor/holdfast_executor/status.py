@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import base64
 import os
+from collections.abc import Sequence
 from typing import Any, Dict, NamedTuple
 
 from holdfast_executor.contract.causes import Causes
 from holdfast_executor.contract.encryption import ENCRYPTED_LABEL
+from holdfast_executor.contract.stamp import STAMP_LABEL, Stamp
 
 Message = Dict[str, Any]
 
@@ -48,6 +50,7 @@ def task_status(
     message: str | None = None,
     reason: str | None = None,
     causes: Causes | None = None,
+    stamps: Sequence[Stamp] = (),
 ) -> Message:
     """Return a TaskStatus from this executor; `timestamp` is in seconds since the epoch."""
     status: Message = {
@@ -67,6 +70,9 @@ def task_status(
     if reported.encrypted:
         proof = {"key": ENCRYPTED_LABEL, "value": ",".join(reported.encrypted)}
         status.setdefault("labels", {"labels": []})["labels"].append(proof)
+    for stamp in stamps:
+        label = {"key": STAMP_LABEL, "value": stamp.encode()}
+        status.setdefault("labels", {"labels": []})["labels"].append(label)
     if reported.healthy is not None:
         status["healthy"] = reported.healthy
     if reported.has_check:

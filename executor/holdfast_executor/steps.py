@@ -15,20 +15,19 @@ from holdfast_executor.output import Sink
 from holdfast_executor.preparation import Failure, StartingTask, Step, TaskPlan
 from holdfast_executor.pull.step import ImagePull
 from holdfast_executor.safe_files import open_own
+from holdfast_executor.stamps.step import Stamps
 from holdfast_executor.volumes.encryption import Encryption
-from holdfast_executor.volumes.half_copied import HalfCopied
-from holdfast_executor.volumes.half_restored import HalfRestored
 from holdfast_executor.volumes.locks import VolumeLocks
 from holdfast_executor.volumes.mounted import Mounted
 from holdfast_executor.volumes.scratch import Scratch
 from holdfast_executor.volumes.subfolders import Subfolders
-from holdfast_executor.volumes.vanished import Vanished
 
 
 def preparation_steps(
     executor: Surroundings,
     environment: Mapping[str, str],
     encryption: Encryption,
+    stamps: Stamps,
     scratch: Scratch,
     stderr: Sink,
 ) -> list[Step]:
@@ -39,15 +38,13 @@ def preparation_steps(
         Subfolders(),
         VolumeLocks(reactor, log),
         encryption,
+        stamps,
         scratch,
-        Vanished(),
-        HalfCopied(),
-        HalfRestored(log),
         ImagePull(executor),
         FetchedFiles(reactor, environment, stderr.write, log),
         TaskFiles(log),
         Mounts(executor),
-        HookGate(),
+        HookGate(stamps),
         TaskState(log),
     ]
 

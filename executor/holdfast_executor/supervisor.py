@@ -47,6 +47,8 @@ from holdfast_executor.runner import (
 )
 from holdfast_executor.sessions import Sessions
 from holdfast_executor.settings import Settings
+from holdfast_executor.stamps.keeper import StampKeeper
+from holdfast_executor.stamps.step import Stamps
 from holdfast_executor.steps import preparation_steps
 from holdfast_executor.task import Task
 from holdfast_executor.updates import UpdateLog
@@ -122,10 +124,14 @@ class Supervisor:
         surroundings = Surroundings(
             reactor, self._api, lambda: self._container_id, self._groups, log
         )
+        self._stamps = Stamps(reactor, StampKeeper(reactor, self._groups, log), log)
+        scratch_step = scratch.Scratch(self._keyring, log)
         self._steps = preparation_steps(
-            surroundings, own_environment, encryption, scratch.Scratch(self._keyring, log), stderr
+            surroundings, own_environment, encryption, self._stamps, scratch_step, stderr
         )
-        self._reporter = Reporter(reactor, self._groups, self._checks, self._link.send_message)
+        self._reporter = Reporter(
+            reactor, self._groups, self._checks, self._stamps, self._link.send_message
+        )
         self._progress = ProgressReporter(reactor, settings.sandbox, self._link.send_message, log)
         self._sessions = Sessions(reactor, settings.sandbox, own_environment, self._attach, log)
         self._drills: Drills | None = None
@@ -420,7 +426,7 @@ class Supervisor:
         return end
 
     def _is_alone(self, task_id: str) -> bool:
-        living = (other for other, entry in self._tasks.items() if entry.sync is None)
+        living = (other for other, entry in self._tasks.items() if entry.task is not None)
         return all(other == task_id or other in self._senders for other in living)
 
     def _container(self, plan: TaskPlan, info: Message) -> ContainerRunner:
@@ -537,7 +543,8 @@ class Supervisor:
             then = partial(self._report_end, task_id)
             entry.sync = LastSync(self._reactor, self._watch, end, then)
         else:
-            self._report_end(task_id, end)
+            entry.task = None
+            self._stamps.before_last_status(task_id, end, partial(self._report_end, task_id))
 
     def _report_end(self, task_id: str, end: End) -> None:
         self._log(f"task {task_id}: {end.state}: {end.message}")
@@ -565,6 +572,7 @@ class Supervisor:
                 message and self._shown(message),
                 reason,
                 causes,
+                self._stamps.durable(),
             )
         )
 

@@ -11,13 +11,13 @@ from typing import Any, Protocol
 
 from holdfast.mesos.messages import AgentFeatures
 from holdfast_executor.contract.report import EVERY_SECONDS, READINESS, Report
-from holdfast_executor.contract.volume_use import ENV_VANISHED
 from holdfast_executor.volumes.locks import PATIENCE
 from tests.made_up_reports import Reports
 from tests.simulation import resources
 from tests.simulation.clock import START, Clock
 from tests.simulation.machine import (
     CRASHES_AFTER,
+    TERMINAL,
     VERSION,
     WORN_SECONDS,
     Executor,
@@ -28,6 +28,7 @@ from tests.simulation.machine import (
     pod_of,
 )
 from tests.simulation.resources import Bag, Json
+from tests.simulation.stamps import Stamps
 
 REGION, ABROAD = "here", "there"
 """The region of the masters and of most machines, and that of the others."""
@@ -106,6 +107,9 @@ class Agent:
         self.wiped = False
         self.worn: Worn = {}
         self.reports = Reports()
+        self.stamps = Stamps(self, clock)
+        self.acknowledged: set[str] = set()
+        """The uuids of the last statuses of tasks that a scheduler has acknowledged."""
         self.session = 0
         self.last_contact_lost = self.last_stopped = -1e9
         self._former: dict[str, float] = {}
@@ -384,6 +388,7 @@ class Agent:
             executor = Executor(executor_id, pod, held, tuple(resources.volumes(held)), spec)
             executor.began = self._clock.now
             self.executors[executor_id] = executor
+            self.stamps.mount(executor)
             self._watch.executor_started(self, executor)
             started = executor
             self._clock.after(
@@ -438,7 +443,8 @@ class Agent:
         task = self.tasks.get(task_id)
         if task is None or not task.updates or task.updates[0]["uuid"] != uuid:
             return
-        del task.updates[0]
+        if task.updates.pop(0)["state"] in TERMINAL:
+            self.acknowledged.add(uuid)
         if task.updates:
             self._forward(task)
         elif task.terminal and task.executor_id not in self.executors:
@@ -462,6 +468,7 @@ class Agent:
 
     def _report_regularly(self, executor: Executor) -> None:
         if self.executors.get(executor.id) is executor:
+            self.stamps.before_report(executor)
             self._report(executor)
             self._clock.quietly(EVERY_SECONDS, lambda: self._report_regularly(executor))
 
@@ -469,7 +476,7 @@ class Agent:
         """Nobody repeats a report that is lost. It takes no time, and so no random number."""
         if self.reachable:
             tasks = (task.info for task in executor.tasks.values() if not task.terminal)
-            self._master().message(self.reports.of(tasks))
+            self._master().message(self.stamps.reported(executor, self.reports.of(tasks)))
 
     def lag(self, task: Task, lags: bool) -> None:
         """The readiness check of a task that was ready begins or ceases to fail."""
@@ -496,11 +503,15 @@ class Agent:
         else:
             self._clock.after(1.0, lambda: self._lock_volumes(executor, deadline))
 
+    def _is_refused(self, executor: Executor, task: Task) -> bool:
+        """The executor checks the volumes of the task, and fails it if one is the wrong one."""
+        if (refusal := self.stamps.refusal(executor, task)) is not None:
+            task.labels = [*task.labels, *refusal.causes.labels()["labels"]]
+            self.end_task(task, "TASK_FAILED", refusal.message)
+        return refusal is not None
+
     def _begin(self, executor: Executor, task: Task) -> None:
-        emptied = not self.reports.emptied.isdisjoint(executor.volumes)
-        if emptied and ENV_VANISHED in task.environment:
-            self._report(executor)
-            self.end_task(task, "TASK_FAILED")
+        if self._is_refused(executor, task):
             return
         task.alive = True
         self._watch.tasks_running(self, executor)
@@ -520,6 +531,8 @@ class Agent:
         ):
             self.end_task(task, "TASK_FAILED")
             return
+        if task.executor_id in self.executors:
+            self.stamps.command_starts(self.executors[task.executor_id], task)
         self._update(task, "TASK_RUNNING")
         if "health_check" in task.info:
             self._check_health(task)
@@ -676,8 +689,13 @@ class Agent:
         if task.ready is not None:
             command: dict[str, Any] = {} if exit_code is None else {"exit_code": exit_code}
             status["check_status"] = {"type": "COMMAND", "command": command}
-        if task.labels and source == "SOURCE_EXECUTOR":
-            status["labels"] = {"labels": task.labels}
+        labels, executor = task.labels, self.executors.get(task.executor_id)
+        if executor is not None and source == "SOURCE_EXECUTOR":
+            if task.terminal:
+                self.stamps.ended(executor, task, state)
+            labels = [*labels, *self.stamps.labels(executor)]
+        if labels and source == "SOURCE_EXECUTOR":
+            status["labels"] = {"labels": labels}
         task.updates.append(status)
         if len(task.updates) == 1:
             self._forward(task)

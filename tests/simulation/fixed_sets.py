@@ -43,6 +43,8 @@ from tests.simulation.parts.records.part import Rebuilds
 from tests.simulation.parts.replicated import faults as storage_faults
 from tests.simulation.parts.replicated import services as storage_services
 from tests.simulation.parts.replicated.part import Storage
+from tests.simulation.parts.stamps import faults as stamp_faults
+from tests.simulation.parts.stamps.part import StampFaults
 from tests.simulation.parts.triggers import faults as trigger_faults
 from tests.simulation.parts.triggers import services as trigger_services
 from tests.simulation.parts.triggers.part import Triggers
@@ -230,6 +232,14 @@ def records(seed: int, name: str) -> Scenario:
     return Scenario(spec, parts, planned, (30.0,), 5, conversion_services.updated, is_brief=True)
 
 
+def stamps(seed: int, name: str) -> Scenario:
+    """Odd seeds, and the name `records`, also exchange the records."""
+    with_records = name == "records" if name else seed % 2 == 1
+    spec = record_services.SERVICES["local"]()
+    parts = [StampFaults(), *([Rebuilds()] if with_records else []), Moves()]
+    return Scenario(spec, parts, stamp_faults.plan(seed, with_records), (30.0,), 5, is_brief=True)
+
+
 def adoption(seed: int, name: str) -> Scenario:
     """A name such as `marathon undone multi` has the old scheduler, and may say that the adoption
     is undone in the end, and that the scheduler has another service."""
@@ -254,5 +264,6 @@ FIXED_SETS = {
     for each in (
         *(basic, backups, moves, replicated, conversions, encryption, encrypted_replicas),
         *(leaders, triggers, guardrails, drills, records, adoption),
+        stamps,
     )
 }

@@ -25,6 +25,7 @@ from tests.simulation.restore_judge import RestoreJudge
 from tests.simulation.room_judge import RoomJudge
 from tests.simulation.schedule import Planned
 from tests.simulation.scheduler import Scheduler
+from tests.simulation.stamp_judge import StampJudge
 from tests.simulation.writer_judge import WriterJudge
 
 GRACE_SECONDS = 60.0
@@ -81,6 +82,7 @@ class Judge:
         self.rooms = RoomJudge(self._configs, lambda: self.schedulers[-1], self.violate)
         self.one_offs = OneOffJudge(self._configs, self.violate)
         self.restores = RestoreJudge(self.violate)
+        self.stamps = StampJudge(self.violate, world.seen)
         self.writers = WriterJudge(self.violate, lambda: clock.now, self._decided)
         self.placement = PlacementJudge(lambda: self.agents, self.violate)
         self.answers = AnswerJudge(

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from holdfast.core.records.moves import MOVE_LABEL
 from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.contract.stamp import Stamp
 from tests.simulation.resources import Bag, Json
 
 TERMINAL = frozenset(
@@ -22,6 +23,24 @@ Worn = dict[tuple[str, str], str]
 WORN_SECONDS = "2"
 
 
+@dataclass(slots=True, eq=False)
+class Folder:
+    """What is on the disk in the place of a volume. No two `writes` have the same number."""
+
+    stamp: Stamp | None = None
+    writes: list[int] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class Stamping:
+    """What an executor knows of the stamp of a folder: see `StampedVolume` of the real one."""
+
+    folder: Folder
+    stamp: Stamp | None = None
+    durable: Stamp | None = None
+    error: str = ""
+
+
 @dataclass(slots=True)
 class Volume:
     """A persistent volume and who wrote to it: executor ids in order."""
@@ -29,6 +48,7 @@ class Volume:
     id: str
     pod: str
     writers: list[str] = field(default_factory=list)
+    folder: Folder = field(default_factory=Folder)
 
 
 @dataclass(slots=True)
@@ -47,6 +67,10 @@ class Task:
     healthy: bool | None = None
     labels: list[Json] = field(default_factory=list)
     """What its executor adds to each status."""
+    stamped_launch: TaskLaunch | None = None
+    """Its launch, from the check of its volumes until its end."""
+    skips_hook: bool = False
+    """Whether a stamp shows that the hook of its launch has run before."""
 
     @property
     def command(self) -> str:
@@ -79,6 +103,7 @@ class Executor:
     waits: bool = False
     began: float = 0.0
     exiting: bool = False
+    stamping: dict[str, Stamping] = field(default_factory=dict)
 
     @property
     def mounts(self) -> bool:

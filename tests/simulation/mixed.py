@@ -44,6 +44,8 @@ from tests.simulation.parts.records.part import Rebuilds
 from tests.simulation.parts.replicated import faults as storage_faults
 from tests.simulation.parts.replicated.part import Storage
 from tests.simulation.parts.replicated.services import AFTER_SECONDS, STORAGE
+from tests.simulation.parts.stamps import faults as stamp_faults
+from tests.simulation.parts.stamps.part import StampFaults
 from tests.simulation.parts.triggers import faults as trigger_faults
 from tests.simulation.parts.triggers import services as trigger_services
 from tests.simulation.parts.triggers.part import Triggers
@@ -211,12 +213,18 @@ def clones(mix: Mix) -> None:
     mix.add([Clones()], work, clone_faults.OF_CLONES)
 
 
+def stamps(mix: Mix) -> None:
+    work = stamp_faults.WITH_RECORDS if "records" in mix.names else stamp_faults.STORIES
+    mix.add([StampFaults()], work, stamp_faults.OWN)
+
+
 CAPABILITIES = {
     each.__name__: each
     for each in (
         *(moves, backups, replicated, encryption, leaders, triggers, guardrails, drills),
         *(records, many, adoption),
         clones,
+        stamps,
     )
 }
 BESIDE_ADOPTION = {"moves", "backups", "leaders", "triggers", "guardrails", "drills", "many"}
@@ -226,13 +234,15 @@ BESIDE_ADOPTION = {"moves", "backups", "leaders", "triggers", "guardrails", "dri
 def drawn(seed: int) -> list[str]:
     """Return the capabilities of a seed: mostly a few, and now and then all."""
     chance = random.Random(f"capabilities {seed}")
-    usual = [name for name in CAPABILITIES if name not in ("adoption", "clones")]
+    usual = [name for name in CAPABILITIES if name not in ("adoption", "clones", "stamps")]
     (count,) = chance.choices((2, 3, 4, 6, len(usual)), (9, 9, 4, 2, 1))
     names = chance.sample(usual, count)
     if BESIDE_ADOPTION.issuperset(names) and random.Random(f"adopts {seed}").random() < 0.25:
         names.append("adoption")
     if random.Random(f"clones {seed}").random() < 0.2:
         names.append("clones")
+    if random.Random(f"stamps {seed}").random() < 0.25:
+        names.append("stamps")
     if chance.random() < 0.15:
         names.append("overlap")
     if chance.random() < 0.15:

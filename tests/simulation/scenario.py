@@ -12,6 +12,7 @@ from tests.simulation.world import World
 ORDER = (
     "clones",
     *("many", "rebuilds", "guardrails", "images", "triggers", "leaders", "drills", "backups"),
+    "stamps",
     *("keys", "conversions", "storage", "moves", "adoption", "overlap", "slices", "uncached"),
 )
 """The order of parts in a world. Of two faults with one name, that of the earlier part counts."""

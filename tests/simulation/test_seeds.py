@@ -33,10 +33,12 @@ SEEDS = {
     "guardrails": range(14),
     "drills": range(13),
     "records": range(10),
+    "stamps": range(30),
     "adoption": range(14),
 }
 
 SITUATIONS = {
+    "stamps": {"stamp: older", "stamp: no-stamp", "stamp: unknown-launch", "data is accepted"},
     "backups": {
         "a backup after a loss of blocks",
         "a removal by `keep`",

@@ -88,6 +88,7 @@ class World:
     records_type: type[Records] = Records
     updated = staticmethod(updated)
     clones = moves = storage = backups = keys = leaders = triggers = drills = guardrails = None
+    stamps = None
     """The parts that other parts look for, if the world has them."""
     tenants: Sequence["World"] = ()
     """The other services of the framework."""
@@ -733,6 +734,17 @@ class World:
         self._let_moves_end()
         for part in self.parts:
             part.let_go()
+        self._accept_wrong_data()
+
+    def _accept_wrong_data(self) -> None:
+        """The operator accepts what is in the place of a volume, unless the right data is back."""
+        for name, pod in self.newest.view.pods.items():
+            for volume in pod.wrong_volumes:
+                there = (a for a in self.agents if a.id == pod.reservation.agent_id)
+                folders = [a.volumes[volume.id].folder for a in there if volume.id in a.volumes]
+                judge = self.agents[0].world.judge.stamps
+                if not all(judge.has_all_data(volume.id, folder) for folder in folders):
+                    self.order(od.Verb.POD_RESTART, name, accept=(name,), force=True)
 
     def _let_moves_end(self) -> None:
         """The operator takes note of failed moves, and stops emptying hosts in the end."""

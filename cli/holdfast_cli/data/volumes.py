@@ -122,7 +122,8 @@ def _path(volume: dict[str, Any]) -> str:
 
 
 def _reason(volume: dict[str, Any]) -> str:
-    return ". ".join(filter(None, (volume["reason"], volume.get("last_copy"))))
+    of_stamp = volume.get("stamp", {}).get("reason")
+    return ". ".join(filter(None, (volume["reason"], of_stamp, volume.get("last_copy"))))
 
 
 def _encryption(volume: dict[str, Any]) -> str:

@@ -266,7 +266,10 @@ def _restarted(api: Connection, pod: str, **_options: object) -> Watched:
 
 @pod.command("restart")
 @click.argument("pod", shell_complete=completes_instance)
-@confirmation.confirm_option("POD:stopped: its unreachable tasks no longer write to its volumes.")
+@confirmation.confirm_option(
+    "POD:stopped: its unreachable tasks no longer write to its volumes. POD:accept: it continues"
+    " with the other or older data that was found on its volumes."
+)
 @confirmation.dry_run_option
 @_stopped
 @_force
@@ -278,14 +281,21 @@ def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool)
     If POD is a pod type, the scheduler does a rolling restart, as in an update: within
     max-unavailable, and with the leader last. Ctrl-C does not stop it.
     """
-    confirmation.check(also=[pod, f"{pod}:stopped"])
-    stopped = _named(pod, "stopped", yes_stopped)
+    confirmation.check(also=[pod, f"{pod}:stopped", f"{pod}:accept"])
+    stopped, accepted = _named(pod, "stopped", yes_stopped), _named(pod, "accept", None)
     if rolling_restart.is_type(api, pod):
         if force or stopped:
             raise click.UsageError(f"--force and :stopped are for one instance, such as {pod}-0")
+        if accepted:
+            raise click.UsageError(f":accept is for one instance, such as {pod}-0")
         return rolling_restart.start(api, pod)
-    end_dry_run(api, pod, "Its tasks stop, and start again on the same agent and volumes.")
-    return order(api, pod, "restart", _query(force, stopped=stopped))
+    effect = "Its tasks stop, and start again on the same agent and volumes."
+    query = _query(force, stopped=stopped)
+    if accepted:
+        effect += " It continues with the data that is there, and loses what that data lacks."
+        query = {**(query or {}), "accept": accepted}
+    end_dry_run(api, pod, effect)
+    return order(api, pod, "restart", query)
 
 
 @pod.command("failover")

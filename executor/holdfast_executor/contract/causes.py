@@ -17,6 +17,8 @@ RESTORE_MARK_LABEL = "holdfast.restore-mark"
 """The mark of a half restored volume, unless that is empty."""
 ENCRYPTION_VOLUME_LABEL = "holdfast.encryption-volume"
 """The path of the volume that CANNOT_ENCRYPT, NOT_ENCRYPTED or KEY_REFUSED is about."""
+MISMATCH_LABEL = "holdfast.mismatch"
+"""A `Mismatch` of `stamp.py`; one label for each volume whose stamp was not the expected one."""
 
 OUT_OF_MEMORY = "out_of_memory"
 HEALTH_CHECK = "health_check"
@@ -41,6 +43,7 @@ class Causes(NamedTuple):
     restore_mark: str = ""
     damaged_volume: str = ""
     encryption_volume: str = ""
+    mismatches: tuple[str, ...] = ()
 
     def labels(self) -> dict[str, Any]:
         """Return them as mesos.v1.Labels."""
@@ -51,6 +54,7 @@ class Causes(NamedTuple):
             volumes.append({"key": DAMAGED_VOLUME_LABEL, "value": self.damaged_volume})
         if self.encryption_volume:
             volumes.append({"key": ENCRYPTION_VOLUME_LABEL, "value": self.encryption_volume})
+        volumes += [{"key": MISMATCH_LABEL, "value": each} for each in self.mismatches]
         return {"labels": [{"key": CAUSES_LABEL, "value": ",".join(self.codes)}, *volumes]}
 
 

@@ -52,6 +52,9 @@ MOUNTS = "mounts"
 HOSTNAME = "hostname"
 """It gives the containers of a task a host name of their own."""
 
+STAMPS = "stamps"
+"""It checks the stamps of local volumes before each task, and writes them."""
+
 VOLUME_SETTINGS: Mapping[str, type] = {}
 """The settings of a volume that a step of this executor acts on, with their types in JSON. The
 names are those of the fields of the scheduler's VolumeSpec."""
@@ -62,7 +65,7 @@ VOLUME_SETTING = "volume."
 FEATURES = (
     OF_0_2_0
     | {ENTRY, EVIDENCE, TRANSFER, ENCRYPTION, DRILLS, MOUNTS, PORT_CHECKS, PULL}
-    | {HOSTNAME}
+    | {HOSTNAME, STAMPS}
     | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 )
 """What this executor has. Add new features here."""

@@ -20,6 +20,7 @@ from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.mounts import Mount, why_no_target
 from holdfast_executor.contract.port_check import PortCheck
 from holdfast_executor.contract.pull import Pull
+from holdfast_executor.contract.stamp import StampCheck, check_from_json
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1
@@ -94,6 +95,7 @@ class TaskLaunch(NamedTuple):
     `encryption`: the keys of all encrypted volumes of the executor, in each of its launches.
     `port_checks`: what the checks of the TaskInfo do whose commands are empty.
     `mounts`: what the container has at absolute paths. With None, Mesos gets it as it is.
+    `stamps`: what the stamps of the local volumes must be for the task to start.
 
     A new field is written only if it is used, and `requires` names its feature.
     """
@@ -120,6 +122,7 @@ class TaskLaunch(NamedTuple):
     port_checks: tuple[PortCheck, ...] = ()
     mounts: tuple[Mount, ...] | None = None
     hostname: str = ""
+    stamps: StampCheck | None = None
 
     @property
     def requires(self) -> frozenset[str]:
@@ -136,6 +139,7 @@ class TaskLaunch(NamedTuple):
             features.PULL: self.pull is not None,
             features.TRANSFER: self.transfer is not None,
             features.ENCRYPTION: bool(self.encryption),
+            features.STAMPS: self.stamps is not None,
         }
         settings = {features.VOLUME_SETTING + name for v in self.volumes for name in v.settings}
         return frozenset(name for name in used if used[name]) | settings
@@ -175,6 +179,7 @@ class TaskLaunch(NamedTuple):
             "pull": self.pull and self.pull._asdict(),
             "transfer": self.transfer and self.transfer._asdict(),
             "encryption": [key.to_json() for key in self.encryption],
+            "stamps": self.stamps and self.stamps.to_json(),
         }
         document.update({key: value for key, value in optional.items() if value})
         if self.container is not None:
@@ -202,6 +207,7 @@ _PARTS: Mapping[str, tuple[str, ...]] = {
     "pull": Pull._fields,
     "transfer": Transfer._fields,
     "encryption": VolumeKey._fields,
+    "stamps": StampCheck._fields,
     "secrets": confidential.Secret._fields,
     "certificates": confidential.Certificate._fields,
 }
@@ -285,7 +291,18 @@ def _decode(data: str) -> TaskLaunch:
         mounts=tuple(_mounts(document)) if contained and "mounts" in document else None,
         transfer=_transfer(document["transfer"]) if "transfer" in document else None,
         encryption=tuple(_key(item, where) for where, item in _objects(document, "encryption")),
+        stamps=_stamps(document["stamps"]) if "stamps" in document else None,
     )
+
+
+def _stamps(value: object) -> StampCheck:
+    try:
+        check = check_from_json(_object(value, "stamps"))
+    except (KeyError, TypeError, ValueError) as error:
+        raise ContractError(f"stamps: expected a launch and its volumes: {error!r}") from None
+    for volume in check.volumes:
+        _plain_name(volume._asdict(), "path", "stamps.volumes")
+    return check
 
 
 def _port_check(where: str, item: Mapping[str, Any]) -> PortCheck:

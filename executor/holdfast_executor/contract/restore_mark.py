@@ -1,7 +1,8 @@
-"""The mark of a half restored volume. The program of backups writes it, and the executor reads it.
+"""The marks of a restore on a volume without a stamp. The backup program writes them.
 
-It is an extended attribute of the volume's folder, so that `restore` finds that empty. On a disk
-without attributes it is a file. It has JSON that names the backup; that of 0.3.0 is empty.
+The mark of a half restored volume is an extended attribute of the volume's folder, so that
+`restore` finds that empty. On a disk without attributes it is a file. It has JSON that names the
+backup; that of 0.3.0 is empty.
 
 Launches tell of restores in variables, which the executors of every release accept.
 """
@@ -12,6 +13,9 @@ import errno
 import os
 
 ATTRIBUTE, FILE = "user.holdfast.restoring", ".holdfast-restoring"
+
+RESTORED = "user.holdfast.restored"
+"""The attribute that names the backup once all of it is there."""
 
 OF_THE_DISK = "lost+found"
 
@@ -38,6 +42,16 @@ def read_mark(volume: str) -> str | None:
         with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
             text = file.read(LONGEST)
     return text[:LONGEST].decode(errors="replace")
+
+
+def read_restored_mark(volume: str) -> str:
+    """Return the backup that the attribute RESTORED names, or "". Raises OSError."""
+    try:
+        return os.getxattr(volume, RESTORED)[:LONGEST].decode(errors="replace")
+    except OSError as error:
+        if error.errno not in (errno.ENODATA, errno.ENOTSUP, errno.ENOENT):
+            raise
+        return ""
 
 
 def files_on(volume: str) -> list[str]:

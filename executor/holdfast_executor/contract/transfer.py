@@ -14,7 +14,8 @@ ENV_KEYS = "HOLDFAST_TRANSFER_KEYS"
 """A secret variable in PEM: the key of this end, its certificate, then that of the other end."""
 
 HALF_COPY_MARK = ".holdfast-half-copied"
-"""A file at the top of each target volume, from before the first byte until it is proven equal."""
+"""A file at the top of a target volume without a stamp, from before the first byte until the volume
+is proven equal."""
 
 # The stages in the sender's progress. `done` and `total` are bytes.
 COPY = "copy"
@@ -44,7 +45,7 @@ class Transfer(NamedTuple):
 
     Both ends have the same `session`, for which the scheduler makes keys just before the launch is
     sent. The receiver listens at `host` and `port`. `limit` is in bytes per second, 0 for none.
-    With `fresh` the receiver refuses a volume that has files, but no HALF_COPY_MARK. An end gives
+    With `fresh` the receiver refuses a volume that has files, but is no half copy. An end gives
     up before it takes more than `memory_mb`, unless that is 0.
     """
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Mapping
 from typing import NamedTuple
 
 READ_ONLY = "read-only"
@@ -16,7 +18,16 @@ AGENT_NEEDS_MB = 20
 Executors report at once when that begins or ends."""
 
 ENV_VANISHED = "HOLDFAST_VANISHED"
-"""The paths of the volumes that have vanished, as a JSON list. No task starts if one is empty."""
+"""The paths of the volumes that have vanished, as a JSON list. No task starts if one is empty
+and has no stamp."""
+
+
+def vanished_paths(environment: Mapping[str, str]) -> list[str]:
+    """Return the paths in ENV_VANISHED. Raises ValueError."""
+    paths = json.loads(environment.get(ENV_VANISHED, "[]"))
+    if not isinstance(paths, list):
+        raise ValueError(f"{ENV_VANISHED} is no list")
+    return paths
 
 
 class VolumeUse(NamedTuple):
@@ -45,6 +56,9 @@ class VolumeState(NamedTuple):
 
     `encrypted_with` is the identifier of the key in the policy that the last probe has read from
     the folder; "" if it has found none.
+
+    `stamp` is the last one that the executor has written to the disk, and `stamp_error` says why
+    the last write has failed.
     """
 
     probed_ago: float = 0.0
@@ -62,3 +76,5 @@ class VolumeState(NamedTuple):
     epoch: int = 0
     hangs_for: float = 0.0
     encrypted_with: str = ""
+    stamp: str = ""
+    stamp_error: str = ""

@@ -43,6 +43,8 @@ _OF_THE_MACHINE = (
     "btrfs.",
 )
 """Extended attributes that the kernel or the file system sets. They are not copied."""
+_left_out: set[str] = set()
+"""Further extended attributes that this end neither lists nor changes."""
 
 SUBFOLDER: Entry = (b"", _FIXED.pack(stat.S_IFDIR, 0, 0, 0, 0, 0), b"", b"", b"")
 """A folder as its parent lists it."""
@@ -128,6 +130,11 @@ def data_size(entry: Entry) -> int:
     return max(0, type_and_size(entry)[1] - holes.total(entry[HOLES]))
 
 
+def leave_out(attribute: str) -> None:
+    """Ignore an extended attribute from now on, on all files."""
+    _left_out.add(attribute)
+
+
 def read_extended(path: bytes) -> dict[bytes, bytes]:
     """Return the extended attributes of a file, which include its ACLs."""
     try:
@@ -139,7 +146,7 @@ def read_extended(path: bytes) -> dict[bytes, bytes]:
     return {
         os.fsencode(name): os.getxattr(path, name, follow_symlinks=False)
         for name in names
-        if not name.startswith(_OF_THE_MACHINE)
+        if not name.startswith(_OF_THE_MACHINE) and name not in _left_out
     }
 
 

@@ -7,6 +7,7 @@ import threading
 from functools import partial
 from itertools import chain
 
+from holdfast_executor.contract import stamp
 from holdfast_executor.contract.transfer import DIFFERENT, Proof, Transfer
 from holdfast_executor.transfer import disk, entries, file_systems, half_copy, rsync
 from holdfast_executor.transfer.faults import Failed, cannot_store, connection_lost, in_thread
@@ -36,6 +37,10 @@ class Receiver:
             half_copy.require_empty(inventory.roots)
         for root in inventory.roots:
             half_copy.mark(root)
+        # A sender before 0.18.0 lists the stamp of its source, and the proofs are only equal if the
+        # target takes it. The scheduler has no stamp written on the target of such a sender.
+        if any(map(half_copy.is_stamped, inventory.roots)):
+            entries.leave_out(stamp.ATTRIBUTE)
         in_thread(lambda: disk.watch(inventory.roots))
         door = Door(self._transfer, self._keys)
         scanning = in_thread(inventory.scan)

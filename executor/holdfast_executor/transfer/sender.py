@@ -18,6 +18,7 @@ import threading
 import time
 from typing import Callable
 
+from holdfast_executor.contract import stamp
 from holdfast_executor.contract.transfer import (
     COPY,
     DIFFERENT,
@@ -57,6 +58,7 @@ class Sender:
         self._switch = threading.Lock()
 
     def run(self) -> Proof:
+        entries.leave_out(stamp.ATTRIBUTE)
         in_thread(self._interrupt_at_seal)
         in_thread(self._meter.run)
         meeting = in_thread(self._meet)

@@ -90,7 +90,7 @@ def _spread(view: View, spec: PodSpec) -> Iterator[Finding]:
 
 def _is_copy(pod: Pod, held: Reservation) -> bool:
     """A volume that is only reserved, still being filled, gone or failing is no copy."""
-    is_sound = all(each.vanished is None and each.fault is None for each in held.volumes)
+    is_sound = all(each.is_sound for each in held.volumes)
     return is_sound and pod.may_hold_data and pod.replaced is None
 
 

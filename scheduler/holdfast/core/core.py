@@ -36,7 +36,7 @@ from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.roles.role import Role
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.echo import Echo
-from holdfast.core.tasks.reports import note_checks, note_status, note_volumes
+from holdfast.core.tasks.reports import note_checks, note_stamps, note_status, note_volumes
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
 from holdfast.core.view import View
@@ -321,6 +321,7 @@ class Core:
                     parts.demand.sweep(now)
             case ev.VolumesMeasured():
                 note_volumes(self.ledger, event, now)
+                parts.out.send(*note_stamps(self.ledger, event, now))
             case ev.ChecksReported(tasks):
                 note_checks(self.ledger, tasks, now)
             case ev.RepositoriesChecked():

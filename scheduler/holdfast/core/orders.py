@@ -103,6 +103,8 @@ class RestartPod(Command):
     stopped: tuple[str, ...] = ()
     """Instances whose unreachable tasks have stopped writing to external volumes."""
     force: bool = False
+    accept: tuple[str, ...] = ()
+    """Instances that continue with the data on their volumes, although it is other or older."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,9 @@ import urllib.request
 from pathlib import Path
 from typing import NamedTuple
 
+from holdfast_executor.contract.stamp import Stamp
 from holdfast_executor.linux.descriptors import folder_fd
+from holdfast_executor.linux.stamp_attribute import write_stamp
 from holdfast_executor.volumes import disk_support, fscrypt
 
 DRIVER_FOLDERS = ("/usr/local/bin", "/usr/local/sbin", "/usr/bin", "/opt/bin")
@@ -42,6 +44,7 @@ class Facts(NamedTuple):
     has_ceph: bool
     has_driver: bool
     trusts_scheduler: bool = True
+    stamp_problem: str = ""
 
 
 def find(cache: str, driver_mark: str) -> Facts:
@@ -62,6 +65,7 @@ def find(cache: str, driver_mark: str) -> Facts:
         encryption_problem=_encryption_problem(),
         has_ceph=bool(_output("/usr/bin/python3", "-Ic", _FIND_CEPH)),
         has_driver=any(_contains(file, driver_mark) for file in drivers),
+        stamp_problem=_stamp_problem(),
     )
 
 
@@ -125,6 +129,19 @@ def _encryption_problem() -> str:
             os.rmdir("encrypted")
             if identifier:
                 fscrypt.remove_key(sandbox, identifier)
+    return ""
+
+
+def _stamp_problem() -> str:
+    """Stamp a folder in the sandbox, which is on the disk of ROOT volumes."""
+    os.mkdir("stamped")
+    try:
+        with folder_fd("stamped") as folder:
+            write_stamp(folder, Stamp("doctor"))
+    except OSError as error:
+        return error.strerror or str(error)
+    finally:
+        os.rmdir("stamped")
     return ""
 
 

@@ -136,6 +136,13 @@ def _warnings(facts: Facts, agent: AgentInspected) -> Iterator[tuple[str, str]]:
     if facts.cache_problem:
         text = f"{facts.cache} {facts.cache_problem}, so each launch unpacks its runtimes"
         yield "cache", f"{text}. Set HOLDFAST_FETCH_CACHE_DIR for the agent's executors"
+    if facts.stamp_problem:
+        text = (
+            f"the disk of the work_dir takes no extended attribute ({facts.stamp_problem}), so"
+            " volumes get no stamps, and a swapped or older directory is not noticed. Use ext4, XFS"
+            " or btrfs"
+        )
+        yield "stamps", text
     if not facts.trusts_scheduler:
         text = "executors do not trust the API's certificate, so `holdfast exec` fails"
         yield "certificate", f"{text}. Add its authority to the machine's list"

@@ -12,6 +12,13 @@ from functools import lru_cache
 
 from holdfast_executor.contract import causes
 from holdfast_executor.contract.encryption import ENCRYPTED_LABEL
+from holdfast_executor.contract.stamp import (
+    STAMP_LABEL,
+    Mismatch,
+    Stamp,
+    decode_mismatch,
+    decode_stamp,
+)
 
 
 class Sign(StrEnum):
@@ -59,6 +66,10 @@ class Signs:
     damaged_volume: str = ""
     encrypted: tuple[str, ...] = ()
     encryption_volume: str = ""
+    stamps: tuple[Stamp, ...] = ()
+    """The stamps that the executor has written to the disks of its volumes."""
+    mismatches: tuple[Mismatch, ...] = ()
+    """What the executor has found instead of the stamps that the launch expected."""
 
     def __contains__(self, sign: Sign) -> bool:
         return sign in self.codes
@@ -160,6 +171,10 @@ def signs_of(
             signs = replace(signs, encrypted=tuple(filter(None, value.split(","))))
         elif key == causes.ENCRYPTION_VOLUME_LABEL:
             signs = replace(signs, encryption_volume=value)
+        elif key == STAMP_LABEL and (stamp := decode_stamp(value)):
+            signs = replace(signs, stamps=(*signs.stamps, stamp))
+        elif key == causes.MISMATCH_LABEL and (mismatch := decode_mismatch(value)):
+            signs = replace(signs, mismatches=(*signs.mismatches, mismatch))
     sent = next((value for key, value in labels if key == causes.CAUSES_LABEL), None)
     if sent is None:
         return signs

@@ -42,6 +42,7 @@ _TOGETHER = {
         Code.AGENT_UNREACHABLE,
         Code.UPDATE_FAILING,
         Code.RESTORE_FAILING,
+        Code.VOLUME_MISMATCH,
         Code.INSTANCE_CRASHING,
         Code.INSTANCE_STALLED,
         Code.INSTANCE_DOWN,

@@ -23,6 +23,7 @@ from tests.old_labels import old_labels
 from tests.older_executors import executors_of
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
+from tests.simulation.machine import Folder
 from tests.simulation.parts.backups import services
 from tests.simulation.parts.backups.job import Defect
 from tests.simulation.parts.backups.repository import Fault
@@ -103,6 +104,15 @@ def a_disk_gives_errors(stage):
 @STATES.row(Code.VOLUME_VANISHED)
 def a_volume_is_deleted_under_its_server(stage):
     return _in_state(stage, fault=volume_use.VANISHED, error="No such file or directory")
+
+
+@STATES.row(Code.VOLUME_MISMATCH, task_fails=True)
+def another_folder_takes_the_place_of_a_volume(stage):
+    stage.install()
+    volume = stage.agent().volumes[stage.volume()]
+    right, volume.folder = volume.folder, Folder()
+    stage.agent().end_executor(stage.agent().executors[stage.task().executor_id])
+    return partial(setattr, volume, "folder", right)
 
 
 @STATES.row(Code.VOLUME_UNMEASURED)

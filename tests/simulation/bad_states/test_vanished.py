@@ -1,4 +1,4 @@
-"""A volume that has vanished stays known, and nothing starts on an empty folder in its place."""
+"""A volume without a stamp has vanished. Nothing starts on an empty folder in its place."""
 
 import pytest
 
@@ -6,11 +6,17 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.launch import task_info
 from holdfast.core.tasks import reports
 from holdfast_executor.contract.volume_use import VANISHED, VolumeState
+from tests.simulation.stamps import Stamps
 
 NOT_MOUNTED = (
     "Failed to launch container: Failed to mount persistent volume from '/work/volumes/roles/r/1'"
     " to '/work/slaves/S0/frameworks/F/executors/E/runs/62358f55/data': No such file or directory"
 )
+
+
+@pytest.fixture(autouse=True)
+def disks_without_attributes(monkeypatch):
+    monkeypatch.setattr(Stamps, "has_attributes", False)
 
 
 def exchange(stage):

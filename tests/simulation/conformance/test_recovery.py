@@ -8,6 +8,7 @@ from holdfast.core import orders as od
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Volume
 from tests.simulation.conformance.cluster import Cluster
+from tests.unstamped import unstamped
 
 pytestmark = pytest.mark.slow
 
@@ -85,7 +86,7 @@ def test_executor_volumes() -> None:
     cluster.order(od.Verb.PLAN_START, "sidecar")
     cluster.until(lambda: cluster.status("sidecar") is Status.COMPLETE)
     assert cluster.launched().count("hello-0-sidecar") == 1
-    assert cluster.pod("hello-0").reservation == replace(held, used=True)
+    assert unstamped(cluster.pod("hello-0").reservation) == unstamped(replace(held, used=True))
     cluster.end()
 
 

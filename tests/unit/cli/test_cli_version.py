@@ -34,7 +34,7 @@ def test_as_json(run):
     assert json.loads(run("version", "--json").stdout) == {
         "cli": __version__,
         "scheduler": __version__,
-        "format": 12,
+        "format": 13,
         "executors": {__version__: 2},
         "older": [],
     }

@@ -12,6 +12,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import ENDS, Agent, World
+from tests.unstamped import unstamped
 
 pytestmark = pytest.mark.slow
 
@@ -142,7 +143,7 @@ def test_a_volume_that_was_never_made_is_made_and_the_others_kept(
     assert runs_again(world)
     after = world.pod("db-0").reservation
     assert after is not None
-    assert after.volumes == held.volumes
+    assert unstamped(after.volumes) == unstamped(held.volumes)
     made = [op for op in world.operations() if op == "CREATE"]
     assert made == ([] if fate is Fate.DONE else ["CREATE"])
 

@@ -27,6 +27,7 @@ from holdfast.service.model import (
 )
 from tests.unit.core.made_up_offers import UNIQUE_HOST, service
 from tests.unit.core.world import CRASHES, ENDS, FAILS, RUNS, STARTS, World, names
+from tests.unstamped import unstamped
 
 SERIAL, PARALLEL = Strategy.SERIAL, Strategy.PARALLEL
 
@@ -725,7 +726,7 @@ def test_cpus_change_is_a_reservation_changed_in_place(cpus: float) -> None:
     assert after
     assert after.cpus == pytest.approx(2 * cpus + 0.1)
     assert after.memory_mb == 2 * 128 + 32
-    assert after.volumes == before.volumes
+    assert unstamped(after.volumes) == unstamped(before.volumes)
     assert after.agent_id == before.agent_id
     first = ["RESERVE"] if cpus > 0.5 else ["UNRESERVE", "RESERVE"]
     assert world.operations() == [*first, "LAUNCH", "LAUNCH"]
@@ -745,7 +746,7 @@ def test_new_volume_is_added_to_an_instance() -> None:
     assert world.status() is Status.COMPLETE
     after = world.pod("db-0").reservation
     assert after
-    assert after.volumes[0] == before.volumes[0]
+    assert unstamped(after.volumes[0]) == unstamped(before.volumes[0])
     assert [v.path for v in after.volumes] == ["data", "log"]
     assert world.operations() == ["RESERVE", "CREATE", "LAUNCH"]
 
@@ -904,7 +905,7 @@ def test_a_task_is_added_and_removed_again() -> None:
         return build(*tasks, resource_sets=(main, side))
 
     world = deployed(spec("node"))
-    volumes = world.pod("db-0").reservation.volumes  # type: ignore[union-attr]
+    volumes = world.volumes("db-0")
     for names_now in (("node", "helper"), ("node", "other"), ("node",), ("node", "helper")):
         world.start(spec(*names_now))
         assert not world.errors
@@ -912,7 +913,7 @@ def test_a_task_is_added_and_removed_again() -> None:
         assert world.running() == {f"db-0-{name}" for name in names_now}
         assert world.status() is world.status("recovery") is Status.COMPLETE
         assert names(world.pod("db-0").tasks) == list(names_now)
-        assert world.pod("db-0").reservation.volumes == volumes  # type: ignore[union-attr]
+        assert world.volumes("db-0") == volumes
 
 
 def test_a_task_that_is_back_before_the_update_without_it_came_through() -> None:

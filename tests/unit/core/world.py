@@ -36,6 +36,7 @@ from tests.commands import command_for, status_of
 from tests.made_up_master import step_with_echo
 from tests.made_up_reports import Reports
 from tests.unit.core.made_up_offers import offer
+from tests.unstamped import unstamped
 
 SETTINGS = LaunchSettings("http://scheduler/executor.pyz", "scheduler", 8080, "0" * 64)
 MASTER = MasterInfo("master", "http://master:5050", "1.11.0", region="here")
@@ -525,7 +526,7 @@ class World(Process):
         """Those that the pod instance has."""
         held = self.pod(name).reservation
         assert held is not None
-        return held.volumes
+        return unstamped(held.volumes)
 
     def task(self, pod: str, name: str) -> Task:
         task = self.pod(pod).task(name)

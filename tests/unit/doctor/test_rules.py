@@ -38,6 +38,7 @@ def offer(*resources, zone=None):
         ({"memory_limit": 2**34}, {"memory": "warning"}),
         ({"memory_limit": None, "isolation": "cgroups"}, {"replicate": "no"}),
         ({"cache_problem": "is mounted with noexec"}, {"cache": "warning"}),
+        ({"stamp_problem": "Operation not supported"}, {"stamps": "warning"}),
         ({"encryption_problem": "xfs"}, {"encrypt": "no"}),
         ({"has_ceph": False}, {"replicate": "no"}),
         ({"has_driver": False}, {"replicate": "no"}),

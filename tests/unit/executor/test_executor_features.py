@@ -15,6 +15,7 @@ from holdfast_executor.contract.mounts import Mount
 from holdfast_executor.contract.port_check import PortCheck
 from holdfast_executor.contract.pull import Pull
 from holdfast_executor.contract.session_order import SessionOrder
+from holdfast_executor.contract.stamp import Expected, StampCheck
 from holdfast_executor.contract.transfer import Transfer
 from tests.releases.install import installed
 from tests.releases.table import BY_VERSION
@@ -30,6 +31,7 @@ USES = {
     features.ENCRYPTION: PLAIN._replace(encryption=(VolumeKey("data", "v-1", "ab" * 16),)),
     features.ENTRY: PLAIN._replace(entry=Entry(user="app")),
     features.HOSTNAME: PLAIN._replace(hostname="db-0"),
+    features.STAMPS: PLAIN._replace(stamps=StampCheck(1, (Expected("data", "v-1"),))),
     features.PULL: PLAIN._replace(pull=Pull("/store")),
     features.PORT_CHECKS: PLAIN._replace(port_checks=(PortCheck("health", "tcp", 80),)),
     features.MOUNTS: PLAIN._replace(container={"type": "MESOS"}, mounts=(Mount("data", "/data"),)),
@@ -47,7 +49,7 @@ def test_each_field_of_a_launch_is_one_of_0_1_0_or_has_a_feature():
     assert {kind.__name__: " ".join(kind._fields) for kind in kinds} == {
         "TaskLaunch": "command environment templates hook rlimits output secrets certificates"
         " container kill_signal repository reports beside entry for_0_2_0 volumes transfer"
-        " pull encryption port_checks mounts hostname",
+        " pull encryption port_checks mounts hostname stamps",
         "ConfigTemplate": "name content destination render",
         "Hook": "name command timeout_seconds",
         "Volume": "path settings",

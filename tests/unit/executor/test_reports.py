@@ -17,6 +17,8 @@ from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.report import READINESS, CheckState, Report, decode, encode
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 from holdfast_executor.reactor import Reactor
+from holdfast_executor.stamps.keeper import StampKeeper
+from holdfast_executor.stamps.step import Stamps
 from holdfast_executor.volumes import meter
 from holdfast_executor.volumes.probe import Probe, probe
 from tests.sampling import sample
@@ -272,7 +274,8 @@ def test_a_disk_that_fills_or_has_room_again_is_measured_and_reported_at_once(mo
     monkeypatch.setattr(reporter, "VolumeMeter", lambda *_: volume)
     volume.busy, volume.state.return_value, sent = False, VolumeState(), []
     volume.use.return_value = REPORT.use["v"]
-    reporter.Reporter(reactor, {}, dict, sent.append).start("sandbox", {})
+    stamps = Stamps(reactor, StampKeeper(reactor, {}, print), print)
+    reporter.Reporter(reactor, {}, dict, stamps, sent.append).start("sandbox", {})
     for free, reports in ((400, 1), (19, 2), (0, 2), (20, 3), (300, 3)):
         disk.f_bavail = free
         timers = [call.args for call in reactor.call_later.call_args_list]

@@ -4,11 +4,12 @@ import os
 
 import pytest
 
-from holdfast_executor.contract import ARCHIVE_NAME, progress
+from holdfast_executor.contract import ARCHIVE_NAME, progress, stamp
 from holdfast_executor.contract import transfer as contract
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import Hook, TaskLaunch
 from holdfast_executor.contract.transfer import HALF_COPY_MARK, Transfer, fault_in, proof_in
+from holdfast_executor.linux.stamp_attribute import read_stamp
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually, own_port
 from tests.unit.executor.movers import facts, key_pair
 from tests.unit.executor.test_volume_locks import RESOURCES
@@ -133,3 +134,29 @@ def test_a_half_copy_is_neither_started_on_nor_sent(source, launches, sends):
     source.launch(launches[0] if sends else "touch ran")
     assert "incomplete copy of a move" in source.agent.status("TASK_FAILED")["message"]
     assert source.agent.states() == ["TASK_FAILED"]
+
+
+def stamping(launch, volume):
+    return launch._replace(stamps=stamp.StampCheck(1, (stamp.Expected("data", volume),)))
+
+
+def test_stamps_are_the_only_marks_of_a_move_and_stay_on_their_volumes(source, target, launches):
+    ours, theirs = source.sandbox / "data", target.sandbox / "data"
+    target.launch(stamping(launches[1], "target"), "receiver")
+    target.agent.status("TASK_RUNNING", "receiver")
+    assert read_stamp(str(theirs)).state == stamp.HALF_COPIED
+    assert not os.listdir(theirs)
+    source.launch(stamping(launches[0], "source"), "sender")
+    source.agent.status("TASK_FINISHED", "sender")
+    target.agent.status("TASK_FINISHED", "receiver")
+    found = [read_stamp(str(each)) for each in (ours, theirs)]
+    states = [(each.volume, each.state) for each in found]
+    assert states == [("source", stamp.LEFT), ("target", stamp.IN_USE)]
+    assert os.listdir(theirs) == ["rows"]
+
+
+def test_a_receiver_does_not_stamp_other_files_as_a_half_copy(source, launches):
+    fresh = launches[1]._replace(transfer=launches[1].transfer._replace(fresh=True))
+    source.launch(stamping(fresh, "target"))
+    assert fault_in(source.agent.status("TASK_FAILED")["message"]).code == contract.NOT_EMPTY
+    assert read_stamp(str(source.sandbox / "data")).state == stamp.IN_USE

@@ -68,7 +68,7 @@ def test_warnings_that_keep_changing_cause_few_reports():
             self.append((seconds, call))
 
     timers, sent = Timers(), []
-    reporter = Reporter(timers, {}, lambda: {"t": {HEALTH: CheckState()}}, sent.append)
+    reporter = Reporter(timers, {}, lambda: {"t": {HEALTH: CheckState()}}, None, sent.append)
     for _ in range(2):
         for _ in range(50):
             reporter.send_soon()

@@ -13,6 +13,7 @@ from holdfast.rebuild.framework import rebuild, rebuild_many
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.world import SETTINGS
 from tests.unit.rebuild.watched import SVC_YML, deployed
+from tests.unstamped import unstamped
 
 FRAMEWORK = Framework("data", "root", "data-principal", "zk:2181")
 TEXT = (
@@ -71,7 +72,7 @@ def test_each_service_gets_its_definition_and_its_own_instances(services, worlds
     assert view.hosted["one"].environment["FRAMEWORK_PRINCIPAL"] == "data-principal"
     for world in worlds:
         own = view.services[world.name]
-        assert own.pods["db-0"].reservation == world.pod("db-0").reservation
+        assert own.pods["db-0"].reservation == unstamped(world.pod("db-0").reservation)
         assert own.target_id == world.core.ledger.deployed
         assert len(own.retired) == len(world.core.ledger.retired)
 

@@ -13,12 +13,13 @@ from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
 from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
 from tests.unit.rebuild.watched import SVC_YML, deployed, read, rebuilt
+from tests.unstamped import unstamped
 
 
 def timeless(pod: Pod) -> Pod:
     """The record without what Mesos does not know, or only nearly."""
     tasks = tuple(replace(task, since=0.0, launched=0.0, last_status="") for task in pod.tasks)
-    return replace(pod, tasks=tasks)
+    return unstamped(replace(pod, tasks=tasks))
 
 
 def test_they_are_those_that_were_lost(spec: ServiceSpec) -> None:

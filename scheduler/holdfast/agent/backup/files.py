@@ -12,12 +12,12 @@ import shlex
 from contextlib import suppress
 from typing import Iterable, Iterator, Sequence
 
-from holdfast.agent.backup import clone, half_restored
+from holdfast.agent.backup import clone
 from holdfast.agent.backup.container import SANDBOX
-from holdfast_executor.contract import restore_mark
+from holdfast_executor.contract import restore_mark, stamp
 from holdfast_executor.contract.mounts import Mount, is_within
 
-NOT_COPIED = (restore_mark.ATTRIBUTE, half_restored.RESTORED, "security.selinux")
+NOT_COPIED = (stamp.ATTRIBUTE, restore_mark.ATTRIBUTE, restore_mark.RESTORED, "security.selinux")
 _TAR = ["exec", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"]
 _TAR += [f"--xattrs-exclude={name}" for name in NOT_COPIED]
 

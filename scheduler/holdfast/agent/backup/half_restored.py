@@ -1,4 +1,8 @@
-"""Writes and removes the mark of a volume whose restore has begun and not come to its end."""
+"""Prepares volumes for a restore, and flushes them after it.
+
+The executor notes in the stamp of a volume that it is half restored, or restored. Only a volume
+without such a stamp gets marks from this module.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +14,18 @@ from typing import Any, Sequence
 from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
 from holdfast.agent.backup.rules.trouble import Failed
-from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
+from holdfast_executor.contract.restore_mark import (
+    ATTRIBUTE,
+    FILE,
+    RESTORED,
+    files_on,
+    read_mark,
+    read_restored_mark,
+)
+from holdfast_executor.contract.stamp import HALF_RESTORED, Stamp
 from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.linux.mounts import read_mounts
-
-RESTORED = "user.holdfast.restored"
-"""The attribute that names the backup once all of it is there, on disks that have attributes."""
+from holdfast_executor.linux.stamp_attribute import read_stamp
 
 HAD_FILES = "had_files"
 """The key that says that the volume was not empty when the restore began."""
@@ -37,13 +47,25 @@ def begin(volumes: Sequence[str], backup: str = "") -> None:
     filled. Nobody else's files are touched: the volume was empty when that began."""
     named = json.loads(backup or "{}")
     for volume in volumes:
-        left, mark = files_on(volume), mark_of(volume)
-        had_files = bool(left) and (mark is None or bool(mark.get(HAD_FILES)))
+        left, mark, stamp = files_on(volume), mark_of(volume), _restoring_stamp(volume)
+        if mark is not None:
+            had_files = bool(left) and bool(mark.get(HAD_FILES))
+        else:
+            had_files = bool(left) and (stamp is None or stamp.had_files)
         if left and not had_files:  # it has a mark, and a full disk may take no other
             _must_have_no_mount(volume)
             for name in left:
                 remove(os.path.join(volume, name))
-        _write(volume, json.dumps({**named, HAD_FILES: had_files}).encode())
+        if read_restored_mark(volume):  # a whole disk keeps it when Mesos destroys its volume
+            os.removexattr(volume, RESTORED)
+        if stamp is None:
+            _write(volume, json.dumps({**named, HAD_FILES: had_files}).encode())
+
+
+def _restoring_stamp(volume: str) -> Stamp | None:
+    """Return the stamp of the volume if that says that it is half restored."""
+    stamp = read_stamp(volume)
+    return stamp if stamp is not None and stamp.state == HALF_RESTORED else None
 
 
 def _must_have_no_mount(volume: str) -> None:
@@ -61,20 +83,26 @@ def _must_have_no_mount(volume: str) -> None:
 def is_restored(volumes: Sequence[str], backup: str) -> bool:
     """Return whether that restore has been completed here. Older records do not know it, and a
     server may have written since."""
-    if not (volumes and backup) or any(read_mark(volume) is not None for volume in volumes):
+    if not backup or not any(map(files_on, volumes)):
         return False
-    try:
-        return all(os.getxattr(volume, RESTORED) == backup.encode() for volume in volumes)
-    except OSError as error:
-        if error.errno not in (errno.ENODATA, errno.ENOTSUP):
-            raise
-        return False
+    return all(_restored_backup(volume) == backup for volume in volumes)
+
+
+def _restored_backup(volume: str) -> str:
+    """Return the backup that was restored completely onto the volume, or ""."""
+    if read_mark(volume) is not None or _restoring_stamp(volume) is not None:
+        return ""
+    stamp = read_stamp(volume)
+    return read_restored_mark(volume) or (stamp.backup if stamp is not None else "")
 
 
 def complete(volumes: Sequence[str], backup: str = "") -> None:
-    """Remove the marks, once the disks have all files of all volumes."""
+    """Wait until the disks have all files of all volumes, and then remove the marks."""
     for volume in volumes:
         _sync(volume, all_files=True)
+    for volume in volumes:
+        if _restoring_stamp(volume) is not None:
+            continue
         try:
             os.setxattr(volume, RESTORED, backup.encode())
         except OSError as error:  # a file in its place would stay among the data

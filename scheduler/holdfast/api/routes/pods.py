@@ -56,6 +56,13 @@ Stopped = Annotated[
         " longer write to its external volumes."
     ),
 ]
+Accept = Annotated[
+    list[str] | None,
+    Query(
+        description="The name of an instance that continues with the data on its volumes, although"
+        " their stamps show that it is other or older data."
+    ),
+]
 All = Annotated[Flag, Query(description="true: include instances that were never launched.")]
 ForcePause = Annotated[Flag, Query(description="true: ignore the disruption check.")]
 ForceFailover = Annotated[
@@ -179,6 +186,7 @@ async def restart_pod(
     request: Request,
     force: Force = False,
     stopped: Stopped = None,
+    accept: Accept = None,
     message: Message = None,
 ) -> Response:
     """Restart the tasks of a pod instance on the same agent, with the same volumes.
@@ -186,7 +194,7 @@ async def restart_pod(
     Refused if more than `max-unavailable` instances would be down, or if the disruption check
     of the pod does not allow it, unless `force` is true.
     """
-    command = od.RestartPod(name, force=force, stopped=names_in(stopped))
+    command = od.RestartPod(name, force=force, stopped=names_in(stopped), accept=names_in(accept))
     return await _stop(context, command, wants_message(request, message))
 
 

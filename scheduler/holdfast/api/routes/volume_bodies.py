@@ -59,6 +59,17 @@ class EncryptionBody(TypedDict):
     key_missing: NotRequired[str]
 
 
+class StampBody(TypedDict):
+    """The stamp that proves which volume a directory is, and how new.
+
+    `state` is `stamped`, `wrong` if the directory has other or older data, or `none`. `reason`
+    explains the last two, and why a stamp is no longer written.
+    """
+
+    state: Annotated[str, Example("stamped")]
+    reason: Annotated[str | None, Example(None)]
+
+
 class VolumeBody(TypedDict):
     """`size` and `used` are in MB. `used` and `disk` are as last measured by the executor, null if
     that is not known. Only some agents prevent that more than `size` is used. `since` (seconds
@@ -72,7 +83,7 @@ class VolumeBody(TypedDict):
     `stays` are the volumes of its instance that a restore of this one does not return.
     `encryption` is absent for a plain volume. `last_copy` is a warning, which is present if no
     instance uses the volume and it may be the last copy of any data. `mounts` are its paths in the
-    image of the pod, if it has any.
+    image of the pod, if it has any. `stamp` is present for a local volume with a record.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -98,6 +109,7 @@ class VolumeBody(TypedDict):
     gives_up: NotRequired[str]
     replicated: NotRequired[ReplicatedBody]
     encryption: NotRequired[EncryptionBody]
+    stamp: NotRequired[StampBody]
 
 
 class VolumeState(StrEnum):

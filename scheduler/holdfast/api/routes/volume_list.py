@@ -8,13 +8,16 @@ from typing import NamedTuple
 from holdfast.api.routes.storage_bodies import replicated_body
 from holdfast.api.routes.volume_bodies import (
     HALF,
+    StampBody,
     VolumeBody,
     VolumeState,
     add_use,
     encryption_body,
 )
+from holdfast.core.conditions.stamps import finding
 from holdfast.core.instances.encryption import EncryptionState, state_of
 from holdfast.core.instances.volumes import AnyVolume
+from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.progress.duplicates import last_copy_warning
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.progress.replicated import claim_of, copied_from, growing_to, pending_change
@@ -23,7 +26,7 @@ from holdfast.core.records.contents import label_of
 from holdfast.core.records.encryption import encryption_in
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.moves import BEFORE_SWITCH
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.copies import is_half_copy
@@ -161,6 +164,7 @@ def _held(view: View, pod: Pod, state: _State, now: float) -> Iterator[VolumeBod
     host = pod.reservation.hostname if pod.reservation else ""
     for volume in pod.local_volumes:
         body = _body(view, volume, pod.name, host, state, now)
+        body["stamp"] = _stamp(view, pod, volume)
         if volume.vanished is not None:
             known = view.evidence.volumes.get(volume.id)
             at, due = (known.counted, known.next_report) if known else (None, now)
@@ -169,6 +173,19 @@ def _held(view: View, pod: Pod, state: _State, now: float) -> Iterator[VolumeBod
             body["half_restored"] = True
             body["reason"] = f"{HALF}; {state.reason}" if state.reason else HALF
         yield _ordered(view, body, now)
+
+
+def _stamp(view: View, pod: Pod, volume: Volume) -> StampBody:
+    if volume.stamp.wrong is not None:
+        return {"state": "wrong", "reason": f"it {finding(volume)}"}
+    known = view.evidence.volumes.get(volume.id)
+    error = known.stamp_error if known is not None else ""
+    if volume.stamp.reported is not None:
+        reason = f"its stamp is no longer written: {error}" if error else None
+        return {"state": "stamped", "reason": reason}
+    if not error and pod.has_live_tasks and not checks_stamps(pod.executor):
+        error = "it gets one when its instance restarts"
+    return {"state": "none", "reason": f"it has no stamp: {error}" if error else None}
 
 
 def _ordered(view: View, body: VolumeBody, now: float) -> VolumeBody:

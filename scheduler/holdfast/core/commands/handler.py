@@ -27,7 +27,7 @@ from holdfast.core.disruption.gate import CAN_START, FORCE_SKIPS, Action, Gate, 
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
-from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
+from holdfast.core.instances.replace import ORDERED, known_pod, replace_pod, restart_pod
 from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, open_host
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -41,6 +41,7 @@ from holdfast.core.recovery.recover import chosen, recover
 from holdfast.core.replicated import orders as replicated
 from holdfast.core.replicated.failover import agent_to_leave, fail_over
 from holdfast.core.replicated.near_copy import pass_over
+from holdfast.core.stamps.mismatches import accept_data, require_wrong_data
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_volume
 from holdfast.core.volumes.give_back import GiveBack, Keeper
@@ -289,6 +290,9 @@ class CommandHandler:
         """Restart or replace an instance, unless the others or its check forbid that."""
         name = command.target
         writers = self._writers(name)
+        accepts = isinstance(command, od.RestartPod) and name in command.accept
+        if accepts:
+            require_wrong_data(known_pod(self._ledger, name))
         if isinstance(command, od.ReplacePod):
             refuse_unconfirmed(self._ledger, name, writers, _stopped(command))
         confirmed = writers if name in _stopped(command) else []
@@ -306,6 +310,8 @@ class CommandHandler:
         confirm_stopped(self._ledger, name, confirmed)
         if isinstance(command, od.RestartPod):
             text = restart_pod(self._ledger, name)
+            if accepts:
+                text += f". {accept_data(self._ledger, name)}"
             if (why := self._coordinator.former_because(name)) is not None:
                 text += f". {FORMER[0].upper()}{FORMER[1:]}, because {why}"
         else:

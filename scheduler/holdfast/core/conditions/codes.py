@@ -361,6 +361,12 @@ class Code(StrEnum):
         "has vanished",
         "Its data is unreachable or lost. No task starts on an empty directory in its place.",
     )
+    VOLUME_MISMATCH = (
+        "volume-mismatch",
+        CRITICAL,
+        "has the wrong data on its volume",
+        "No task starts on what is there, and it is left as it is. The right data may still exist.",
+    )
     VOLUME_KEY_MISSING = (
         "volume-key-missing",
         WARNING,

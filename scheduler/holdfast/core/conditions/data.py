@@ -74,6 +74,10 @@ def _loss(view: View, code: Code, subject: Subject, pods: Sequence[Pod]) -> str:
             f"The data on {', '.join(lost)} is lost: its key was shredded. Restore newer state or"
             " a backup, or replace the instance."
         )
+    if code is Code.VOLUME_MISMATCH:
+        return ""
+    if subject.about in (About.INSTANCE, About.POD) and any(pod.wrong_volumes for pod in pods):
+        return "A volume has other or older data. The right data is elsewhere, or lost."
     if subject.about in (About.INSTANCE, About.POD) and any(_lacks_volume(view, p) for p in pods):
         return "The data of a vanished volume is unreachable or lost. A replacement starts EMPTY."
     if subject.about is About.INSTANCE or code in (Code.TOO_MANY_DOWN, Code.DISASTER):

@@ -17,6 +17,7 @@ from holdfast.core.conditions.replicated_volumes import (
     pending_failover,
 )
 from holdfast.core.conditions.secret_values import ChangedSecrets
+from holdfast.core.conditions.stamps import wrong_data
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
@@ -85,7 +86,7 @@ def _is_suspect(pod: Pod) -> bool:
     for task in pod.tasks:
         if task.failed or task.failures or not (task.running or task.state is TaskState.FINISHED):
             return True
-    return pod.replaced is not None
+    return pod.replaced is not None or bool(pod.wrong_volumes)
 
 
 def _lost_host(view: View, pod: Pod) -> str:
@@ -147,7 +148,8 @@ class _Instance:
 
     def condition(self) -> Condition | None:
         return (
-            self._waits_for_operator()
+            self._has_wrong_data()
+            or self._waits_for_operator()
             or self._stopped()
             or self._lost()
             or self._restore_fails()
@@ -185,6 +187,11 @@ class _Instance:
             last = max(self._pod.tasks, key=lambda task: task.since, default=None)
             known.append(last.since if last is not None and last.stopping is None else None)
         return min(filter(None, known), default=view.at)
+
+    def _has_wrong_data(self) -> Condition | None:
+        """While the agent is away, nobody knows what its disk has."""
+        pod = self._pod
+        return None if pod is None or _lost_host(self._view, pod) else wrong_data(self._view, pod)
 
     def _waits_for_operator(self) -> Condition | None:
         view, name, pod = self._view, self._name, self._pod

@@ -55,6 +55,8 @@ def of_volumes(view: View) -> Iterator[Condition]:
             known = view.evidence.volumes.get(volume.id)
             if volume.outlives_agent and volume.id not in pod.mounted:
                 continue
+            if volume in pod.wrong_volumes:
+                continue  # the condition of its instance says what is there
             if (fault := _stored_fault(volume, known)) is not None:
                 yield _fault_of_disk(view, pod, volume, fault)
                 continue

@@ -85,6 +85,8 @@ class Measured:
     epoch: int = 0
     hangs: float | None = None
     is_empty: bool = False
+    stamp_error: str = ""
+    """Why its executor could not write its stamp."""
     history: History = field(default_factory=History)
     short: Mapping[Short, float] = field(default_factory=dict)
     rates: Mapping[Short, float] = field(default_factory=dict)
@@ -155,6 +157,7 @@ def _with_state(known: Measured, state: VolumeState, now: float) -> Measured:
         count_expires=now + state.count_due + SILENT_SECONDS,
         deleted=state.deleted,
         is_empty=bool(state.disk) and not (state.has_files or state.fault),
+        stamp_error=state.stamp_error,
         epoch=state.epoch,
         hangs=now - state.hangs_for if state.hangs_for > 0 else None,
     )

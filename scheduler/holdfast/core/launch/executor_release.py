@@ -79,6 +79,11 @@ def _numbers(version: str) -> tuple[int, ...]:
     return tuple(int(part) for part in version.split(".") if part.isdecimal())
 
 
+def checks_stamps(executor: Json | None) -> bool:
+    """Return whether an executor checks and writes the stamps of volumes."""
+    return features.STAMPS in release_of(executor).features
+
+
 def running_releases(pods: Mapping[str, Pod]) -> dict[str, ExecutorRelease]:
     """Return the release of each executor that runs or may run, by instance."""
     return {

@@ -8,6 +8,7 @@ from holdfast.core.instances.encryption import as_launched, keys_to_make
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.backup_facts import backup_facts
+from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.launch.fetching import failed_to_fetch, handed_to_agent
 from holdfast.core.launch.idle_cpus import as_run_by, with_idle_cpus
 from holdfast.core.launch.secrets import certified
@@ -22,6 +23,7 @@ from holdfast.core.records.turns import mode_of
 from holdfast.core.records.writers import unfenced_volumes
 from holdfast.core.replicated.attachments import mounts_for
 from holdfast.core.shortage import Signer
+from holdfast.core.stamps.launches import count_launch
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
 from holdfast.mesos.messages import AgentFeatures, TaskState
@@ -75,9 +77,12 @@ class Launcher:
             executor = with_idle_cpus(executor, wanted, old)
         spec = as_run_by(executor, spec)
         tasks = self._tasks(wanted, _on_agent(ledger, old, placement.reservation.agent_id), now)
+        held, stamps = as_launched(old, placement.reservation, spec), None
+        if checks_stamps(executor):
+            held, stamps = count_launch(ledger, held, now)
         pod = replace(
             old,
-            reservation=as_launched(old, placement.reservation, spec),
+            reservation=held,
             tasks=tasks,
             executor=executor,
             spared=_spared(wanted, old, finished, tasks),
@@ -102,6 +107,7 @@ class Launcher:
             spares=bool(spared),
             replicas=ledger.replicas,
             agent=agent,
+            stamps=stamps,
             other_peers={
                 variable: ledger.addresses[pod_type].all()
                 for variable, pod_type in asked_peers(service, spec).items()

@@ -36,6 +36,7 @@ from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
 from holdfast.service.model import (
     UNLIMITED,
+    Goal,
     HealthCheckSpec,
     LimitsSpec,
     PodSpec,
@@ -51,6 +52,7 @@ from holdfast_executor.contract.confidential import Certificate
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
+from holdfast_executor.contract.stamp import StampCheck
 from holdfast_executor.contract.start_command import ServedRuntimes, start_command
 from holdfast_executor.contract.volume_use import ENV_VANISHED
 
@@ -107,6 +109,7 @@ class Launch:
     other_peers: Mapping[str, str] = field(default_factory=dict)
     replicas: Replicas = NO_REPLICAS
     agent: AgentFeatures | None = None
+    stamps: StampCheck | None = None
 
     @property
     def reservation(self) -> Reservation:
@@ -360,6 +363,7 @@ def _data(
         volumes=launch_volumes(launch.spec),
         encryption=volume_keys(launch.reservation, launch.spec)
         + mounted_keys(launch.replicas, launch.pod.executor or {}),
+        stamps=launch.stamps and launch.stamps._replace(is_job=spec.goal is not Goal.RUNNING),
     )
     made = with_mounts(made, launch.spec, spec.name)
     if spec.backup is None or spec.name in launch.paused:

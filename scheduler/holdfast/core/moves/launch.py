@@ -38,6 +38,7 @@ from holdfast.service.instance_names import executor_id, task_id
 from holdfast.service.model import ANY_ROLE
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.pull import ENV_LOGIN
+from holdfast_executor.contract.stamp import StampCheck
 from holdfast_executor.contract.transfer import Transfer
 
 OUTPUT = "move"
@@ -52,10 +53,12 @@ KILL_GRACE_SECONDS = 2
 
 @dataclass(frozen=True, slots=True)
 class Extra:
-    """The `resources` that an end borrows, with the `port` of a receiver."""
+    """The `resources` that an end borrows, with the `port` of a receiver, and the `stamps` that it
+    checks."""
 
     resources: tuple[Json, ...]
     port: int = 0
+    stamps: StampCheck | None = None
 
 
 class TransferLaunches:
@@ -183,7 +186,15 @@ class TransferLaunches:
         assert pod.reservation is not None
         at = (pod.reservation, self._ledger.spec_of(pod)) if sends else (move.target, None)
         keys = volume_keys(*at) + mounted_keys(self._ledger.replicas, executor)
-        launch = TaskLaunch("", {}, output=OUTPUT, reports=True, transfer=transfer, encryption=keys)
+        launch = TaskLaunch(
+            command="",
+            environment={},
+            output=OUTPUT,
+            reports=True,
+            transfer=transfer,
+            encryption=keys,
+            stamps=extra.stamps and extra.stamps._replace(is_job=not sends),
+        )
         return {
             "name": f"{TRANSFER_PREFIX}{pod.name}-{SENDER if sends else RECEIVER}",
             "task_id": {"value": task.id},

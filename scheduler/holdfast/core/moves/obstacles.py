@@ -32,6 +32,8 @@ def source_lost(pod: Pod) -> str:
     assert held is not None
     if any(task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
         return unreachable_words(pod)
+    if wrong := pod.wrong_volumes:
+        return f"its volume {wrong[0].path} has the wrong data: see `holdfast conditions`"
     gone = [volume.path for volume in held.volumes if volume.vanished is not None]
     return f"the folder of its volume {gone[0]} has vanished" if gone else ""
 

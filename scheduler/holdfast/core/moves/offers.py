@@ -8,6 +8,7 @@ from holdfast.core.instances.activity import obstacle
 from holdfast.core.instances.activity_table import OF_PEERS, WAIT, Activity
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.encryption import keys_to_make
+from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.moves import conversion, launch
 from holdfast.core.moves.obstacles import lacks_key, source_full, why_not_copied
@@ -24,6 +25,7 @@ from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, SENDER, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod
+from holdfast.core.stamps.launches import count_launch
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
@@ -233,7 +235,11 @@ class MoveOffers:
         session = Session(self._new_id(), extra.port, receiver)
         service = self._ledger.service.name
         self._ledger.key_orders += keys_to_make(service, move.target, found.reservation)
-        move = replace(move, target=found.reservation, session=session)
+        target = found.reservation
+        if _sender_checks_stamps(pod):  # else the target gets the stamp of the source, as data
+            target, stamps = count_launch(self._ledger, target, now)
+            extra = replace(extra, stamps=stamps)
+        move = replace(move, target=target, session=session)
         self._ledger.put_move(move)
         agent = self._inspections.features(receiver.agent_id)
         store = agent.image_store if agent else ""
@@ -266,6 +272,10 @@ class MoveOffers:
         if isinstance(extra, Refusal):
             want.refusals[move.source_host] = str(extra)
             return None
+        if held.volumes and _sender_checks_stamps(pod):
+            held, stamps = count_launch(ledger, held, now)
+            extra, pod = replace(extra, stamps=stamps), replace(pod, reservation=held)
+            ledger.put_pod(pod)
         id_ = self._launches.task_id(pod, SENDER)
         sender = TransferTask(id_, pool.agent_id, TaskState.STAGING, now)
         session = replace(move.session, sender=sender, executor=pod.executor_id)
@@ -286,3 +296,8 @@ class MoveOffers:
         awaited = obstacle(self._ledger, Activity.MOVE, pod.name, WAIT, but=OF_PEERS)
         fails = any(task.failures > 1 for task in pod.tasks) and not awaited
         return fails or now - max(task.since for task in pod.tasks) >= DOWN_SECONDS
+
+
+def _sender_checks_stamps(pod: Pod) -> bool:
+    """The sender runs in the executor of the instance, or else in a new one."""
+    return not pod.has_live_tasks or checks_stamps(pod.executor)

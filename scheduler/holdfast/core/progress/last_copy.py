@@ -133,7 +133,7 @@ def _serves(view: View, name: str) -> bool:
     held = pod.reservation
     if held is None or held.agent_id in view.away or (move and move.phase is MovePhase.SWITCHED):
         return False
-    if any(v.vanished or v.fault for v in held.volumes) or view.replicas.lacking(pod.replicated):
+    if not all(v.is_sound for v in held.volumes) or view.replicas.lacking(pod.replicated):
         return False
     is_paused = any(task.paused and task.state is TaskState.RUNNING for task in pod.tasks)
     return is_paused or name not in view.upkeep.down

@@ -39,6 +39,7 @@ from holdfast.core.records.pods import (
     Volume,
 )
 from holdfast.core.records.replicated import FEATURE
+from holdfast.core.records.stamps import NO_STAMP, stamp_from_json, stamp_to_json
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 from holdfast.service.model import ANY_ROLE
@@ -177,6 +178,7 @@ def _volume_to_json(volume: Volume) -> dict[str, Any]:
         **({"fault": list(volume.fault)} if volume.fault is not None else {}),
         **({"encryption": ENCRYPTION.to_json(volume.encryption)} if volume.encryption else {}),
         **({"new_key": True} if volume.new_key else {}),
+        **({"stamp": stamp_to_json(volume.stamp)} if volume.stamp != NO_STAMP else {}),
     }
 
 
@@ -192,6 +194,7 @@ def _volume_from_json(data: Json) -> Volume:
         fault=(data["fault"][0], data["fault"][1]) if "fault" in data else None,
         encryption=ENCRYPTION.from_json(data["encryption"]) if "encryption" in data else None,
         new_key=data.get("new_key", False),
+        stamp=stamp_from_json(data["stamp"]) if "stamp" in data else NO_STAMP,
     )
 
 

@@ -7,6 +7,7 @@ from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.index import Place
 from holdfast.core.records.restores import Restores
 from holdfast.core.records.unrecorded import Unrecorded
+from holdfast_executor.contract.stamp import Generation
 from holdfast_executor.contract.volume_use import VolumeUse
 
 
@@ -19,6 +20,10 @@ class Observed:
         self.evidence = Evidence()
         self.used: Map[str, VolumeUse] = Map()
         """The use of volumes by id, as last measured."""
+        self.generations: dict[str, Generation] = {}
+        """The newest stamps of volumes by id. The records get them with their next write."""
+        self.generations_of_reports: dict[str, Generation] = {}
+        """The stamps in the last reports of executors, which arrive in order, unlike statuses."""
         self.restores = Restores()
         self.elsewhere: dict[BackupOf, float] = {}
         """When the last good backups began that only a former `to` has."""
@@ -34,3 +39,8 @@ class Observed:
         if id_ in self.used:
             self.used = self.used.delete(id_)
         self.evidence = self.evidence.without_volume(id_)
+        self.forget_stamp(id_)
+
+    def forget_stamp(self, id_: str) -> None:
+        self.generations.pop(id_, None)
+        self.generations_of_reports.pop(id_, None)

@@ -16,6 +16,7 @@ from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.groups import Group, group_of
+from holdfast.core.records.stamps import NO_STAMP, StampRecord
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     ANY_ROLE,
@@ -56,7 +57,7 @@ class Volume:
 
     `source` is the disk it is on as Mesos tells it (DiskInfo.Source), None for the agent's root
     disk; `provider_id` the resource provider of that disk, if any. A whole disk has its real size.
-    `vanished` is since when its folder is gone or exchanged, until one with files is there again.
+    `vanished` is since when its folder is gone or exchanged, until it is there again.
     `fault` is the kind of another fault of its file system and since when, until it takes a write.
     `encryption` is decided when it is created, whatever svc.yml says later.
     `new_key` says that the label with its `resource_id` has the key NEW_KEY.
@@ -72,12 +73,18 @@ class Volume:
     fault: tuple[str, float] | None = None
     encryption: Encryption | None = None
     new_key: bool = False
+    stamp: StampRecord = NO_STAMP
 
     # `instances/volumes.py` lists what both kinds of volume answer.
     storage: ClassVar[str] = ""
     created: ClassVar[bool] = True  # by the call that follows its record
     outlives_agent: ClassVar[bool] = False
     grows_in_use: ClassVar[bool] = False
+
+    @property
+    def is_sound(self) -> bool:
+        """Whether nothing is known to be wrong with its folder or its disk."""
+        return self.vanished is None and self.fault is None and self.stamp.wrong is None
 
     @property
     def has_own_file_system(self) -> bool:
@@ -479,6 +486,11 @@ class Pod:
     @property
     def local_volumes(self) -> tuple[Volume, ...]:
         return self.reservation.volumes if self.reservation is not None else ()
+
+    @property
+    def wrong_volumes(self) -> tuple[Volume, ...]:
+        """The volumes in whose place an executor has found other or older data."""
+        return tuple(volume for volume in self.local_volumes if volume.stamp.wrong is not None)
 
     @property
     def volume_ids(self) -> tuple[str, ...]:

@@ -3,10 +3,11 @@
 The record of a task stays ready: plans and recovery do not act on a check that fails later.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.core.effects import Log
 from holdfast.core.evidence.checks import (
     checked_by,
     failing_after,
@@ -18,6 +19,7 @@ from holdfast.core.evidence.volumes import measured_after
 from holdfast.core.instances.volumes import find_in_use
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task, Volume
+from holdfast.core.stamps.reports import note_report_stamp
 from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_of
 from holdfast.core.tasks.encryption import note_encryption, note_policy
 from holdfast.core.tasks.readiness import health_check_of
@@ -25,6 +27,7 @@ from holdfast.core.tasks.volume_faults import note_state
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.replicated import mounted_epochs
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
+from holdfast_executor.contract.stamp import decode_stamp
 from holdfast_executor.contract.volume_use import VolumeState
 
 
@@ -47,6 +50,18 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
         if use is not None and volume.vanished is None:
             observed.used = observed.used.set(id_, use)
     observed.evidence = replace(observed.evidence, volumes=known)
+
+
+def note_stamps(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> Iterator[Log]:
+    """Act on the stamps of those local volumes that pod instances have."""
+    for id_, state in report.states.items():
+        stamp = decode_stamp(state.stamp) if state.stamp else None
+        found = find_in_use(ledger, id_)
+        if stamp is None or found is None:
+            continue
+        name, volume = found
+        if isinstance(volume, Volume):
+            yield from note_report_stamp(ledger, name, volume, stamp, now)
 
 
 def _is_of_former_executor(pod: Pod | None, id_: str, state: VolumeState | None) -> bool:

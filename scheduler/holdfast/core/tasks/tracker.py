@@ -23,6 +23,8 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.unrecorded import NOWHERE, runs
 from holdfast.core.records.writers import seen_running
+from holdfast.core.stamps.mismatches import after_passed_check, note_mismatches
+from holdfast.core.stamps.reports import note_status_stamps, pod_with_reported_stamps
 from holdfast.core.tasks.cause import ended_unnoticed, fetch_failed
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.kills import PendingKills, TaskKiller
@@ -133,11 +135,13 @@ class TaskTracker:
             self._unowned(status, now)
         elif owner in self._ledger.pods:
             self._of_pod(self._ledger.pods[owner], status, now)
+            self._out.send(*note_mismatches(self._ledger, owner, status, now))
         else:
             old = self._ledger.retired[owner]
             former = pod_after(old.former, status, self._ledger.spec_of, now, self._backoff)
             if runs(status):
                 former = seen_running(self._ledger, former, status.task_id)
+            former = self._with_stamps(old.former, former, status)
             if former != old.former:
                 self._ledger.put_retired(replace(old, former=former))
             if runs(status):
@@ -228,7 +232,7 @@ class TaskTracker:
             )
 
     def _of_transfer(self, status: TaskStatus, now: float) -> None:
-        note_transfer(self._ledger, status, now)
+        self._out.send(*note_transfer(self._ledger, status, now))
         if runs(status) and status.task_id not in live_transfers(self._ledger):
             self.kill(status.task_id, status.agent_id, now)
 
@@ -266,6 +270,7 @@ class TaskTracker:
         # Its place may be taken by now: it must not live beside its successor.
         if task.dead and runs(status) and self.kill(task.id, status.agent_id, now):
             log(f"killing {task.id}: it runs, but was considered dead")
+        new = self._with_stamps(old, after_passed_check(new, task, status), status)
         if new is old or new == old:
             return
         if ended_unnoticed(status):
@@ -310,6 +315,14 @@ class TaskTracker:
         refused = task.dead and not before.dead and Sign.HALF_RESTORED in status.signs
         if refused and (told := restore_again(ledger, new.name, status.signs.restore_mark, now)):
             log(told, warning=True)
+
+    def _with_stamps(self, old: Pod, new: Pod, status: TaskStatus) -> Pod:
+        """Return the new record with the newest stamps, if it is written anyway or a task ends."""
+        note_status_stamps(self._ledger, new.reservation, status)
+        is_last_status = bool(status.signs.stamps) and not runs(status)
+        if is_last_status or (new is not old and new != old):
+            return pod_with_reported_stamps(self._ledger, new)
+        return new
 
     def _new_state(self, pod: Pod, task: Task, status: TaskStatus) -> str:
         """Return the state that the task has entered, for the log."""

@@ -3,14 +3,27 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.core.effects import Log
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, TRANSFER_PREFIX, Move, TransferTask
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.unrecorded import runs
+from holdfast.core.stamps.mismatches import note_mismatches
+from holdfast.core.stamps.reports import (
+    note_status_stamps,
+    pod_with_reported_stamps,
+    with_reported_stamps,
+)
 from holdfast.core.tasks.encryption import REFUSALS
 from holdfast.core.tasks.status import proves_volumes
 from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast_executor.contract.transfer import DIFFERENT, TARGET_FULL, fault_in, proof_in
+from holdfast_executor.contract.transfer import (
+    DIFFERENT,
+    NOT_EMPTY,
+    TARGET_FULL,
+    fault_in,
+    proof_in,
+)
 
 LONGEST_MESSAGE = 1000
 
@@ -21,11 +34,24 @@ def live_transfers(ledger: Ledger, agent_id: str | None = None) -> Iterator[str]
     yield from (task.id for task in tasks if agent_id in (None, task.agent_id))
 
 
-def note_transfer(ledger: Ledger, status: TaskStatus, now: float) -> None:
-    """Take in the status of a task that copies."""
+def note_transfer(ledger: Ledger, status: TaskStatus, now: float) -> list[Log]:
+    """Take in the status of a task that copies. Return what to log."""
     old = ledger.moves[ledger.index.transfers[status.task_id]]
-    if (new := _move_after(old, status, now)) != old:
+    assert old.session is not None
+    new = _move_after(old, status, now)
+    is_receiver = status.task_id == old.session.receiver.id
+    if is_receiver and new.target is not None:
+        note_status_stamps(ledger, new.target, status)
+        new = replace(new, target=with_reported_stamps(ledger, new.target))
+    if new != old:
         ledger.put_move(new)
+    source = ledger.pods.get(old.pod)
+    if is_receiver or source is None:
+        return []
+    note_status_stamps(ledger, source.reservation, status)
+    if not runs(status) and (stamped := pod_with_reported_stamps(ledger, source)) is not source:
+        ledger.put_pod(stamped)
+    return list(note_mismatches(ledger, source.name, status, now))
 
 
 def _move_after(move: Move, status: TaskStatus, now: float) -> Move:
@@ -33,6 +59,8 @@ def _move_after(move: Move, status: TaskStatus, now: float) -> Move:
     assert move.session is not None
     before = next(task for task in move.tasks if task.id == status.task_id)
     task = _task_after(before, status, now)
+    if status.signs.mismatches and before is move.session.receiver:
+        task = replace(task, fault=NOT_EMPTY)  # the target is kept, like one with other files
     target = move.target
     if target is not None and before is move.session.receiver and proves_volumes(status):
         target = target.proven()

@@ -1,7 +1,7 @@
 """Stores the faults of volumes, so that they hold while no executor runs to report them.
 
-A volume has vanished until an executor finds files in its folder again. Meanwhile each launch names
-the volume, and the executor starts no task on an empty folder.
+A volume has vanished until an executor finds files or its stamp there again. Meanwhile each launch
+names the volume, and the executor starts no task on an empty folder.
 """
 
 from dataclasses import replace
@@ -16,7 +16,7 @@ def note_state(ledger: Ledger, name: str, volume: Volume, state: VolumeState, no
     """Act on an executor's report of a volume of that instance. Return the volume as it is then."""
     if state.fault == VANISHED and volume.vanished is None:
         return store_volume(ledger, name, replace(volume, vanished=now - state.fault_for))
-    if state.fault != VANISHED and state.has_files and volume.vanished is not None:
+    if state.fault != VANISHED and (state.has_files or state.stamp) and volume.vanished is not None:
         return store_volume(ledger, name, replace(volume, vanished=None))
     kind = None if state.fault in (NO_SPACE, VANISHED) else state.fault or None
     kind = READ_ONLY if kind == DENIED else kind  # the records have one word for both

@@ -61,7 +61,7 @@ class MoveAgent(Agent):
             if task.alive and self.world._is_ours(task.id):
                 self._writers.add(task.id)
                 self.world.moves.starts(self, executor)
-        else:
+        elif not self._is_refused(executor, task):
             task.alive = True
             self._seal(executor)
             self._update(task, "TASK_STARTING")

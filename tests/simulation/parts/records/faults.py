@@ -35,6 +35,7 @@ OWN = {
     "rebuild_wrongly": lambda world, pick: world.rebuilds.rebuild_records(wrong_file=True),
     "copy_records": lambda world, pick: world.rebuilds.copy_records(),
     "restore_records": lambda world, pick: world.rebuilds.restore_records(),
+    "restore_zookeeper": lambda world, pick: world.rebuilds.restore_records(is_checked=False),
     "end_tasks": lambda world, pick: world.rebuilds.end_tasks(),
     **{each.__name__: each for each in (scale, start_empty, go_back)},
 }

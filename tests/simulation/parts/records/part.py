@@ -202,9 +202,14 @@ class Rebuilds(Part):
             self._copied = set(self.world.records.recorded_volumes)
             pods = filter(is_half_restored, self.judge.plans.pods.values())
             self._half_restored = set(map(volume_of, pods))
+            if self.world.stamps:
+                self.world.stamps.records_copied()
 
-    def restore_records(self) -> None:
-        """ZooKeeper is wiped, and the operator returns to the copy with `--restore-records`."""
+    def restore_records(self, is_checked: bool = True) -> None:
+        """ZooKeeper is wiped, and the operator returns to the copy with `--restore-records`.
+
+        Unless the copy `is_checked`, ZooKeeper itself is restored, and nothing knows of that.
+        """
         if self.copy is None or not self.world.newest.alive or not self.world.master.up:
             return
         raw, spec = self.copy
@@ -212,7 +217,9 @@ class Rebuilds(Part):
         stored = {path: decode(path, data) for path, data in raw.items()}
         told = self._state()
         try:
-            checked, notes = older_copy.checked_copy(stored, parse_cluster(told))
+            checked, notes = stored, []
+            if is_checked:
+                checked, notes = older_copy.checked_copy(stored, parse_cluster(told))
         except CannotRebuild as refusal:  # the operator finds the newest records
             self.log(f"-- older records are refused: {refusal} --")
             self.world._start_again()
@@ -228,15 +235,18 @@ class Rebuilds(Part):
         if self.world.backups:
             self.world.backups.restores.in_doubt |= self._half_restored
         self.world.trace += notes
-        self._exchange(list(checked.items()), spec)
+        self._exchange(list(checked.items()), spec, is_copy=True)
 
     def _stop_scheduler(self) -> None:
         self.world._starting = True  # its supervisor is stopped
         if self.world.newest.alive:
             self.world.newest.die()
 
-    def _exchange(self, writes: Writes, spec: ServiceSpec) -> None:
+    def _exchange(self, writes: Writes, spec: ServiceSpec, is_copy: bool = False) -> None:
         world = self.world
+        self.judge.stamps.has_other_records = True
+        if world.stamps:
+            world.stamps.records_exchanged(is_copy)
         changes = dict.fromkeys(world.records.raw) | dict(writes)
         world.records.raw.clear()
         MemoryStore(world.records.raw).commit(writes)
@@ -260,7 +270,7 @@ class Rebuilds(Part):
     def begins(self, agent: DiskAgent, executor: Executor, task: Task) -> None:
         """The hook and the command of a task begin."""
         launch, name = TaskLaunch.decode(task.info["data"]), task.info["name"]
-        has_hook = launch.hook is not None and launch.hook.name != "move"
+        has_hook = launch.hook is not None and launch.hook.name != "move" and not task.skips_hook
         prepares = has_hook or name.endswith("init") or ENV_RESTORES in launch.environment
         for content in map(self.world.moves.data.on, volumes_of(executor)):
             if prepares and not self.rows.isdisjoint(content.writes):

@@ -10,6 +10,7 @@ from holdfast.rebuild import decisions, older_copy
 from tests.sampling import sample
 from tests.simulation.parts.records.stories import story
 from tests.simulation.run import report
+from tests.simulation.stamps import Stamps
 
 AS_RECORDED = from_agent, "unless_new", lambda ledger, pod: pod
 AS_FOUND = supply, "on_data", lambda ledger, pod: pod
@@ -60,6 +61,7 @@ WAYS = {
 
 @pytest.mark.parametrize("way", sample(WAYS, "a copy amid a replacement", "a wrong svc.yml"))
 def test_the_rule_holds_and_its_planted_bug_is_found(monkeypatch, way):
+    monkeypatch.setattr(Stamps, "has_attributes", False)  # stamps are a second guard
     rule, service, faults, *bugs = WAYS[way]
     outcome = story(faults, service)
     assert not outcome.violations, report(outcome, 40)

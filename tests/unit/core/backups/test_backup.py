@@ -12,6 +12,7 @@ from holdfast.mesos.messages import TaskState
 from tests.unit.core.backups.saved import restore_backup
 from tests.unit.core.world import ENDS, FAILS, RUNS, World
 from tests.unit.service.definitions import model
+from tests.unstamped import unstamped
 
 SVC_YML = """\
 name: db
@@ -77,7 +78,7 @@ def test_a_restored_instance_has_its_data_before_it_serves(world: World) -> None
     (after,) = world.volumes("db-0")
     assert after.id != before.id
     (left,) = world.core.view(world.now).retired.values()
-    assert left.reservation.volumes == (before,)
+    assert unstamped(left.reservation.volumes) == (before,)
     assert world.pod("db-0").replaced is None
     assert world.status("recovery") is Status.COMPLETE
 

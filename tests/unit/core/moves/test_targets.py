@@ -19,6 +19,7 @@ from tests.commands import command_for
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.moves.copying import PROOF, copying, finish, move_of, moved
 from tests.unit.core.world import World
+from tests.unstamped import unstamped
 
 
 def with_pod(spec, **changes):
@@ -42,7 +43,8 @@ def test_the_instance_keeps_its_ports_and_its_source_is_retired():
     after = world.pod("db-0").reservation
     assert (after.hostname != before.hostname, after.ports) == (True, before.ports)
     (left,) = world.core.ledger.retired.values()
-    assert (left.reason.code, left.reservation.volumes) == (CauseCode.MOVED, before.volumes)
+    assert left.reason.code is CauseCode.MOVED
+    assert unstamped(left.reservation.volumes) == unstamped(before.volumes)
     assert not world.core.ledger.intents
     assert world.running() == {"db-0-node"}
 
@@ -114,7 +116,7 @@ def test_another_disk_in_svc_yml_changes_nothing_until_a_move(asked, reserved):
     assert world.order(Verb.POD_RESTART, "db-0") == 200
     world.settle()
     assert world.running() == {"db-0-node"}
-    assert world.volumes("db-0") == before.reservation.volumes
+    assert world.volumes("db-0") == unstamped(before.reservation.volumes)
     assert target_spec(
         world.core.ledger, world.core.ledger.observed.used, world.pod("db-0")
     ).volumes == (reserved,)

@@ -14,6 +14,7 @@ from holdfast.core.records.plan import Status
 from holdfast.service.model import PortSpec, VolumeSpec
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task
 from tests.unit.core.world import World
+from tests.unstamped import unstamped
 
 SPEC = build(task("node", volumes=DATA))
 LARGER = changed(SPEC, cpus=4.0)
@@ -66,7 +67,8 @@ def test_once_there_is_room_it_is_resized_once_on_its_volumes() -> None:
     assert world.killed == ["db-0-node"]
     assert world.names_launched() == ["db-0-node"]
     assert cpus(world) == pytest.approx(4.1)
-    assert (after.agent_id, after.volumes) == (before.agent_id, before.volumes)
+    assert after.agent_id == before.agent_id
+    assert unstamped(after.volumes) == unstamped(before.volumes)
     assert world.status() is Status.COMPLETE
     assert world.core.suppressed
 

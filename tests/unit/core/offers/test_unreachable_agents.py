@@ -15,6 +15,7 @@ from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, Agent, World
+from tests.unstamped import unstamped
 
 DATA, LOG = VolumeSpec("data", 100), VolumeSpec("log", 50)
 
@@ -66,7 +67,7 @@ def test_it_starts_again_on_its_volumes_long_before_mesos_speaks() -> None:
     after = world.pod("db-0")
     assert before.reservation is not None
     assert after.reservation is not None
-    assert after.reservation.volumes == before.reservation.volumes
+    assert unstamped(after.reservation.volumes) == unstamped(before.reservation.volumes)
     assert after.reservation.agent_id == "agent-101"
     assert after.replaced is None
     assert not world.core.ledger.retired
@@ -278,11 +279,11 @@ def test_it_is_no_disaster_and_no_replacement() -> None:
         for pod in spec.pods
     )
     world = World(replace(spec, pods=pods, disaster=DisasterSpec()), agents=3).settle(20)
-    volumes = {n: p.reservation.volumes for n, p in world.core.ledger.pods.items() if p.reservation}
+    volumes = {name: world.volumes(name) for name in world.core.ledger.pods}
     change_master(world, 1, 2, 3)
     silence(world)
     assert sorted(world.names_launched()) == ["db-0-node", "db-1-node", "db-2-node"]
-    after = {n: p.reservation.volumes for n, p in world.core.ledger.pods.items() if p.reservation}
+    after = {name: world.volumes(name) for name in world.core.ledger.pods}
     assert after == volumes
     assert world.core.ledger.history.replacements == ()
     assert world.core.ledger.history.ended is None

@@ -181,4 +181,7 @@ def test_what_is_foreseen_of_a_task_is_what_its_launch_requires():
     world.settle()
     for name in ("server", "side", "backup-nightly"):
         launch = TaskLaunch.decode(world._find(f"db-0-{name}")[1].info["data"])
-        assert launch.requires == required_by(spec.pod("db"), spec.pod("db").task(name))
+        # Only an executor that checks stamps is asked to.
+        assert launch.requires - {"stamps"} == required_by(
+            spec.pod("db"), spec.pod("db").task(name)
+        )
