@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from holdfast.core.placement.owner import RESOURCE_ID
+from holdfast.core.records.moves import MOVE_LABEL
 from holdfast.core.records.pods import DEAD, UNCERTAIN
 from holdfast.mesos.messages import Json, Resource, TaskState, TaskStatus
 from holdfast.mesos.parse import (
@@ -107,7 +108,7 @@ class Cluster:
 
     `tasks` run, or are about to; `ended` are those that the master still remembers, `unreachable`
     those on agents that it does not reach. `silent` are agents, by hostname, that have yet to come
-    back to this master.
+    back to this master. Tasks of instances that a stamp has kept from starting are left out.
     """
 
     frameworks: tuple[SeenFramework, ...]
@@ -130,9 +131,9 @@ def parse_cluster(state: Json) -> Cluster:
     return Cluster(
         frameworks=tuple(_frameworks(state.get("get_frameworks", {}))),
         agents=tuple(_agent(one) for one in agents.get("agents", ())),
-        tasks=tuple(_task(one) for one in tasks.get("tasks", ())),
-        ended=tuple(_task(one) for one in tasks.get("completed_tasks", ())),
-        unreachable=tuple(_task(one) for one in tasks.get("unreachable_tasks", ())),
+        tasks=_tasks(tasks.get("tasks", ())),
+        ended=_tasks(tasks.get("completed_tasks", ())),
+        unreachable=_tasks(tasks.get("unreachable_tasks", ())),
         executors=tuple(
             _executor(one) for one in state.get("get_executors", {}).get("executors", ())
         ),
@@ -161,6 +162,20 @@ def _agent(message: Json) -> SeenAgent:
         reserved=tuple(each for each in resources if each.role and not each.is_static),
         in_use=_volumes(message.get("allocated_resources", ())),
     )
+
+
+def _tasks(messages: Iterable[Json]) -> tuple[SeenTask, ...]:
+    return tuple(task for task in map(_task, messages) if not _was_refused(task))
+
+
+def _was_refused(task: SeenTask) -> bool:
+    """Return whether a stamp has kept this task of an instance from starting.
+
+    Such a launch has not touched the volumes. It only shows what wrong or outdated records wanted,
+    so it is no evidence of where the data is, or of which work is unfinished.
+    """
+    has_mismatch = task.status is not None and bool(task.status.signs.mismatches)
+    return has_mismatch and MOVE_LABEL not in task.labels
 
 
 def _task(message: Json) -> SeenTask:

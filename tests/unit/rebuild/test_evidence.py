@@ -16,6 +16,8 @@ from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
 from holdfast.rebuild.pod import FOUND
+from holdfast_executor.contract.causes import NOT_STARTED, Causes
+from holdfast_executor.contract.stamp import Mismatch
 from tests.sampling import sample
 from tests.unit.rebuild.watched import SVC_YML, deployed, read, rebuilt
 
@@ -205,6 +207,22 @@ def test_the_later_launch_counts_and_not_the_later_end(spec):
     former.reachable = True
     world.now += 100
     world.stop("db-0")
+    rebuilt(world, spec)
+    assert (world.volume_ids()["db-0"], world.volume_ids()["retired"]) == ({new}, {old})
+
+
+def test_a_launch_that_a_stamp_has_refused_is_not_the_later_one(spec):
+    """A scheduler with outdated records has tried to start the instance on its former volume."""
+    world, former, old, new = moved(spec)
+    world.stop("db-0")
+    known = len(world.ended)
+    former.reachable = True
+    world.stop("db-0")
+    world.now += 100
+    refusal = Causes((NOT_STARTED,), mismatches=(Mismatch(old, None, True).encode(),))
+    for task in world.ended[known:]:
+        status = {**task["statuses"][-1], "timestamp": world.now, "labels": refusal.labels()}
+        task["statuses"] = [status]
     rebuilt(world, spec)
     assert (world.volume_ids()["db-0"], world.volume_ids()["retired"]) == ({new}, {old})
 
