@@ -9,12 +9,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import requests
 
 from benchmarks import rig
-from benchmarks.report import Report
+from benchmarks.report import Report, Row
 from benchmarks.rig import Failed
 from benchmarks.turns import in_turns, time_ratio
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -168,5 +169,6 @@ def report(megabytes: int = 2000, restores: int = 2, restarts: int = 8) -> Repor
     rows = [
         time_ratio(restore, ours, restic, "restic alone", RESTORE_LIMIT),
         time_ratio(restart, shipped, own, "with Python", RESTART_LIMIT),
+        Row("a restart on an agent with Python, median", median(own), "s"),
     ]
     return Report(f"enforced CPUs; {restarts} restarts, {restores} restores", rows)
