@@ -100,8 +100,9 @@ def set_hostname(name: str) -> None:
     """Continue in a new UTS namespace with this host name, or exit.
 
     Mesos creates such a namespace only for a container network, and starts checks and the commands
-    of operators outside this one. So each of them gets its own. A user other than root needs a
-    user namespace for that, in which the user keeps its id.
+    of operators outside this one. A user other than root also needs a user namespace, in which the
+    user keeps its id. Checks and commands join that of the task, or Linux would not let them see
+    the server's files in /proc.
     """
     import ctypes
 
@@ -109,6 +110,10 @@ def set_hostname(name: str) -> None:
     uid, gid = os.geteuid(), os.getegid()
     maps = {"setgroups": "deny", "uid_map": f"{uid} {uid} 1", "gid_map": f"{gid} {gid} 1"}
     try:
+        if uid and (task := namespaces_of_task()):
+            if not any(libc.setns(each, 0) for each in task):
+                return
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
         if libc.unshare(CLONE_NEWUTS | (CLONE_NEWUSER if uid else 0)):
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
         for file_name, text in maps.items() if uid else ():
@@ -123,6 +128,26 @@ def set_hostname(name: str) -> None:
             f" must allow {needs}. If the server's data does not depend on the name, remove the"
             " pod's `hostname`"
         )
+
+
+def namespaces_of_task() -> list[int]:
+    """Open the user and UTS namespaces of the oldest process in this container that has its own."""
+    mounts, users = os.readlink("/proc/self/ns/mnt"), os.readlink("/proc/self/ns/user")
+    found = []
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            if os.readlink(f"/proc/{pid}/ns/mnt") != mounts:
+                continue
+            if os.readlink(f"/proc/{pid}/ns/user") != users:
+                with open(f"/proc/{pid}/stat", "rb") as file:
+                    started = int(file.read().rpartition(b")")[2].split()[19])
+                opened = [
+                    os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY) for kind in ("user", "uts")
+                ]
+                found.append((started, opened))
+        except OSError:  # it has ended, or belongs to another user
+            continue
+    return min(found)[1] if found else []
 
 
 def open_if_new(volume: str) -> bool:
