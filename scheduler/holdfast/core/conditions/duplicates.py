@@ -12,7 +12,8 @@ def of_duplicates(view: View) -> Iterator[Condition]:
     """Yield one condition for each host that has duplicates."""
     by_host: dict[str, list[Duplicate]] = {}
     for duplicate in view.duplicates.values():
-        if duplicate.id not in view.intents:
+        # The condition of an instance with the wrong data names its duplicate.
+        if duplicate.id not in view.intents and not duplicate.may_be_the_original(view.pods):
             by_host.setdefault(duplicate.where, []).append(duplicate)
     for host, duplicates in sorted(by_host.items()):
         # The text is about the first one, so an instance that waits comes first.

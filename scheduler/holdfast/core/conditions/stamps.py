@@ -67,6 +67,10 @@ def _ways_out(view: View, pod: Pod, host: str) -> Iterator[str]:
         ways = [f"To keep the newer data, {WAY_BACK}."]
     else:
         ways = [f"Put the right disk or directory back on {host}: `holdfast pod restart {name}`."]
+    for duplicate in view.duplicates.values():
+        if duplicate.pod == name and duplicate.may_be_the_original(view.pods):
+            command = f"`holdfast volumes restore {duplicate.id}`"
+            ways.insert(0, f"Try the other copy, which {duplicate.where} has: {command}.")
     spec = view.service.pod(pod.type)
     if only_copy(spec, others_serving(spec, view.pods, view.upkeep.down, name)) is None:
         command = replace_command(name, has_check(view.service, pod.type))

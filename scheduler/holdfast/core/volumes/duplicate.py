@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol, Self
 
+from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import Resource
 
 ID_PREFIX = "duplicate-"
@@ -83,3 +84,12 @@ class Duplicate:
         if not self.volumes:
             return f"the reservation of {self.pod}"
         return f"volume {', '.join(self.volumes)} of {self.pod}"
+
+    def may_be_the_original(self, pods: Mapping[str, Pod]) -> bool:
+        """Return whether the recorded host has the wrong data for one of these volumes.
+
+        While an agent is unreachable, Mesos admits a clone that has its id. The clone then is the
+        recorded host, and the original can only return with a new id.
+        """
+        pod = pods.get(self.pod)
+        return pod is not None and any(each.id in self.volumes for each in pod.wrong_volumes)

@@ -35,6 +35,12 @@ def destroy_duplicate(
             f"{duplicate.id} belongs to {ledger.service.name} itself, not to {order.owner}."
             f" {UNCHANGED}"
         )
+    if duplicate.may_be_the_original(ledger.pods):
+        raise Conflict(
+            f"{duplicate.recorded_where} has the wrong data for {duplicate.pod}, so {duplicate.id}"
+            f" may be the only right copy. {UNCHANGED}. To use it, type `holdfast volumes restore"
+            f" {duplicate.id}`"
+        )
     ledger.put_intent(DestroyIntent(duplicate.id, now))
     return (
         f"the duplicate of {duplicate.what} will be destroyed when {duplicate.where} offers it."

@@ -151,3 +151,21 @@ def test_a_renamed_machine_serves_again_after_one_command():
     assert "a duplicate is used" in world.seen
     assert not world.newest.view.retired
     assert any("renamed-1 again on its volumes" in line for line in world.trace)
+
+
+def test_the_original_is_not_destroyed_while_the_recorded_host_has_older_data(cloned):
+    cloned.wait(120.0)
+    cloned.original.power_off()
+    cloned.wait(100.0)
+    assert cloned.order(Verb.VOLUMES_RESTORE, cloned.id).outcome is Outcome.DONE
+    cloned.original.power_on(new_id=True)
+    cloned.wait(60.0)
+    (original,) = cloned.view.duplicates
+    assert cloned.order(Verb.VOLUMES_DESTROY, original).outcome is Outcome.CONFLICT
+    assert cloned.condition() is None
+    (mismatch,) = (c for c in summary.conditions(cloned.view) if c.code is Code.VOLUME_MISMATCH)
+    assert f"(1) Try the other copy, which {cloned.original.hostname} has" in mismatch.text
+    assert cloned.order(Verb.VOLUMES_RESTORE, original).outcome is Outcome.DONE
+    cloned.wait(300.0)
+    assert cloned.hosts_of_db_0() == [cloned.original]
+    assert not cloned.view.pods["db-0"].wrong_volumes
