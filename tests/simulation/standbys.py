@@ -132,6 +132,7 @@ class StandbyWorld(World):
     def restore_records(self) -> None:
         """Somebody writes the records of the copy by hand."""
         if self._copy is not None:
+            self.judge.stamps.has_other_records = True
             self.records.raw.clear()
             self.records.raw.update(self._copy[0])
 

@@ -30,6 +30,7 @@ def run_with_copies(monkeypatch: pytest.MonkeyPatch, service: str) -> Outcome:
         world.log(f"the {name} records are restored")
         copies.setdefault("newest", dict(world.records.raw))
         world.newest.die()
+        world.judge.stamps.has_other_records = True
         world.records.raw.clear()
         world.records.raw.update(copies[name])
 

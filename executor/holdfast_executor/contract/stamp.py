@@ -92,7 +92,7 @@ class StampCheck(NamedTuple):
     launch: int
     volumes: tuple[Expected, ...]
     is_job: bool = False
-    """Whether the task ends by itself, as a backup does."""
+    """Whether the task ends by itself, as a backup does, or sleeps in a paused instance."""
 
     def to_json(self) -> dict[str, Any]:
         return {**self._asdict(), "volumes": [each._asdict() for each in self.volumes]}

@@ -8,7 +8,7 @@ import os
 from holdfast_executor.contract.stamp import ATTRIBUTE, Stamp, decode_stamp
 
 
-def read_stamp(folder: str | bytes) -> Stamp | None:
+def read_stamp(folder: str | bytes | int) -> Stamp | None:
     """Return the stamp of a folder, or None if it has no valid one. Raises OSError."""
     try:
         return decode_stamp(os.getxattr(folder, ATTRIBUTE))

@@ -122,7 +122,7 @@ class Stamps(Step):
         """Return the end of a copy or a restore. It has failed if a stamp is still unfinished."""
         for path in paths:
             volume = self._keeper.volumes[path]
-            if volume.durable is not None and volume.durable.state in UNFINISHED:
+            if volume.written is not None and volume.written.state in UNFINISHED:
                 why = volume.error or "its disk does not respond"
                 return End("TASK_FAILED", f"cannot stamp volume {path} as complete: {why}")
         return end

@@ -19,6 +19,14 @@ def tracks_mappings(path: bytes) -> bool:
     return _type_of(path) in (_EXT4, _XFS, _BTRFS)
 
 
+def logs_attributes(folder: int) -> bool:
+    """Return whether fsync(2) of an open folder makes its extended attributes durable.
+
+    ZFS, for one, may write them only with its next transaction group.
+    """
+    return _type_of(b"/proc/self/fd/%d" % folder) in (_EXT4, _XFS, _BTRFS, _TMPFS)
+
+
 def are_known(paths: Iterable[bytes]) -> bool:
     """Return whether all keep holes of one BLOCK, and change the ctime with each write(2)."""
     return all(

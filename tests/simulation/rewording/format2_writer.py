@@ -63,12 +63,15 @@ def as_format_2(records):
 
 
 def without_later_keys(records):
-    """Return the records without what format 2 could not say of a restore."""
+    """Return the records without what format 2 could not say of a restore, or of stamps."""
     records = deepcopy(records)
     for record in records.values():
         if replaced := _replaced(record):
             replaced.pop("home", None)
             replaced.get("source", {}).pop("for_all", None)
+        pod = record.get("former", record) if "reason" in record else record
+        for volume in (pod.get("reservation") or {}).get("volumes", ()):
+            volume.pop("stamp", None)
     return records
 
 

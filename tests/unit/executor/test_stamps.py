@@ -161,6 +161,21 @@ def test_a_stamp_that_a_task_has_overwritten_is_written_again(agent, executor, d
     assert read_stamp(str(data)).volume == ID
 
 
+@pytest.mark.parametrize("next_task", ["joins", "gets a new executor"])
+def test_a_return_inside_the_folder_is_not_stamped_over(agent, executor, data, next_task):
+    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW), "server")
+    (snapshot,) = signs(agent.status("TASK_RUNNING", "server")).stamps
+    executor.launch(TaskLaunch("true", {}, stamps=check(31, (30,), snapshot.generation)), "job")
+    (later,) = signs(agent.status("TASK_FINISHED", "job")).stamps
+    put(data, snapshot)  # as `zfs rollback` and `rsync -aX` do
+    if next_task == "joins":
+        executor.launch(TaskLaunch("true", {}, stamps=check(32, (31,), later.generation)))
+        assert signs(agent.status("TASK_FAILED")).mismatches[0].found == snapshot
+    agent.kill("server")
+    assert signs(agent.status("TASK_KILLED", "server")).stamps == (snapshot,)
+    assert read_stamp(str(data)) == snapshot
+
+
 def test_a_folder_that_is_swapped_under_a_server_never_gets_the_stamp(agent, executor, data):
     executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW), "server")
     (started,) = signs(agent.status("TASK_RUNNING", "server")).stamps
@@ -294,3 +309,11 @@ def test_a_failed_write_stops_no_task_and_is_not_reported(
     monkeypatch.setattr(os, call, fail)
     step = written(tmp_path)
     assert (step.durable(), step.errors()) == ([], {ID: reason})
+
+
+def test_a_stamp_is_reported_late_where_fsync_may_not_cover_it(tmp_path, monkeypatch):
+    monkeypatch.setattr(keeper.file_systems, "logs_attributes", lambda folder: False)
+    assert written(tmp_path).durable() == []
+    monkeypatch.setattr(keeper, "SETTLE_SECONDS", 0.0)
+    (tmp_path / "later").mkdir()
+    assert written(tmp_path / "later").durable()

@@ -363,7 +363,7 @@ def _data(
         volumes=launch_volumes(launch.spec),
         encryption=volume_keys(launch.reservation, launch.spec)
         + mounted_keys(launch.replicas, launch.pod.executor or {}),
-        stamps=launch.stamps and launch.stamps._replace(is_job=spec.goal is not Goal.RUNNING),
+        stamps=launch.stamps and launch.stamps._replace(is_job=_is_job(launch, spec)),
     )
     made = with_mounts(made, launch.spec, spec.name)
     if spec.backup is None or spec.name in launch.paused:
@@ -390,6 +390,15 @@ def _data(
         requires,
         launch.backup,
     )
+
+
+def _is_job(launch: Launch, spec: TaskSpec) -> bool:
+    """Return whether the counters of stamps rest while the task runs.
+
+    They also rest while the whole instance is paused, because somebody may then copy its volumes.
+    """
+    is_paused = spec.name in launch.paused and launch.paused.issuperset(launch.spec.vital_tasks)
+    return spec.goal is not Goal.RUNNING or is_paused
 
 
 def _certificates(

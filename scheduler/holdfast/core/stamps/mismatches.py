@@ -12,10 +12,18 @@ from holdfast.core.errors import Conflict
 from holdfast.core.instances.volumes import put_volume
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task, Volume
+from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.stamps import StampRecord, WrongData
 from holdfast.core.stamps.reports import newest_record, note_unknown_launch
 from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast_executor.contract.stamp import OTHER_VOLUME, RIGHT, UNKNOWN_LAUNCH, Mismatch, judge
+from holdfast_executor.contract.stamp import (
+    OLDER,
+    OTHER_VOLUME,
+    RIGHT,
+    UNKNOWN_LAUNCH,
+    Mismatch,
+    judge,
+)
 
 
 def note_mismatches(ledger: Ledger, name: str, status: TaskStatus, now: float) -> Iterator[Log]:
@@ -84,13 +92,21 @@ def require_wrong_data(pod: Pod) -> None:
 
 
 def accept_data(ledger: Ledger, name: str) -> str:
-    """Make what was last found on the instance's volumes its data. Return the answer."""
+    """Make what was last found on the instance's volumes its data. Return the answer.
+
+    No first-time work runs on files that the records do not know.
+    """
     volumes = ledger.pods[name].wrong_volumes
     for volume in volumes:
         ledger.observed.forget_stamp(volume.id)
         put_volume(ledger, name, replace(volume, stamp=_accepted(volume.stamp), vanished=None))
     paths = ", ".join(volume.path for volume in volumes)
-    return f"{name} continues with the data that is in volume {paths} now"
+    answer = f"{name} continues with the data that is in volume {paths} now"
+    found = (volume.stamp.wrong for volume in volumes)
+    is_unknown = any(each and each.verdict != OLDER and not each.is_empty for each in found)
+    if is_unknown and (consequence := note_outdated(ledger, name)):
+        answer += f". Note that {consequence}"
+    return answer
 
 
 def _accepted(record: StampRecord) -> StampRecord:

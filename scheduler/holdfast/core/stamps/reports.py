@@ -59,7 +59,7 @@ def note_report_stamp(
     """Act on the stamp in the report of the executor of an instance.
 
     Reports are never repeated, and arrive in their order. So a stamp that is older than that of the
-    last report shows that the whole machine was set back, with its running tasks.
+    last report shows that the volume or the whole machine was set back under its running tasks.
     """
     if stamp.volume != volume.id:
         return

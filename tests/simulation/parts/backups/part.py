@@ -168,6 +168,8 @@ class Backups(Part):
         if not self._is_calm():
             self.calm_since = self.clock.now + LOOK_SECONDS
         volumes = {id_ for agent in self.world.agents for id_ in agent.volumes}
+        pods = self.judge.plans.pods.values()
+        volumes -= {volume.id for pod in pods for volume in pod.wrong_volumes}
         if self.world.storage:
             volumes.update(map(id_of, self.world.storage.cluster.images.values()))
         self.stops.look(self.calm_since, self.world.pod_names(), volumes)

@@ -3,7 +3,7 @@
 CHECKED: no server is stopped for a backup or a restore, unless a check has said yes just before.
 None is stopped to leave the backup to another.
 DOWN: none stays down for a backup past its deadline, whatever the repository does. One whose
-volume is lost with its machine is down for that reason.
+volume is lost with its machine, or has the wrong data, is down for that reason.
 """
 
 from collections.abc import Callable, Container, Mapping, Sequence

@@ -137,7 +137,8 @@ def test_an_instance_that_gets_a_snapshot_before_its_empty_volume_is_not_said_to
 
 
 def test_a_replacement_that_gets_its_volume_back_does_not_prepare_it_again():
-    outcome = run(2104, scenario_of(2104, "mixed").faults, service="mixed")
+    service = "mixed of leaders backups"
+    outcome = run(2104, scenario_of(2104, service).faults, service=service)
     assert outcome.violations == ()
     steps = re.findall(
         "db-1 is being replaced and|db-1-init|db-1 is being replaced$|db-1 starts on volume",

@@ -11,6 +11,7 @@ from holdfast.core.volumes import give_back
 from tests.simulation.parts.conversions.stories import CONVERT, story
 from tests.simulation.parts.moves.stories import assert_is_found, one_in
 from tests.simulation.parts.moves.test_planted_bugs import switches_without_equal_digests
+from tests.simulation.stamps import Stamps
 
 
 def takes_the_kind_of_svc_yml(patch):
@@ -50,6 +51,7 @@ PLANTED = [
 
 @pytest.mark.parametrize("row", one_in(6, PLANTED), ids=lambda row: row[0].__name__)
 def test_a_planted_bug_is_seen(row, monkeypatch):
+    monkeypatch.setattr(Stamps, "has_attributes", False)  # stamps are a second guard
     assert_is_found(monkeypatch, story, *row)
 
 

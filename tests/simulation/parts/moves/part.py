@@ -237,6 +237,7 @@ class Moves(Part):
         self.log("-- old records are restored --")
         self.world.newest.die()
         self.world.records.watch = self.judge.stored_moves
+        self.judge.stamps.has_other_records = True
         self.world.records.raw.clear()
         self.world.records.raw.update(self.old_records)
         self.clock.after(self.clock.between(15.0, 120.0), lambda: self.world.newest.die())

@@ -5,11 +5,13 @@ import pytest
 from holdfast.core.progress.last_copy import last_copies
 from holdfast.core.tasks import tracker
 from holdfast.rebuild import decisions
+from holdfast_executor.contract import stamp
 from tests.sampling import sample
 from tests.simulation.lost_records import state
 from tests.simulation.parts.records import part
 from tests.simulation.parts.records.stories import story
 from tests.simulation.run import briefly, report
+from tests.simulation.stamps import Stamps
 
 MIXES = (
     "many encryption",
@@ -52,13 +54,16 @@ def test_a_moved_instance_stays_off_its_source_when_its_unrecorded_task_ends():
 
 
 @pytest.mark.slow
-def test_a_newer_volume_on_a_lost_agent_cannot_hold_its_instance_back():
+@pytest.mark.parametrize("has_stamps", [False, True])
+def test_only_a_stamp_shows_a_newer_volume_on_a_lost_agent(monkeypatch, has_stamps):
+    monkeypatch.setattr(Stamps, "has_attributes", has_stamps)
     faults = f"{MOVED},120:on/removed:0,220:restore_records:0"
     world = briefly(1, faults, 30.0, "mixed of records moves")
     assert not world.judge.violations
     assert not world.newest.view.quarantined
     assert not world.newest.view.link.unrecorded
-    assert world.newest.view.pods["db-0"].has_live_tasks
+    assert bool(world.newest.view.pods["db-0"].wrong_volumes) == has_stamps
+    assert has_stamps or world.newest.view.pods["db-0"].has_live_tasks
 
 
 @pytest.mark.slow
@@ -178,6 +183,7 @@ def test_nothing_runs_on_a_half_copy_that_mesos_has_forgotten_and_the_way_back_i
 @pytest.mark.slow
 def test_a_rebuild_amid_a_replacement_says_its_doubt_and_keeps_the_newer_volume(monkeypatch):
     """Only a quarantined copy has CPUs, exactly as the volume of any stopped instance has."""
+    monkeypatch.setattr(stamp, "judge", lambda *_: stamp.RIGHT)  # else the second move is later
     faults = (
         "81.07:scale:8691,100.44:pod_move:1175,102.07:copy_records:6922,"
         "109.16:restore_records:1153,141.24:go_back:2867,158.91:start_empty:2582,177.40:rebuild:0"

@@ -158,6 +158,7 @@ def _lose_records(world: World, rules: tuple[str, ...]) -> None:
     world.records.watch = lambda writes: None
     world.judge.may_launch(world._ordered)
     world.newest.die()
+    world.judge.stamps.has_other_records = True
     world.records.raw.clear()
 
 

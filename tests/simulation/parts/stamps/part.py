@@ -57,6 +57,8 @@ class StampFaults(Part):
         self._copied: set[str] = set()
         self._lacking: set[str] = set()
         """The tasks that the copy of the records knows, and those that the records lack."""
+        self._uncounted: set[str] = set()
+        """The volumes whose stamps the copy does not know, because it was made after a rebuild."""
 
     def equip(self, agent) -> None:
         agent.stamps.has_attributes = agent.number != WITHOUT_ATTRIBUTES
@@ -140,6 +142,9 @@ class StampFaults(Part):
 
     def records_copied(self) -> None:
         self._copied = self.world.records.recorded_tasks.keys() - self._lacking
+        pods = self.world.newest.ledger.pods.values()
+        volumes = (volume for pod in pods for volume in pod.local_volumes)
+        self._uncounted = {volume.id for volume in volumes if not volume.stamp.launches}
 
     def records_exchanged(self, is_copy: bool) -> None:
         """Rebuilt records take every stamp as it is."""
@@ -147,5 +152,6 @@ class StampFaults(Part):
         self._last_statuses.clear()
         self._lacking = self.world.records.recorded_tasks.keys() - self._copied
         self.judge.stamps.lost_moves = self._switched & self._lacking if is_copy else set()
+        self.judge.stamps.lost_moves -= set(map(self.judge.stamps.senders.get, self._uncounted))
         if not is_copy:
             self._switched.clear()

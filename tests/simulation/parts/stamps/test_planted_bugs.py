@@ -41,6 +41,10 @@ def repeats_first_time_work(patch):
     patch.setattr(reports, "note_outdated", lambda ledger, name: "")
 
 
+def prepares_accepted_data(patch):
+    patch.setattr(mismatches, "note_outdated", lambda ledger, name: "")
+
+
 def expects_a_stamp_that_was_not_written(patch):
     count = launches.with_reported_stamps
 
@@ -70,6 +74,11 @@ BUGS = {
         "PREPARED",
         "records",
         "5:copy_records:0,60:end_tasks:0,60:restore_zookeeper:0",
+    ),
+    prepares_accepted_data: (
+        "PREPARED",
+        "records",
+        "5:copy_records:0,55:pod_move:0,130:lose_targets:0,215:restore_zookeeper:0,250:accept:0",
     ),
     expects_a_stamp_that_was_not_written: ("RIGHT", "single", "50:stop_all:0"),
     never_accepts: ("LIVENESS", "single", "50:snapshot_machines:0,200:set_back:1"),
