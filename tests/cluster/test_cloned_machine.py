@@ -63,6 +63,11 @@ def test_the_recorded_host_wins_until_an_operator_names_the_other(
         assert starts(clone) == 1
 
         order("restore", duplicate["id"])
+        wait_until("its stamp is refused", lambda: "volume-mismatch" in conditions())
+        assert "older than it was" in holdfast(service.url, "volumes", "list")
+        assert starts(clone) == 1
+
+        holdfast(service.url, "pod", "restart", "node-0", "--confirm", "node-0:accept")
         wait_until("it runs on the clone", lambda: starts(clone) == 2 and service.is_well())
 
         cluster.agent_start(1)

@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.contract.restore_mark import FILE, read_mark
+from holdfast_executor.contract.restore_mark import FILE
+from holdfast_executor.contract.stamp import HALF_RESTORED
+from holdfast_executor.linux.stamp_attribute import read_stamp
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.data_service import place
 from tests.cluster.running_service import holdfast, wait_until
@@ -82,15 +84,15 @@ def test_a_server_waits_for_all_data_whatever_the_records_say(
             for agent in cluster.agents
             for found in agent.work_dir.glob(f"volumes/roles/rows-role/{filling}")
         )
-        mark = read_mark(str(data))
-        assert mark is not None
-        assert json.loads(mark)["id"] == backup
+        stamp = read_stamp(str(data))
+        assert stamp is not None
+        assert (stamp.state, json.loads(stamp.backup)["id"]) == (HALF_RESTORED, backup)
         slow.unlink()
         wait_until("it starts", lambda: len(starts.read_text().split()) == 2)
         service.wait_well()
 
         (data / "rows").write_text("1\n")
-        (data / FILE).write_text(mark)
+        (data / FILE).write_text(stamp.backup)  # the mark of an earlier release
         holdfast(service.url, "pod", "restart", "node-0")
         wait_until("it starts again", lambda: len(starts.read_text().split()) == 3)
         assert starts.read_text().split() == ["1000"] * 3
