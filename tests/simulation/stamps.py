@@ -62,7 +62,7 @@ class Stamps:
 
     def ended(self, executor: Executor, task: Task, state: str) -> None:
         launch, task.stamped_launch = task.stamped_launch, None
-        if launch is None:
+        if launch is None or not rules.writes_at_end(launch):
             return
         for id_, each in executor.stamping.items():
             if each.stamp and state == "TASK_FINISHED":

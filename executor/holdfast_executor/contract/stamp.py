@@ -27,6 +27,11 @@ HALF_RESTORED = "half-restored"
 LEFT = "left"
 """The states of a volume. It is LEFT after a move has proven a copy of it."""
 
+SERVER = "server"
+JOB = "job"
+PAUSED = "paused"
+"""The kinds of tasks. A job ends by itself, as a backup does. A paused task only sleeps."""
+
 RIGHT = "right"
 UNKNOWN_LAUNCH = "unknown-launch"
 """The volume is the right one, but the scheduler's records lack its last launch."""
@@ -91,8 +96,8 @@ class StampCheck(NamedTuple):
 
     launch: int
     volumes: tuple[Expected, ...]
-    is_job: bool = False
-    """Whether the task ends by itself, as a backup does, or sleeps in a paused instance."""
+    kind: str = SERVER
+    """The kind of the task, which decides when the stamps are written."""
 
     def to_json(self) -> dict[str, Any]:
         return {**self._asdict(), "volumes": [each._asdict() for each in self.volumes]}
@@ -170,7 +175,7 @@ def check_from_json(fields: Mapping[str, Any]) -> StampCheck:
         )
         for each in fields["volumes"]
     )
-    return StampCheck(int(fields["launch"]), volumes, fields["is_job"] is True)
+    return StampCheck(int(fields["launch"]), volumes, _text(fields["kind"]))
 
 
 def _generation(numbers: Any) -> Generation:

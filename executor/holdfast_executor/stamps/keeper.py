@@ -17,6 +17,7 @@ from holdfast_executor.transfer import file_systems
 from holdfast_executor.volumes.child_call import call_in_child
 
 NO_PROCESS = "the executor could not run the process that writes it"
+REMOVED = "its directory was removed"
 
 SETTLE_SECONDS = 50.0
 """On a file system that may not honour fsync for attributes, a stamp counts as durable after so
@@ -189,6 +190,8 @@ def _write(volume: StampedVolume) -> Outcome:
     """Write the stamp of the volume, unless the folder has an older one than it had."""
     was_unfinished = volume.written is not None and volume.written.state in UNFINISHED
     try:
+        if os.fstat(volume.folder).st_nlink == 0:
+            return Outcome(REMOVED)  # as by `mv` to another disk, whose copy has the last stamp
         if (older := volume.older_stamp()) is not None:
             return Outcome(older=older.encode())
         try:

@@ -89,13 +89,20 @@ def raised(before: Stamp, now: float) -> Stamp:
 def may_write(running: Iterable[TaskLaunch], launch: TaskLaunch | None = None) -> bool:
     """Return whether stamps are written now, beside the `running` tasks.
 
-    `launch` is that of the task which starts or has ended, if any. A write changes the ctime of the
-    folder, and a `tar` that reads the folder then exits with "file changed as we read it". So a
-    write waits for the end of all jobs, unless a move or a restore needs it.
+    `launch` is that of the task which starts or has ended, or None for the write of each minute.
+    A write changes the ctime of the folder, and a `tar` that reads the folder then exits with "file
+    changed as we read it". So a write waits for the end of all jobs, unless a move or a restore
+    needs it.
     """
     if launch is not None and (launch.transfer is not None or _restored_backup(launch)):
         return True
-    return not any(each.stamps is not None and each.stamps.is_job for each in running)
+    kinds = {_kind(each) for each in running}
+    return stamp.JOB not in kinds and (launch is not None or stamp.SERVER in kinds)
+
+
+def writes_at_end(launch: TaskLaunch) -> bool:
+    """A copy that an operator has made of a paused instance must not be older afterwards."""
+    return _kind(launch) != stamp.PAUSED
 
 
 def has_first_hook(launch: TaskLaunch) -> bool:
@@ -194,6 +201,10 @@ def _restore_mark(own: Stamp | None, folder: Folder) -> str | None:
         return None
     finished_by_earlier_release = folder.has_files and folder.restored_mark == own.backup
     return None if finished_by_earlier_release else own.backup
+
+
+def _kind(launch: TaskLaunch) -> str:
+    return launch.stamps.kind if launch.stamps is not None else stamp.SERVER
 
 
 def _receives(launch: TaskLaunch) -> bool:

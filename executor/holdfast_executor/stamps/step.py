@@ -77,7 +77,7 @@ class Stamps(Step):
 
     def before_report(self, then: Callable[[], None]) -> None:
         """Raise the counters if a server runs, and call `then`."""
-        if self._started and self._may_write():
+        if self._may_write():
             self._keeper.raise_counters(then)
         else:
             then()
@@ -85,7 +85,7 @@ class Stamps(Step):
     def before_last_status(self, task_id: str, end: End, then: Callable[[End], None]) -> None:
         """Stamp the volumes of a task that has ended. `then` gets the end to report."""
         launch = self._started.pop(task_id, None)
-        if launch is None or not self._may_write(launch):
+        if launch is None or not (rules.writes_at_end(launch) and self._may_write(launch)):
             then(end)
             return
         finished: list[str] = []

@@ -4,7 +4,9 @@ import copy
 import re
 
 from holdfast.core.conditions.codes import Code
+from holdfast.core.stamps.reports import note_report_stamp
 from tests.simulation.bad_states.of_data import BY_HAND
+from tests.simulation.clock import START
 from tests.simulation.machine import Folder
 from tests.simulation.parts.backups.services import BACK_UP
 from tests.simulation.stamps import Stamps
@@ -105,11 +107,35 @@ def test_a_machine_that_is_set_back_with_its_memory_needs_the_operator(stage, op
     stage.wait(300.0)
     executor.stamping = snapshot
     volume_of(stage).folder = snapshot[stage.volume()].folder
-    stage.until(lambda: mismatch(stage), 130.0)
+    stage.until(lambda: mismatch(stage), 190.0)
     stage.wait(600.0)  # the counter catches up
     assert "db-0 runs on the wrong data" in mismatch(stage).text
     operator.type(ACCEPT)
     stage.until(lambda: not stage.codes())
+
+
+def test_a_report_that_was_overtaken_is_no_return(stage):
+    stage.install()
+    stamping = stage.agent().executors[stage.task().executor_id].stamping[stage.volume()]
+    earlier = stamping.durable
+    stage.wait(300.0)
+    ledger = stage.world.judge.schedulers[-1].ledger
+    (volume,) = ledger.pods["db-0"].local_volumes
+    assert not list(
+        note_report_stamp(ledger, "db-0", volume, earlier, START + stage.world.clock.now)
+    )
+    stage.wait(300.0)
+    assert not stage.codes()
+
+
+def test_refused_starts_do_not_count_as_crashes_afterwards(stage):
+    stage.install()
+    right = set_back(stage)
+    stage.wait(900.0)
+    volume_of(stage).folder = right
+    stage.until(lambda: not mismatch(stage), 600.0)
+    stage.wait(20.0)
+    assert not stage.codes()
 
 
 def test_an_idle_service_writes_nothing(stage):

@@ -28,8 +28,8 @@ REPORTED = Generation(20, 7, 1000)
 BACKUP = '{"backup": "nightly", "id": "1a2b3c4d"}'
 
 
-def check(launch=30, launches=(20,), reported=REPORTED, is_job=False):
-    return StampCheck(launch, (Expected("data", ID, launches, reported),), is_job)
+def check(launch=30, launches=(20,), reported=REPORTED):
+    return StampCheck(launch, (Expected("data", ID, launches, reported),))
 
 
 NEW = check(launches=(), reported=None)
@@ -201,7 +201,7 @@ def test_a_hook_that_has_succeeded_does_not_run_again(agent, executor, data, sta
 
 
 def test_no_stamp_changes_the_folder_while_a_job_reads_it(agent, executor, data):
-    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW._replace(is_job=True)), "backup")
+    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW._replace(kind=stamp.JOB)), "backup")
     agent.status("TASK_RUNNING", "backup")
     before = data.stat().st_ctime_ns
     executor.launch(TaskLaunch("true", {}, stamps=check(31, (30,), None)))
@@ -209,6 +209,31 @@ def test_no_stamp_changes_the_folder_while_a_job_reads_it(agent, executor, data)
     assert data.stat().st_ctime_ns == before
     agent.kill("backup")
     assert signs(agent.status("TASK_KILLED", "backup")).stamps[0].generation.launch == 31
+
+
+def test_a_copy_that_is_made_during_a_pause_is_not_older(agent, executor, data):
+    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW._replace(kind=stamp.PAUSED)), "paused")
+    agent.status("TASK_RUNNING", "paused")
+    copied = read_stamp(str(data))
+    agent.kill("paused")
+    assert signs(agent.status("TASK_KILLED", "paused")).stamps == (copied,)
+
+
+def test_the_counter_rests_unless_a_server_runs():
+    server, job, paused = (
+        TaskLaunch("", {}, stamps=NEW._replace(kind=kind))
+        for kind in (stamp.SERVER, stamp.JOB, stamp.PAUSED)
+    )
+    assert rules.may_write([server, paused])
+    assert not any(map(rules.may_write, ([], [paused], [server, job])))
+
+
+def test_a_removed_folder_gets_no_newer_stamp_than_its_copy(agent, executor, data):
+    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW), "server")
+    started = signs(agent.status("TASK_RUNNING", "server")).stamps
+    data.rmdir()  # as `mv` to another disk does after it has copied the folder
+    agent.kill("server")
+    assert signs(agent.status("TASK_KILLED", "server")).stamps == started
 
 
 def restore(command, stamps=NEW):

@@ -55,7 +55,7 @@ def finding(volume: Volume) -> str:
         return f"should be volume {volume.id}, but is an empty directory"
     return (
         f"should be volume {volume.id}, but has no stamp: it is another directory, or a copy"
-        " without extended attributes"
+        " without extended attributes (`cp -a` and `rsync -aX` copy them)"
     )
 
 

@@ -52,7 +52,7 @@ from holdfast_executor.contract.confidential import Certificate
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
-from holdfast_executor.contract.stamp import StampCheck
+from holdfast_executor.contract.stamp import JOB, PAUSED, SERVER, StampCheck
 from holdfast_executor.contract.start_command import ServedRuntimes, start_command
 from holdfast_executor.contract.volume_use import ENV_VANISHED
 
@@ -363,7 +363,7 @@ def _data(
         volumes=launch_volumes(launch.spec),
         encryption=volume_keys(launch.reservation, launch.spec)
         + mounted_keys(launch.replicas, launch.pod.executor or {}),
-        stamps=launch.stamps and launch.stamps._replace(is_job=_is_job(launch, spec)),
+        stamps=launch.stamps and launch.stamps._replace(kind=_kind(launch, spec)),
     )
     made = with_mounts(made, launch.spec, spec.name)
     if spec.backup is None or spec.name in launch.paused:
@@ -392,13 +392,11 @@ def _data(
     )
 
 
-def _is_job(launch: Launch, spec: TaskSpec) -> bool:
-    """Return whether the counters of stamps rest while the task runs.
-
-    They also rest while the whole instance is paused, because somebody may then copy its volumes.
-    """
-    is_paused = spec.name in launch.paused and launch.paused.issuperset(launch.spec.vital_tasks)
-    return spec.goal is not Goal.RUNNING or is_paused
+def _kind(launch: Launch, spec: TaskSpec) -> str:
+    """Return the kind of the task, for the stamps of its volumes."""
+    if spec.name in launch.paused:
+        return PAUSED
+    return SERVER if spec.goal is Goal.RUNNING else JOB
 
 
 def _certificates(

@@ -38,7 +38,7 @@ from holdfast.service.instance_names import executor_id, task_id
 from holdfast.service.model import ANY_ROLE
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.pull import ENV_LOGIN
-from holdfast_executor.contract.stamp import StampCheck
+from holdfast_executor.contract.stamp import JOB, SERVER, StampCheck
 from holdfast_executor.contract.transfer import Transfer
 
 OUTPUT = "move"
@@ -193,7 +193,7 @@ class TransferLaunches:
             reports=True,
             transfer=transfer,
             encryption=keys,
-            stamps=extra.stamps and extra.stamps._replace(is_job=not sends),
+            stamps=extra.stamps and extra.stamps._replace(kind=SERVER if sends else JOB),
         )
         return {
             "name": f"{TRANSFER_PREFIX}{pod.name}-{SENDER if sends else RECEIVER}",

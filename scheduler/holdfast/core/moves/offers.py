@@ -211,7 +211,11 @@ class MoveOffers:
         target = move.target
         assert target is not None
         role = role_for(self._ledger.service, target.pre_reserved_role)
-        pool = agents.holding(target) or agents.by_key.get(PoolKey(target.agent_id, role))
+        pool = agents.holding(target)
+        # After a restore of the records, a task that they lack may have used the target until now.
+        unrecorded, prefix = self._ledger.observed.unrecorded, self._ledger.task_prefix
+        if pool is None and unrecorded.releasing(pod.name, prefix, now) != target.agent_id:
+            pool = agents.by_key.get(PoolKey(target.agent_id, role))
         if pool is None:
             return None
         before = pool.free(target.pre_reserved_role)

@@ -23,7 +23,9 @@ class Observed:
         self.generations: dict[str, Generation] = {}
         """The newest stamps of volumes by id. The records get them with their next write."""
         self.generations_of_reports: dict[str, Generation] = {}
-        """The stamps in the last reports of executors, which arrive in order, unlike statuses."""
+        """The newest stamps in the reports of executors, which are never repeated."""
+        self.reports_behind: dict[str, float] = {}
+        """Since when the reports of a volume have had older stamps than that."""
         self.restores = Restores()
         self.elsewhere: dict[BackupOf, float] = {}
         """When the last good backups began that only a former `to` has."""
@@ -44,3 +46,4 @@ class Observed:
     def forget_stamp(self, id_: str) -> None:
         self.generations.pop(id_, None)
         self.generations_of_reports.pop(id_, None)
+        self.reports_behind.pop(id_, None)

@@ -79,7 +79,13 @@ def after_passed_check(pod: Pod, task: Task, status: TaskStatus) -> Pod:
         replace(each, stamp=replace(each.stamp, wrong=None)) if is_over(each) else each
         for each in pod.local_volumes
     )
-    return replace(pod, reservation=replace(pod.reservation, volumes=volumes))
+    return _without_refusals(replace(pod, reservation=replace(pod.reservation, volumes=volumes)))
+
+
+def _without_refusals(pod: Pod) -> Pod:
+    """Forget the failures of the instance's tasks, which were refused and have not crashed."""
+    tasks = (each if each.run else replace(each, failures=0, failed=None) for each in pod.tasks)
+    return replace(pod, tasks=tuple(tasks))
 
 
 def require_wrong_data(pod: Pod) -> None:
@@ -97,6 +103,7 @@ def accept_data(ledger: Ledger, name: str) -> str:
     No first-time work runs on files that the records do not know.
     """
     volumes = ledger.pods[name].wrong_volumes
+    ledger.put_pod(_without_refusals(ledger.pods[name]))
     for volume in volumes:
         ledger.observed.forget_stamp(volume.id)
         put_volume(ledger, name, replace(volume, stamp=_accepted(volume.stamp), vanished=None))

@@ -10,11 +10,15 @@ from dataclasses import replace
 from holdfast.core.effects import Log
 from holdfast.core.instances.volumes import put_volume
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.observed import Observed
 from holdfast.core.records.pods import Pod, Reservation, Volume
 from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.stamps import StampRecord, WrongData
 from holdfast.mesos.messages import TaskStatus
 from holdfast_executor.contract.stamp import OLDER, RIGHT, UNKNOWN_LAUNCH, Stamp, judge
+
+OVERTAKING_SECONDS = 30.0
+"""One report can overtake another, because Mesos does not keep their order."""
 
 
 def newest_record(ledger: Ledger, volume: Volume) -> StampRecord:
@@ -58,17 +62,13 @@ def note_report_stamp(
 ) -> Iterator[Log]:
     """Act on the stamp in the report of the executor of an instance.
 
-    Reports are never repeated, and arrive in their order. So a stamp that is older than that of the
-    last report shows that the volume or the whole machine was set back under its running tasks.
+    Reports are never repeated. So stamps that stay older than that of an earlier report show that
+    the volume or the whole machine was set back under its running tasks.
     """
-    if stamp.volume != volume.id:
-        return
     observed, record = ledger.observed, newest_record(ledger, volume)
-    previous = observed.generations_of_reports.get(volume.id)
-    observed.generations_of_reports[volume.id] = stamp.generation
-    if record.wrong is not None and record.wrong.while_running:
+    if stamp.volume != volume.id or (record.wrong is not None and record.wrong.while_running):
         return
-    if previous is not None and stamp.generation < previous:
+    if _seconds_behind(observed, stamp, now) >= OVERTAKING_SECONDS:
         wrong = WrongData(OLDER, now, now, stamp.generation, while_running=True)
         put_volume(ledger, name, replace(volume, stamp=replace(record, wrong=wrong)))
         yield Log(f"volume {volume.path} of {name} was set back while its tasks ran", warning=True)
@@ -80,6 +80,16 @@ def note_report_stamp(
         put_volume(ledger, name, replace(volume, stamp=newest_record(ledger, volume)))
     if verdict == UNKNOWN_LAUNCH:
         yield from note_unknown_launch(ledger, name, volume)
+
+
+def _seconds_behind(observed: Observed, stamp: Stamp, now: float) -> float:
+    """Remember the stamp of a report. Return for how long the reports have had older stamps."""
+    newest = observed.generations_of_reports.get(stamp.volume)
+    if newest is not None and stamp.generation < newest:
+        return now - observed.reports_behind.setdefault(stamp.volume, now)
+    observed.generations_of_reports[stamp.volume] = stamp.generation
+    observed.reports_behind.pop(stamp.volume, None)
+    return 0.0
 
 
 def note_unknown_launch(ledger: Ledger, name: str, volume: Volume) -> Iterator[Log]:
