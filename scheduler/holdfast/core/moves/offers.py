@@ -211,12 +211,10 @@ class MoveOffers:
         target = move.target
         assert target is not None
         role = role_for(self._ledger.service, target.pre_reserved_role)
-        pool = agents.holding(target)
+        pool = agents.holding(target) or agents.by_key.get(PoolKey(target.agent_id, role))
         # After a restore of the records, a task that they lack may have used the target until now.
         unrecorded, prefix = self._ledger.observed.unrecorded, self._ledger.task_prefix
-        if pool is None and unrecorded.releasing(pod.name, prefix, now) != target.agent_id:
-            pool = agents.by_key.get(PoolKey(target.agent_id, role))
-        if pool is None:
+        if pool is None or unrecorded.releasing(pod.name, prefix, now) == target.agent_id:
             return None
         before = pool.free(target.pre_reserved_role)
         spec = conversion.spec_for(self._ledger, move, pod, move.to == move.source_host)
