@@ -8,6 +8,7 @@ I12: an instance that leaves has run first what it should.
 from collections.abc import Callable, Mapping
 
 from holdfast.core.records import encode as records
+from holdfast.core.records.adoption import ADOPTION_PATH
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
@@ -66,12 +67,13 @@ class ReplacementJudge:
         }
         restored = {self._left.pop(path, "") for path, each in left.items() if each is None}
         self._left |= {path: each.pod for path, each in left.items() if each is not None}
+        goes_back = any(path == ADOPTION_PATH for path, _ in writes)  # to its old scheduler
         for path, data in writes:
             if not path.startswith("pods/"):
                 continue
             name = path.removeprefix("pods/")
             if data is None:
-                self._gone(name, ran=name not in replaced)
+                self._gone(name, ran=name not in replaced and not goes_back)
             else:
                 self._changed(records.pod_from_json(data), name in restored)
 

@@ -11,7 +11,9 @@ from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.plans import coordinator
 from holdfast.core.records.leading import SwitchoverState
 from tests.sampling import sample
+from tests.simulation.faults import parsed
 from tests.simulation.parts.leaders.stories import story
+from tests.simulation.run import report, run
 
 UPDATE = "60:new_version:0"
 
@@ -79,3 +81,15 @@ def test_the_page_lists_the_bugs():
     page = (Path(__file__).parents[2] / "faults-and-invariants.md").read_text()
     rows = [f"| `{plant.__name__}` | {rule} |" for plant, rule, *_ in PLANTED]
     assert "\n".join(rows) in page
+
+
+@pytest.mark.slow
+def test_the_leader_waits_for_followers_whose_backup_tasks_are_being_stopped():
+    faults = (
+        "70.00:back-up/accept:7267,70.00:check-restore/new_version:2636,83.84:backup_now:4866,"
+        "88.01:weaker_class:3523,92.66:host_closed:2721,142.47:swap_for_other:3774,"
+        "178.86:stop_all:8926,219.14:accept:5755,230.93:new_version:600,244.71:stop_all:9190,"
+        "307.29:backup_now:5947,325.12:backup_restore:4221"
+    )
+    outcome = run(2550, parsed(faults), service="mixed")
+    assert not outcome.violations, report(outcome, 40)

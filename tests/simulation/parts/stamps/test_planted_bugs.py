@@ -103,3 +103,9 @@ def test_older_records_do_not_start_an_instance_on_the_source_of_its_move(monkey
     assert "stamp: moved-away" in story("records", MOVED).seen
     does_not_mark_the_source(monkeypatch)
     assert "stamp: moved-away" not in story("records", MOVED).seen
+
+
+def test_a_move_waits_for_the_target_that_an_unrecorded_task_has_just_left():
+    faults = "77.06:pod_move:4697,80.30:copy_records:6240,105.92:restore_zookeeper:3459"
+    outcome = run(2241, parsed(f"{faults},117.35:stop_all:9317"), service="stamps")
+    assert not outcome.violations, report(outcome, 40)
