@@ -14,7 +14,6 @@ from holdfast_cli.data import growth_watch, snapshots
 from holdfast_cli.data.orphans import refuse_others
 from holdfast_cli.display import output, replicated, watched
 from holdfast_cli.display.output import Shown
-from holdfast_cli.display.watch import Watched
 from holdfast_cli.errors import Failure, NotFound, Refused, Trouble
 from holdfast_cli.observe.top import FULL, short_inodes
 from holdfast_cli.start.completion import completes, completes_snapshot
@@ -24,12 +23,6 @@ if TYPE_CHECKING:
 
 LITTLE = 0.05
 """Up to this part a file system has so little left that its free space is red."""
-
-
-def _instance(api: Connection, id: str, **_options: object) -> Watched:
-    """Return the pod instance of the volume."""
-    id = snapshots.full_id(api, id)
-    return watched.instance(api, snapshots.volume_and_snapshot(api, id)[0]["pod"] or id)
 
 
 @click.group()
@@ -277,9 +270,19 @@ def _key(id: str, volume: dict[str, Any] | None) -> str:
 @confirmation.options("the ID")
 @confirmation.yes_option
 @click.option("--force", is_flag=True, help="Ignore max-unavailable and the disruption check.")
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
 @click.pass_obj
-@watched.orders(_instance)
-def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
+def restore_volume(
+    api: Connection,
+    id: str,
+    yes: bool,
+    force: bool,
+    watch: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
     """Give the retired volume ID back to its pod instance.
 
     The instance's present volume is retired instead. You can restore it in the same way. Instances
@@ -288,6 +291,7 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
     With ID@SNAPSHOT the instance gets a new replicated volume with the data of that snapshot.
     With the id of a duplicate, the host that has the duplicate becomes the recorded one.
     """
+    watched.check(watch, timeout)
     typed, id = id, snapshots.full_id(api, id)
     confirmation.check(id, also=[typed])
     yes = not confirmation.is_needed(yes)
@@ -304,7 +308,7 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
             f" copy of it, without what was written since.{_what_is_kept(api, volume, snapshot)}"
         )
         confirmation.ask(text, "Return to it?", id, typed)
-    elif not yes and volume["state"] == "duplicate":
+    elif not yes and "duplicate_of" in volume:
         confirmation.ask(_what_using_a_duplicate_means(volume), "Use it?", id, typed)
     elif not yes and volume["state"] in returns and not is_partial:
         confirmation.ask(_what_restoring_means(api, volume), "Give it back?", id, typed)
@@ -313,15 +317,29 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
     if yes and (stays := (snapshot or volume).get("stays")):
         output.warn(f"NOT returned, and still in use with the present data: {', '.join(stays)}")
     confirmation.end_dry_run(f"{_description(volume)} It is not a complete, retired volume.")
-    return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
+    reply = api.post("volumes", id, "restore", query={"force": "true"} if force else None)
+    watched.show_answer(reply, as_json, watch)
+    # The id may no longer exist now. The duplicate of a retired volume starts nothing.
+    if watch and volume.get("duplicate_of") != "retired":
+        watched.follow(watched.instance(api, volume["pod"] or id), timeout, as_json, ordered=True)
 
 
 def _what_using_a_duplicate_means(volume: dict[str, Any]) -> str:
-    return (
-        f"{_description(volume)}\n{volume['agent']} becomes the recorded host. If it is a clone,"
-        f" {volume['pod']} loses all that it has written since the cloning.\nMake sure that"
-        f" {volume['pod']} no longer runs on the other host. The data there is kept."
-    )
+    pod, host = volume["pod"], volume["agent"]
+    text = f"{_description(volume)}\n{host} becomes the recorded host"
+    if volume["duplicate_of"] == "retired":
+        return (
+            f"{text} of what {pod} has left there, which stays retired. {pod} itself does not"
+            " change. The data on both hosts is kept."
+        )
+    text += f" of {pod}."
+    if volume["path"]:
+        text += (
+            f" If {host} is a clone, its data lacks all that {pod} has written since the cloning."
+            f" If a stamp shows that the data is older, {pod} does not start (volume-mismatch)"
+            " until you accept that data or choose other data."
+        )
+    return f"{text}\nMake sure that {pod} no longer runs on the other host. The data there is kept."
 
 
 def _lost_writes(volume: dict[str, Any]) -> str:

@@ -145,12 +145,14 @@ class Parts:
             self.readiness,
             self.storage,
         )
-        self.recovery = RecoveryPolicy(ledger, self.out, self.gate, self.unreachable, new_id)
         self.inverse_offers = InverseOffers(ledger, self.out, self.gate)
         self.relabelling = Relabelling(ledger, self.out, self.offers, new_id)
         self.quotas = Quotas(self.out)
         self.evaluator = OfferEvaluator(ledger, settings, new_id, self.inspections, self.headroom)
         self.duplicates = self.evaluator.duplicates
+        self.recovery = RecoveryPolicy(
+            ledger, self.out, self.gate, self.unreachable, self.duplicates, new_id
+        )
         self.countdown = Countdown(ledger, self.recovery, self.inspections)
         self.move_offers = MoveOffers(ledger, self.out, settings, new_id, self.inspections)
         self.moves = MoveRunner(

@@ -27,6 +27,7 @@ from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View
+from holdfast.core.volumes.duplicate import advice_on_duplicates
 from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PodSpec
@@ -519,7 +520,8 @@ def loss_body(view: View, name: str, now: float, down: Collection[str] | None = 
     """Return what replacing the instance would lose at `now`, in seconds since the epoch. `down`
     are the instances that are down or going, if the caller has them."""
     down = {*view.upkeep.down, *view.upkeep.going} if down is None else down
-    loss = loss_of(view.service, view.pods, down, view.away, name, view.replicas)
+    advice = advice_on_duplicates(view.duplicates.values(), view.pods, view.intents).get(name, "")
+    loss = loss_of(view.service, view.pods, down, view.away, name, view.replicas, advice)
     writers = unreachable_writers(view, name, view.away)
     at_risk = sorted({volume for writer in writers for volume in writer.volumes})
     risk = "".join(f" But {writer.words(name)}." for writer in writers)

@@ -84,6 +84,7 @@ class VolumeBody(TypedDict):
     `encryption` is absent for a plain volume. `last_copy` is a warning, which is present if no
     instance uses the volume and it may be the last copy of any data. `mounts` are its paths in the
     image of the pod, if it has any. `stamp` is present for a local volume with a record.
+    `duplicate_of` is present for a duplicate that can be restored: `in-use` or `retired`.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -107,6 +108,7 @@ class VolumeBody(TypedDict):
     half_copy: NotRequired[bool]
     last_copy: NotRequired[str]
     gives_up: NotRequired[str]
+    duplicate_of: NotRequired[str]
     replicated: NotRequired[ReplicatedBody]
     encryption: NotRequired[EncryptionBody]
     stamp: NotRequired[StampBody]

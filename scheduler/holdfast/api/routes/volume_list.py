@@ -126,6 +126,11 @@ def _duplicate_body(view: View, duplicate: Duplicate, now: float) -> VolumeBody:
         "since": duplicate.since,
         "age": max(0.0, now - duplicate.since),
     }
+    pod = view.pods.get(duplicate.pod)
+    if pod is not None and duplicate.is_of(pod.reservation):
+        body["duplicate_of"] = VolumeState.IN_USE.value
+    elif any(duplicate.is_of(left.reservation) for left in view.retired.values()):
+        body["duplicate_of"] = VolumeState.RETIRED.value
     if warning := last_copy_warning(view, duplicate):
         body["last_copy"] = warning
     return body

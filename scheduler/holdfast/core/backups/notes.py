@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from holdfast.agent.backup.rules.caveats import Caveat
 from holdfast.core.backups import limits
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.instances.data_loss import duration
@@ -9,6 +10,7 @@ from holdfast.core.instances.volumes import departures
 from holdfast.core.plans.backup_runs import result_words
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
 from holdfast.core.records.causes import STARTS_EMPTY
+from holdfast.core.records.restores import RestoreResult
 from holdfast.core.records.runs import InstanceResults, Result
 from holdfast.service.instance_names import type_and_index
 
@@ -104,8 +106,19 @@ def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
         last = book.ledger.observed.restores.results[name]
         is_backed_up = made.get("" if book.backup.member else name, 0.0) > last.at
         if last.task == book.plan and last.caveats and not is_backed_up:
-            log = f"holdfast logs {name} {book.task}"
-            yield Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), last.at, last.text, log)
+            yield _restore_warning(book, name, last)
+
+
+def _restore_warning(book: RunBook, name: str, result: RestoreResult) -> Finding:
+    """Return the finding on a restore with caveats. Its log does not help with a host name."""
+    text, command = result.text, f"holdfast logs {name} {book.task}"
+    if result.caveats == Caveat.OTHER_HOSTNAME:
+        command = "holdfast update start svc.yml"
+        text += (
+            f". If the server lacks its data, set that name in svc.yml and type `{command}`. If it"
+            f" has its data, `holdfast backup now {book.backup.name}` ends this warning"
+        )
+    return Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), result.at, text, command)
 
 
 def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:

@@ -470,7 +470,8 @@ class CommandHandler:
         """Return what replacing the instance would cost now."""
         down = {*self._gate.down.current(type_of(name)), *self._gate.down.going()}
         ledger, away = self._ledger, self._unreachable.away
-        return loss_of(ledger.service, ledger.pods, down, away, name, ledger.replicas)
+        duplicates = self._duplicates.duplicates.advice().get(name, "")
+        return loss_of(ledger.service, ledger.pods, down, away, name, ledger.replicas, duplicates)
 
     def _restore(self, command: od.RestoreVolume, now: float) -> str:
         if (answer := self._give_back.order(command, now)) is None:

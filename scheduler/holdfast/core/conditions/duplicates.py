@@ -38,10 +38,7 @@ def _instance_waits(view: View, duplicate: Duplicate) -> bool:
     pod = view.pods.get(duplicate.pod)
     if pod is None or pod.reservation is None or pod.data_outlives_agent:
         return False
-    held = pod.reservation
-    has_part = not held.resource_ids.isdisjoint(duplicate.resource_ids)
-    has_volume = any(volume.id in duplicate.volumes for volume in held.volumes)
-    return (has_part or has_volume) and held.agent_id in view.away
+    return duplicate.is_of(pod.reservation) and pod.reservation.agent_id in view.away
 
 
 def _description(duplicate: Duplicate, waits: bool) -> str:

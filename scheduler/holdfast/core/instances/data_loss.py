@@ -26,7 +26,8 @@ class DataLoss:
 
     `away_since` is when its agent got out of reach, None while it is there; `only_copy` why nobody
     else may have the data, None when enough others do. `missing` are the replicated volumes that
-    their storage does not have.
+    their storage does not have. `duplicates` says how to use the volumes on another host that
+    offers them.
     """
 
     pod: str
@@ -36,6 +37,7 @@ class DataLoss:
     only_copy: str | None
     replicated: bool = False
     missing: tuple[str, ...] = ()
+    duplicates: str = ""
 
     @property
     def must_be_named(self) -> bool:
@@ -58,6 +60,8 @@ class DataLoss:
             )
         kept = f"Its data, {', '.join(self.volumes)}, stays on agent {self.hostname}"
         text = f"{self.pod} starts with an EMPTY volume. {kept}"
+        if self.duplicates:
+            text = f"{self.duplicates}. After a replacement, {text}"
         if self.away_since is not None:
             text += (
                 f", which has been unreachable for {duration(now - self.away_since)} and may come"
@@ -75,6 +79,7 @@ def loss_of(
     away: Map[str, float],
     name: str,
     known: Replicas = NO_REPLICAS,
+    duplicates: str = "",
 ) -> DataLoss | None:
     """Return what replacing the instance costs; None when it has no data.
 
@@ -100,6 +105,7 @@ def loss_of(
         volumes=tuple(volume.id for volume in held.volumes),
         away_since=away_since(pod, away),
         only_copy=only_copy(spec, others_serving(spec, pods, down, name)),
+        duplicates=duplicates,
     )
 
 
@@ -108,7 +114,7 @@ def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
 
     None when it may be replaced now.
     """
-    if loss is not None and loss.replicated:
+    if loss is not None and (loss.replicated or loss.duplicates):
         refuse_unnamed(loss, (), now)
     if loss is None or loss.away_since is None or not loss.must_be_named:
         return None
@@ -134,7 +140,7 @@ def refuse_unnamed(loss: DataLoss | None, named: Collection[str], now: float) ->
     """Refuse to give up what may be the only copy, and is out of reach, unless it is named."""
     if loss is None or not loss.must_be_named or loss.pod in named:
         return
-    wait = "" if loss.replicated else " Wait for the agent."
+    wait = "" if loss.replicated or loss.duplicates else " Wait for the agent."
     raise Conflict(f"{loss.words(now)} Nothing was changed.{wait} {_at_once(loss.pod)}")
 
 

@@ -24,7 +24,13 @@ from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Reservation
-from holdfast.core.volumes.duplicate import ID_PREFIX, Duplicate, Host, is_same_host
+from holdfast.core.volumes.duplicate import (
+    ID_PREFIX,
+    Duplicate,
+    Host,
+    advice_on_duplicates,
+    is_same_host,
+)
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Offer, Resource
@@ -134,6 +140,10 @@ class Duplicates:
         """Return what is to be logged since the last call."""
         messages, self._messages = self._messages, []
         return messages
+
+    def advice(self) -> dict[str, str]:
+        """Return, by pod instance, how to use its volumes that another host offers."""
+        return advice_on_duplicates(self.known.values(), self._ledger.pods, self._ledger.intents)
 
     def last_offer(self, id_: str) -> Offer:
         """Return the last offer of the agent that has this duplicate."""

@@ -20,13 +20,18 @@ class WaitingRestore:
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """How the `task` of a restore has ended `at` that time, in the reservation with that id."""
+    """How the `task` of a restore has ended `at` that time, in the reservation with that id.
+
+    `caveats` and `text` are what holds now. The task has reported `reported_caveats` and `details`.
+    """
 
     task: str
     resource_id: str
     at: float
     caveats: int
     text: str
+    reported_caveats: int
+    details: str
 
 
 @dataclass(slots=True)

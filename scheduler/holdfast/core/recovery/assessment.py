@@ -14,6 +14,7 @@ from holdfast.core.disruption.outage import members
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import NEW_DATA
 from holdfast.core.instances.copies import has_copy, only_copy
+from holdfast.core.offers.duplicates import Duplicates
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.pacing import SLICE, Alarms, take
@@ -50,9 +51,15 @@ class Assessment:
     """Follows the records of a ledger."""
 
     def __init__(
-        self, ledger: Ledger, out: Outbox, gate: Gate, unreachable: UnreachableAgents
+        self,
+        ledger: Ledger,
+        out: Outbox,
+        gate: Gate,
+        unreachable: UnreachableAgents,
+        duplicates: Duplicates,
     ) -> None:
         self._ledger, self._out, self._gate, self._unreachable = ledger, out, gate, unreachable
+        self._duplicates = duplicates
         self.verdicts = Verdicts()
         self.disaster: str | None = None
         self.ordered: set[str] = set()
@@ -99,7 +106,8 @@ class Assessment:
         exact = whole or self._has_few
         # An agent that falls silent changes no record, but its instances do not count as copies.
         going = self._gate.down.serviced
-        basis = self._orders(), stage(ledger.windows.values(), now), replicated, lost, going
+        windows, duplicated = stage(ledger.windows.values(), now), self._duplicates.advice()
+        basis = self._orders(), windows, replicated, lost, going, duplicated
         is_new = (ledger.history, basis, self._unreachable.back if exact else None) != self._basis
         if is_new or (self._unsurveyed and (exact or self._is_survey_due(now))):
             self._lost, self._replicated_since = lost, replicated
@@ -169,6 +177,7 @@ class Assessment:
         shared = (
             *(self._orders(), ledger.history, stage(ledger.windows.values(), now)),
             *(self._lost, self._replicated_since, self._writers),
+            self._duplicates.advice(),
             self.disaster and len(failures).bit_length(),  # decisions quote its size
             [only_copy(spec, self._serving(spec)) is None for spec in specs],
             [lost_majority(spec, failures, self._replacing) for spec in self._quorums().values()],
@@ -195,6 +204,7 @@ class Assessment:
             self._replicated_since,
             awaits_operator(self._ledger.orders),
             self._quorums(),
+            self._duplicates.advice(),
         )
         for name in names:
             if name in failures:

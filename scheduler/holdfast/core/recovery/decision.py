@@ -17,6 +17,7 @@ from holdfast.service.model import PodSpec
 
 EMPTY = "starts it elsewhere with an EMPTY volume"
 STARTS_AGAIN = "it restarts there, where its data is, when that agent's offer arrives"
+WAITS_FOR_DUPLICATE = "while another host offers its volumes"
 
 OFFER_SECONDS = 60
 """An instance whose agent is in reach does not fail over before it has waited so long."""
@@ -63,7 +64,8 @@ class RecoveryInputs:
     how many instances serve, by pod type. `writers` says of instances who may still write to their
     external volumes, and what to do about it. `replicated` has those with replicated volumes, and
     since when their storage can be used. `rebuilt` says that pauses and closed hosts were lost.
-    `members` has the pod types without the instances that have yet to join.
+    `members` has the pod types without the instances that have yet to join. `duplicates` has the
+    instances whose volumes another host offers, and how to use those volumes.
     """
 
     failures: Mapping[str, Failure]
@@ -78,6 +80,7 @@ class RecoveryInputs:
     replicated: Mapping[str, float] = field(default_factory=dict)
     rebuilt: bool = False
     members: Mapping[str, PodSpec] = field(default_factory=dict)
+    duplicates: Mapping[str, str] = field(default_factory=dict)
 
 
 def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
@@ -105,7 +108,24 @@ def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDeci
             why = f"{_state(name, situation)}. {why}"
             return RecoveryDecision(name, choice, why, failure.since, cause=cause, can_join=False)
     decision = _verdict(name, spec, situation)
+    if decision.choice is Choice.REPLACE and name in situation.duplicates:
+        decision = _with_duplicate(name, spec, situation)
     return replace(decision, cause=cause, keeps_data=name in situation.replicated)
+
+
+def _with_duplicate(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
+    """Return the decision that takes the place of an automatic replacement."""
+    failure = situation.failures[name]
+    why = f"There is no automatic replacement {WAITS_FOR_DUPLICATE}"
+    if failure.cause is FailureCause.DOWN:
+        why = f"{_state(name, situation)}; {STARTS_AGAIN}. {why}"
+        return RecoveryDecision(name, Choice.WAIT, why, failure.since)
+    command = replace_command(name, spec.disruption_check is not None)
+    why = (
+        f"{_state(name, situation)}. {why}. If that host is a clone, {command}"
+        f" {_elsewhere(spec, situation)}"
+    )
+    return RecoveryDecision(name, Choice.ASK, why, failure.since)
 
 
 def lost_majority(
@@ -178,8 +198,9 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
         then = f"{command} {_elsewhere(spec, situation)}"
         if name in situation.writers:
             then = f"But {situation.writers[name]}"
+        where = f"on {host}" if name in situation.duplicates else "there"
         why = (
-            f"Mesos drained its agent {host}. It restarts there when the agent is reactivated"
+            f"{_state(name, situation)}. It restarts {where} when the agent is reactivated"
             f" (REACTIVATE_AGENT). {then}"
         )
         return RecoveryDecision(name, Choice.WAIT, why, since)
@@ -199,8 +220,11 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
         return RecoveryDecision(name, Choice.WAIT, f"{state}; {STARTS_AGAIN}", since)
     if policy is None:
         then = _elsewhere(spec, situation)
-        then_there = f"When that is back, {name} restarts there"
-        waits = "It waits for that" if name in situation.back else then_there
+        waits = f"When that is back, {name} restarts there"
+        if name in situation.duplicates:
+            waits = f"Otherwise {name} waits for {host}"
+        elif name in situation.back:
+            waits = "It waits for that"
         why = f"{state}. {waits}. If it never comes back, {command} {then}"
         return RecoveryDecision(name, Choice.WAIT, why, since)
     if situation.disaster:
@@ -258,13 +282,17 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
 
 
 def _state(name: str, situation: RecoveryInputs) -> str:
+    """Return what has happened to the instance, and which other host offers its volumes."""
     failure = situation.failures[name]
+    state = _STATES[failure.cause].format(host=failure.host)
     if failure.cause is FailureCause.UNREACHABLE and name in situation.back:
-        return (
+        state = (
             f"agent {failure.host} is back with another id ({situation.back[name]}) but without its"
             " reservation"
         )
-    return _STATES[failure.cause].format(host=failure.host)
+    if name in situation.duplicates and failure.cause is not FailureCause.DOWN:
+        return f"{state}. {situation.duplicates[name]}"
+    return state
 
 
 def _elsewhere(spec: PodSpec, situation: RecoveryInputs) -> str:

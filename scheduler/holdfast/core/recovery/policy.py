@@ -8,12 +8,14 @@ from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import away_since
 from holdfast.core.instances.replace import ORDERED, before_last_move, replace_pod
 from holdfast.core.instances.requirement import Reason
+from holdfast.core.offers.duplicates import Duplicates
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery.assessment import Assessment
 from holdfast.core.recovery.decision import (
+    WAITS_FOR_DUPLICATE,
     Choice,
     RecoveryDecision,
 )
@@ -46,14 +48,16 @@ class RecoveryPolicy:
         out: Outbox,
         gate: Gate,
         unreachable: UnreachableAgents,
+        duplicates: Duplicates,
         new_id: Callable[[], str],
     ) -> None:
         self._ledger = ledger
         self._out = out
         self._gate = gate
         self._unreachable = unreachable
+        self._duplicates = duplicates
         self._new_id = new_id
-        self.assessment = Assessment(ledger, out, gate, unreachable)
+        self.assessment = Assessment(ledger, out, gate, unreachable, duplicates)
         self._held_up: dict[str, Reason] = {}
         """Why those are not replaced whose time has come."""
         self.unfinished = False
@@ -128,7 +132,9 @@ class RecoveryPolicy:
             due = pod.replace_at is not None and now >= max(pod.replace_at, settled)
             if not due or any(unanswered(task.id) for task in pod.tasks):
                 continue
-            if self._may_stop(Action.DELAYED_REPLACE, name, ORDERED, now):
+            if name in self._duplicates.advice():
+                self._held_up[name] = Reason(f"its ordered replacement waits {WAITS_FOR_DUPLICATE}")
+            elif self._may_stop(Action.DELAYED_REPLACE, name, ORDERED, now):
                 self._gate.checks.done(name)
                 self._out.log(replace_pod(self._ledger, name, self._new_id, now))
                 replaced.append(name)
@@ -144,7 +150,9 @@ class RecoveryPolicy:
     def _earliest(self, due: RecoveryDecision, subscribed: float) -> float:
         deadline = due.deadline or 0.0
         if due.cause is FailureCause.MARKED_GONE:
-            return deadline
+            # It may have waited for a duplicate, which only the first offers show again.
+            has_waited = due.choice is Choice.REPLACE and deadline < subscribed
+            return subscribed + SETTLE_SECONDS if has_waited else deadline
         if due.choice is Choice.FAILOVER and due.cause is not FailureCause.DOWN:
             return deadline  # Mesos has answered for its tasks, and nothing is given up
         policy = self._ledger.service.pod(type_of(due.pod)).replacement

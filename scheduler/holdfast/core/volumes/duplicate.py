@@ -1,10 +1,10 @@
 """A recorded reservation that another host offers, and the rule for what is the same host."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol, Self
 
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Reservation
 from holdfast.mesos.messages import Resource
 
 ID_PREFIX = "duplicate-"
@@ -85,6 +85,13 @@ class Duplicate:
             return f"the reservation of {self.pod}"
         return f"volume {', '.join(self.volumes)} of {self.pod}"
 
+    def is_of(self, held: Reservation | None) -> bool:
+        """Return whether it duplicates a part of this reservation."""
+        if held is None:
+            return False
+        has_volume = any(volume.id in self.volumes for volume in held.volumes)
+        return has_volume or not held.resource_ids.isdisjoint(self.resource_ids)
+
     def may_be_the_original(self, pods: Mapping[str, Pod]) -> bool:
         """Return whether the recorded host has the wrong data for one of these volumes.
 
@@ -93,3 +100,24 @@ class Duplicate:
         """
         pod = pods.get(self.pod)
         return pod is not None and any(each.id in self.volumes for each in pod.wrong_volumes)
+
+
+def advice_on_duplicates(
+    duplicates: Iterable[Duplicate], pods: Mapping[str, Pod], to_destroy: Container[str]
+) -> dict[str, str]:
+    """Return the instances whose volumes another host offers, each with how to use those volumes.
+
+    Nothing starts such an instance EMPTY by itself, and an operator reads the advice first.
+    """
+    advice: dict[str, list[str]] = {}
+    for each in sorted(duplicates, key=lambda each: each.id):
+        pod = pods.get(each.pod)
+        if pod is None or pod.data_outlives_agent or each.id in to_destroy:
+            continue
+        if each.volumes and each.is_of(pod.reservation):
+            advice.setdefault(pod.name, []).append(
+                f"Host {each.where} offers the volumes of {pod.name} as {each.id}. If it is"
+                f" {each.recorded_where} under a new name or address, or has its disk,"
+                f" `holdfast volumes restore {each.id}` keeps the data"
+            )
+    return {name: ". ".join(sentences) for name, sentences in advice.items()}

@@ -91,7 +91,13 @@ def use_duplicate(
     kept = f"What {duplicate.recorded_where} has is kept, and counts as the duplicate from now on"
     if isinstance(record, Pod):
         ledger.put_pod(pod)
-        return f"{pod.name} continues on {duplicate.where}, with the data that is there. {kept}"
+        text = f"{pod.name} is now recorded on {duplicate.where}"
+        if held.volumes:
+            text += (
+                ". It starts with the data that is there, unless a stamp shows that this data is"
+                " older. In that case `holdfast status` shows volume-mismatch, with the ways out"
+            )
+        return f"{text}. {kept}"
     ledger.put_retired(replace(record, former=pod))
     text = f"{duplicate.what} is now recorded on {duplicate.where}, and stays retired. {kept}"
     if held.volumes:
@@ -171,6 +177,7 @@ def _require_movable(ledger: Ledger, pod: Pod, offer: Offer, force: bool) -> Non
 
 
 def _given_up(task: Task, now: float) -> Task:
-    if task.dead:
+    """A task whose agent was marked gone must not have the instance replaced on its new host."""
+    if task.dead and task.state is not TaskState.GONE_BY_OPERATOR:
         return task
     return replace(task, state=TaskState.GONE, ready=False, since=now, message=LEFT_HOST)

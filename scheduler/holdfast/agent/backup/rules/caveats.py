@@ -52,6 +52,17 @@ def of_failed_lines(lines: Sequence[str]) -> list[Noticed]:
     return [Noticed(Caveat.LINE_FAILED, f"Failed: {', '.join(lines)}")] if lines else []
 
 
+def of_hostnames(former: str, present: str) -> Noticed:
+    """Return the caveat on data that was written under another host name."""
+    words = f"It was {former}, and is {present}. The pod's `hostname` can set it to {former}"
+    return Noticed(Caveat.OTHER_HOSTNAME, words)
+
+
+HOSTNAME_WORDS = re.compile(
+    r"It was (?P<former>\S+), and is \S+\. The pod's `hostname` can set it to (?P=former)"
+)
+"""Finds the details of `of_hostnames` in a last line."""
+
 _MARK = re.compile(r"\A[^:]*: \[!(\d{1,9}\] )?")
 _ALL = sum(Caveat)
 

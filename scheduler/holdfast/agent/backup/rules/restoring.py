@@ -8,7 +8,13 @@ from itertools import chain
 from typing import Callable, Generator, Iterator, Sequence, TypeVar
 
 from holdfast.agent.backup.rules import contents, damage, manifest, method, upkeep
-from holdfast.agent.backup.rules.caveats import Caveat, Noticed, last_line, of_failed_lines
+from holdfast.agent.backup.rules.caveats import (
+    Caveat,
+    Noticed,
+    last_line,
+    of_failed_lines,
+    of_hostnames,
+)
 from holdfast.agent.backup.rules.contents import Stored
 from holdfast.agent.backup.rules.ports import Instance, Repository, Target
 from holdfast.agent.backup.rules.stages import Stage
@@ -88,8 +94,7 @@ def _of_hostname(work: Work, backup: Stored) -> list[Noticed]:
     had = backup.manifest.hostname if backup.manifest else ""
     if not had or work.hostname in ("", had):
         return []
-    words = f"It was {had}, and is {work.hostname}. The pod's `hostname` can set it to {had}"
-    return [Noticed(Caveat.OTHER_HOSTNAME, words)]
+    return [of_hostnames(had, work.hostname)]
 
 
 def _reported(work: Work, line: str) -> tuple[list[str], list[Noticed]]:
