@@ -547,6 +547,7 @@ pods:
           standby-setup: {template: standby/setup.py, dest: standby/setup.py, render: false}
           standby-source: {template: standby/source.py, dest: standby/source.py, render: false}
           standby-switch: {template: standby/switch.py, dest: standby/switch.py, render: false}
+          standby-timelines: {template: standby/timelines.py, dest: standby/timelines.py, render: false}
           {{/SITE_PASSWORD}}
           {{#SOURCE_CA}}
           source-ca: {template: '{{{SOURCE_CA}}}', dest: source.ca, render: false}

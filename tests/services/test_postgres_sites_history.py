@@ -133,3 +133,31 @@ def test_a_standby_follows_the_present_history_of_its_source_or_warns():
         await_rows(west, 8, 9)
         repair(west)
         assert_follows(west, 8, 10)
+
+
+def test_a_diverged_standby_still_archives_after_a_restart_and_a_forced_promotion():
+    with running("a") as east, running("ab") as west:
+        (east.folder / "backups").mkdir(mode=0o700)
+        (east.folder / "backups" / SHARED).touch()
+        (archive := west.folder / "own-archive").mkdir()
+        east.variables["BACKREST_FOLDER"] = folder_of(east, NAME)
+        pair(east, None, BACKUP_TOOL="pgbackrest", BACKUP_REPOSITORY="archive")
+        pair(west, east, WAL_FOLDER=str(archive))
+        east.begin()
+        insert(east, 1)
+        first = back_up(east.all[0])
+        west.begin()
+        start(west.all[1])
+        insert(east, 2)
+        await_rows(west, 1, 2)
+        restore(east, first)
+        wait_until("it has archived", lambda: any(archive.glob("*/00000003.history.gz")), SECONDS)
+        stop(east)
+        stop(west)
+        start(*west.all)
+        await_rows(west, 1, 2)
+
+        site(west, f"promote --force {NAME}")
+        insert(west, 3)
+        assert any(archive.glob("*/00000004.history.gz"))
+        await_rows(west, 1, 2, 3)

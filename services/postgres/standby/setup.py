@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -16,16 +15,15 @@ import patroni_settings
 import pg_hba
 import programs
 import wal
-import wal_rules
 from alert_rules import NOT_ARCHIVED
+from backrest.archives import PYTHON
 from backrest.repository import OWN, Repository
 from instance import NAME, in_own_group, say
 from member import BOOTSTRAP, BUSY, DATABASE, NEW, SETTINGS, program, put, sandbox
 from store import Store, parsed
 from wal_rules import Refused
 
-from standby import archive, checks, plain, rules, source, source_rules
-from standby.history import History
+from standby import archive, checks, plain, rules, source, source_rules, timelines
 from standby.rules import STANDBY, Settings, site
 
 PARTIAL, COPY = Path("data/site-partial"), Path("data/site-copy")
@@ -35,8 +33,6 @@ FIRST_SETTINGS = Path("data/site-bootstrap.yml")
 AUTHORITIES = Path("sites.ca")
 OF_FORMER_DATA = ("history", "status", "optime/leader", "sync", "failsafe")
 RETRY_SECONDS = 10.0
-RECOVERED = re.compile(r"recovery ending location: +(\S+)\n.*ending loc's timeline: +(\d+)")
-"""In the output of pg_controldata: how far a standby has changed its files."""
 ALLOW_STOP = (sys.executable, "-c", "import instance; instance.watch(lambda asked: '')")
 """Answers the disruption check while no member has data, so that an update can fix a setting."""
 BARRED = (
@@ -72,7 +68,10 @@ def require_unbarred(settings: Settings) -> None:
 def write_local(settings: Settings) -> bool:
     """Write what this member's Patroni needs in the site's role. Return whether that changed."""
     move = f"sh -c '[ -d {COPY} ] && mv -T {COPY} {DATABASE}'"
+    # This file overrides the shared settings, so ours runs the operator's pre_promote.
+    operators = (settings.get("postgresql") or {}).get("pre_promote") or ""
     own: Dict[str, Any] = {
+        "pre_promote": f"{PYTHON} standby.timelines {operators}",
         "parameters": {},
         "first_copy": {"command": move, "no_params": True, "no_leader": COPY.exists()},
     }
@@ -125,29 +124,9 @@ def prepare() -> Sequence[str]:
         settings = settings or json.loads(FIRST_SETTINGS.read_text())["bootstrap"]["dcs"]
     settings = settings or patroni_settings.saved(DATABASE)
     if settings.get(STANDBY):
-        drop_foreign_histories(DATABASE)
+        timelines.drop_foreign_histories(DATABASE)
     write_local(settings)
     return (*python_of_patroni(), "-I", "standby/renamed.py")
-
-
-def drop_foreign_histories(database: Path) -> None:
-    """Remove the history files of newer timelines that the data cannot follow. A standby gets them
-    when it connects to a restored source, and PostgreSQL would not start with them."""
-    if not (database / "global/pg_control").exists() or (database / "backup_label").exists():
-        return
-    try:
-        found = RECOVERED.search(patroni_settings.control_data(database))
-    except (OSError, subprocess.SubprocessError) as error:  # PostgreSQL fails, too, and says why
-        say(f"the position of the data is not known: {error}")
-        return
-    if not found or found[2] == "0":  # it has not run as a standby yet
-        return
-    position, timeline = wal_rules.offset(found[1]), int(found[2])
-    while (newest := History("", *wal.own_history(database))).timeline > timeline:
-        if newest.has_position(timeline, position):
-            return
-        say(f"the data here cannot follow timeline {newest.timeline} of the source")
-        (database / f"pg_wal/{newest.timeline:08X}.history").unlink()
 
 
 def python_of_patroni() -> Sequence[str]:

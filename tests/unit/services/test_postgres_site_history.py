@@ -2,6 +2,7 @@
 
 import importlib
 import json
+import shlex
 from unittest.mock import Mock
 
 import pytest
@@ -193,21 +194,82 @@ def test_a_standby_bound_for_an_abandoned_timeline_does_not_stall_unseen(fetch, 
     assert fetch(TWICE, Segment(1, 5).name) == "as usual"
 
 
+@pytest.fixture
+def timelines(program):
+    return importlib.import_module("standby.timelines")
+
+
+@pytest.fixture
+def recovered(timelines, monkeypatch, tmp_path):
+    """Give the standby in tmp_path a minimum recovery point on timeline 1, and history files."""
+
+    def prepare(position, histories):
+        control = (
+            f"Minimum recovery ending location:     {lsn(position)}\n"
+            "Min recovery ending loc's timeline:   1\n"
+        )
+        monkeypatch.setattr(timelines.patroni_settings, "control_data", lambda _: control)
+        for folder in ("global", "pg_wal"):
+            (tmp_path / folder).mkdir(exist_ok=True)
+        (tmp_path / "global/pg_control").write_bytes(bytes(8))
+        for timeline, text in histories.items():
+            (tmp_path / f"pg_wal/{timeline:08X}.history").write_text(text)
+
+    return prepare
+
+
 @pytest.mark.parametrize(("source", "kept"), [(TWICE, 1), (UNDONE, 5)])
 def test_a_start_drops_history_files_that_the_data_cannot_follow(
-    program, monkeypatch, tmp_path, source, kept
+    timelines, recovered, tmp_path, source, kept
 ):
-    setup = importlib.import_module("standby.setup")
-    control = (
-        "Minimum recovery ending location:     0/9000000\nMin recovery ending loc's timeline:   1\n"
-    )
-    monkeypatch.setattr(setup.patroni_settings, "control_data", lambda _: control)
-    files = {f"pg_wal/{timeline:08X}.history": text for timeline, text in source.items()}
-    for name, text in {**files, "global/pg_control": ""}.items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text(text)
-    setup.drop_foreign_histories(tmp_path)
+    recovered(9 * SIZE, source)
+    timelines.drop_foreign_histories(tmp_path)
     assert wal.own_history(tmp_path)[0] == kept
+
+
+@pytest.mark.parametrize(
+    ("dropped", "archived", "is_standby_site", "reserved"),
+    [
+        (FAILOVER, [2], True, [2]),
+        (FAILOVER, [2], False, [2]),  # it has restarted since the promotion was ordered
+        ({}, [3], True, [2, 3]),  # another member has archived it
+        (TWICE, None, True, [2, 3, 4, 5]),  # the archive fails
+        (FAILOVER, [], True, []),  # the archive gets no gap
+        ({}, [2], False, []),  # a failover of a writing site
+    ],
+)
+def test_a_promotion_skips_the_timelines_that_the_site_has_archived(
+    timelines, recovered, monkeypatch, tmp_path, dropped, archived, is_standby_site, reserved
+):
+    recovered(9 * SIZE, dropped)
+    for _ in range(2):  # the second start finds no file
+        timelines.drop_foreign_histories(tmp_path)
+        wal.drop_reservations(tmp_path)
+    command = timelines.source.RESTORE if is_standby_site else "another"
+    (tmp_path / "postgresql.conf").write_text(f"restore_command = '{command}'\n")
+    monkeypatch.setenv("FRAMEWORK_NAME", "west")
+    monkeypatch.setattr(timelines.archives, "ENABLED", True)
+    monkeypatch.setattr(wal, "ARCHIVE", str(tmp_path))
+    if archived is not None:
+        (tmp_path / "west-0").mkdir()
+        for name in (Segment(1, 8).name, *(f"{each:08X}.history" for each in archived)):
+            (tmp_path / f"west-0/{name}.gz").write_text("packed")
+    timelines.reserve_used_timelines(tmp_path)
+    found = {int(file.stem, 16): file.read_bytes() for file in tmp_path.glob("pg_wal/*.history")}
+    assert found == dict.fromkeys(reserved, wal.RESERVED)
+
+
+def test_the_pre_promote_script_of_the_operator_still_runs(timelines, monkeypatch, tmp_path):
+    setup = importlib.import_module("standby.setup")
+    put, execute = Mock(), Mock()
+    monkeypatch.setenv("FRAMEWORK_NAME", "west")
+    monkeypatch.setattr(setup, "put", put)
+    monkeypatch.setattr(timelines, "DATA", tmp_path)
+    monkeypatch.setattr(timelines.os, "execvp", execute)
+    setup.write_local({"postgresql": {"pre_promote": "fence 'the other'"}})
+    words = shlex.split(json.loads(put.call_args.args[1])["postgresql"]["pre_promote"])
+    timelines.main(*words[words.index("standby.timelines") + 1 :])
+    execute.assert_called_once_with("fence", ("fence", "the other"))
 
 
 def test_what_a_site_reports_of_the_archive(newest, standby):
