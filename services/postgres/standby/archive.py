@@ -12,7 +12,7 @@ from backrest.repository import DATA, Repository
 from backrest.rules import Backup
 from wal_rules import Refused
 
-from standby import history
+from standby import history, timelines
 from standby.history import History, Received
 
 
@@ -54,10 +54,23 @@ def fetch(repository: Repository, system: str, name: str, file: Path) -> Optiona
     if not is_history and wanted >= newest:  # that timeline is not abandoned
         return None
     present, received = _history(repository, system, newest), last_received(DATA)
+    point = timelines.minimum_recovery_point(DATA) if is_history else None
+    if not present.allows_start(point):
+        return 1
     if received is None:
         return None
     if not history.is_on_course(present, target, received):
-        return 1 if is_history and history.has_left(present, received) else None
+        if not is_history:
+            return None
+        if history.has_left(present, received):
+            return 1
+        text = (repository.read(system, name) or b"").decode(errors="replace")
+        if History(system, wanted, text).allows_start(point):
+            return None
+        if not wal_rules.continues(present.text, target.timeline):
+            return 1
+        file.write_bytes(wal.RESERVED)  # PostgreSQL goes on to the present timeline
+        return 0
     if not is_history:
         return None if present.has_segment(wal_rules.segment_named(name)) else 1
     content = repository.read(system, name) if wanted in present.beginnings else None

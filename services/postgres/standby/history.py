@@ -19,6 +19,13 @@ from standby.rules import Server, has_all
 MAKE_BACKUP = "At the source, type `holdfast backup now nightly --watch`"
 
 
+class RecoveryPoint(NamedTuple):
+    """The minimum recovery point in pg_control: how far a standby has changed its files."""
+
+    timeline: int
+    position: int
+
+
 class History(NamedTuple):
     """A timeline of the database `system`, and the `text` of its history file."""
 
@@ -34,6 +41,10 @@ class History(NamedTuple):
         """Return whether all WAL of a timeline up to that position is part of this history."""
         ends = {each.parent: each.position for each in wal_rules.switches(self.text)}
         return timeline == self.timeline or (timeline in ends and position <= ends[timeline])
+
+    def allows_start(self, point: Optional[RecoveryPoint]) -> bool:
+        """Return whether PostgreSQL starts along this history with that minimum recovery point."""
+        return point is None or self.has_position(point.timeline, point.position)
 
     def has_segment(self, segment: Segment) -> bool:
         """Return whether recovery along this history reads that file. The segment with a fork

@@ -14,7 +14,7 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
-from typing import NoReturn, Optional, Tuple
+from typing import NoReturn, Optional
 
 import patroni_settings
 import wal
@@ -24,18 +24,17 @@ from backrest.repository import DATA, OWN
 from instance import say
 
 from standby import rules, source
-from standby.history import History
+from standby.history import History, RecoveryPoint
 
 DROPPED = "holdfast_dropped_timeline"
 """A file in the directory of the database: the highest timeline whose history file was removed."""
 ARCHIVE_SECONDS = 15
 RECOVERED = re.compile(r"recovery ending location: +(\S+)\n.*ending loc's timeline: +(\d+)")
-"""In the output of pg_controldata: how far a standby has changed its files."""
+"""The minimum recovery point in the output of pg_controldata."""
 
 
-def minimum_recovery_point(database: Path) -> Optional[Tuple[int, int]]:
-    """Return the timeline and the position that a history must contain, or PostgreSQL does not
-    start with it. Return None if the data has not run as a standby yet."""
+def minimum_recovery_point(database: Path) -> Optional[RecoveryPoint]:
+    """Return the point in pg_control; None if the data has not run as a standby yet."""
     if not (database / "global/pg_control").exists() or (database / "backup_label").exists():
         return None
     try:
@@ -45,7 +44,7 @@ def minimum_recovery_point(database: Path) -> Optional[Tuple[int, int]]:
         return None
     if not found or found[2] == "0":
         return None
-    return int(found[2]), wal_rules.offset(found[1])
+    return RecoveryPoint(int(found[2]), wal_rules.offset(found[1]))
 
 
 def drop_foreign_histories(database: Path) -> None:
@@ -54,9 +53,8 @@ def drop_foreign_histories(database: Path) -> None:
     point = minimum_recovery_point(database)
     if point is None:
         return
-    timeline, position = point
-    while (newest := History("", *wal.own_history(database))).timeline > timeline:
-        if newest.has_position(timeline, position):
+    while (newest := History("", *wal.own_history(database))).timeline > point.timeline:
+        if newest.allows_start(point):
             return
         say(f"the data here cannot follow timeline {newest.timeline} of the source")
         if newest.timeline > _highest_dropped(database):

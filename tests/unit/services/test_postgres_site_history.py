@@ -227,6 +227,27 @@ def test_a_start_drops_history_files_that_the_data_cannot_follow(
     assert wal.own_history(tmp_path)[0] == kept
 
 
+@pytest.mark.parametrize(("past_fork", "answer"), [(0, "as usual"), (8, "missing")])
+def test_a_dropped_history_file_is_not_fetched_again(
+    timelines, fetch, recovered, tmp_path, past_fork, answer
+):
+    receive(tmp_path, 1, 7)
+    recovered(7 * SIZE + 400 + past_fork, FAILOVER)
+    timelines.drop_foreign_histories(tmp_path)
+    assert (tmp_path / "pg_wal/00000002.history").exists() == (answer == "as usual")
+    (tmp_path / "pg_wal/00000002.history").unlink(missing_ok=True)
+    assert fetch(FAILOVER, "00000002.history") == answer
+
+
+def test_a_timeline_that_the_data_has_passed_is_skipped(fetch, recovered, tmp_path):
+    source = {2: line(1, 5), 3: line(1, 7)}
+    receive(tmp_path, 1, 7)
+    recovered(7 * SIZE + 8, {})
+    assert fetch(source, "00000002.history") == wal.RESERVED.decode()
+    assert fetch(source, "00000003.history") == "as usual"
+    assert fetch({**source, 3: line(1, 7, RESTORED)}, "00000002.history") == "missing"
+
+
 @pytest.mark.parametrize(
     ("dropped", "archived", "is_standby_site", "reserved"),
     [
