@@ -113,7 +113,19 @@ def test_a_standby_follows_the_present_history_of_its_source_or_warns():
         assert "nothing was deleted" in refusal
         assert "At the source, type `holdfast backup now nightly --watch`" in refusal
         await_rows(west, 1, 4, 5, 7)
+
+        # The backup shows the class of its data.
+        stop(east)
+        east.define(DATA_CLASS="personal")
+        start(*east.all)
+        saved = east.all[0].sandbox / "data/postgres/patroni.dynamic.json"
+        wait_until("Patroni has saved the class", lambda: "personal" in saved.read_text(), SECONDS)
         second = back_up(east.all[0])
+        assert "the source has DATA_CLASS=personal" in site(west, f"follow --discard {NAME}", 1)
+        await_rows(west, 1, 4, 5, 7)
+        stop(west)
+        west.define(DATA_CLASS="personal")
+        start(*west.all)
         repair(west)
         assert_follows(west, 8)
 
@@ -139,19 +151,22 @@ def test_a_diverged_standby_still_archives_after_a_restart_and_a_forced_promotio
     with running("a") as east, running("ab") as west:
         (east.folder / "backups").mkdir(mode=0o700)
         (east.folder / "backups" / SHARED).touch()
-        (archive := west.folder / "own-archive").mkdir()
         east.variables["BACKREST_FOLDER"] = folder_of(east, NAME)
         pair(east, None, BACKUP_TOOL="pgbackrest", BACKUP_REPOSITORY="archive")
-        pair(west, east, WAL_FOLDER=str(archive))
+        pair(west, east, WAL_FOLDER=str(west.folder))
         east.begin()
         insert(east, 1)
         first = back_up(east.all[0])
+        (system,) = east.sql("SELECT system_identifier FROM pg_control_system()")
+        archive = west.folder / f"{NAME}-{system}"
+        archive.mkdir()  # a standby does not make it
+        archive.chmod(0o777)
         west.begin()
         start(west.all[1])
         insert(east, 2)
         await_rows(west, 1, 2)
         restore(east, first)
-        wait_until("it has archived", lambda: any(archive.glob("*/00000003.history.gz")), SECONDS)
+        wait_until("it has archived", (archive / "00000003.history.gz").exists, SECONDS)
         stop(east)
         stop(west)
         start(*west.all)
@@ -159,5 +174,5 @@ def test_a_diverged_standby_still_archives_after_a_restart_and_a_forced_promotio
 
         site(west, f"promote --force {NAME}")
         insert(west, 3)
-        assert any(archive.glob("*/00000004.history.gz"))
+        assert (archive / "00000004.history.gz").exists()
         await_rows(west, 1, 2, 3)

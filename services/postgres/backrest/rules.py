@@ -14,6 +14,8 @@ LABEL = "PGBACKREST_LABEL"
 """The note that names pgBackRest's backup. Backups without it are tar archives in restic."""
 ANNOTATION = "holdfast"
 """Marks the backups that the service has made. It deletes no others."""
+CLASS_ANNOTATION = "holdfast-data-class"
+"""The DATA_CLASS that a standby site finds in the backup. It is JSON, because it can be empty."""
 DAY = 86400
 PASSED_ON = re.compile(
     "PGBACKREST_(REPO1_(S3|AZURE|GCS|STORAGE)_.*|(COMPRESS|TCP|TLS)_.*|.*_TIMEOUT"

@@ -7,6 +7,7 @@ import time
 from typing import Any, Dict, Mapping, Sequence
 
 import instance
+import patroni_settings
 import programs
 import wal
 import wal_rules
@@ -40,11 +41,13 @@ def make(repository: Repository, archive: wal.Archive, wait_seconds: float) -> D
     _add_histories(repository, archive)
     days = int(os.environ["BACKUP_FULL_DAYS"])
     release = version.as_text(version.installed())
+    site = patroni_settings.saved(DATABASE).get("holdfast_site") or {}
     repository.write(
         system,
         "backup",
         f"--type={rules.next_type(repository.backups(system), time.time(), days, release)}",
         f"--annotation={rules.ANNOTATION}={instance.NAME}",
+        f"--annotation={rules.CLASS_ANNOTATION}={json.dumps(site.get('data_class', ''))}",
         f"--archive-timeout={wait_seconds:g}",
         *(["--repo1-block"] if has_blocks else []),
         *_log_in(),

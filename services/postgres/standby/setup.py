@@ -9,7 +9,7 @@ import sys
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Callable, Dict, Sequence, Tuple
+from typing import Any, Callable, Dict, Optional, Sequence, Tuple
 
 import patroni_settings
 import pg_hba
@@ -18,6 +18,7 @@ import wal
 from alert_rules import NOT_ARCHIVED
 from backrest.archives import PYTHON
 from backrest.repository import OWN, Repository
+from backrest.rules import CLASS_ANNOTATION, Backup
 from instance import NAME, in_own_group, say
 from member import BOOTSTRAP, BUSY, DATABASE, NEW, SETTINGS, program, put, sandbox
 from store import Store, parsed
@@ -180,14 +181,21 @@ def checked_source(has_copy: bool = False) -> Tuple[str, Settings]:
     return host, checks.check(host, has_copy)
 
 
-def checked_backup(repository: Repository) -> Tuple[str, str]:
-    """Return the stanza and the label of the backup to copy. Raises Refused, wal.Unreachable."""
+def checked_backup(repository: Repository) -> Tuple[str, Backup]:
+    """Return the stanza and the backup to copy. Raises Refused, wal.Unreachable."""
     system, backup = archive.backup_to_copy(repository)
     own = programs.major_of(os.environ["POSTGRES_BIN"])
     checks.require_none(
         source_rules.of_version(repository.major_of(system), own, programs.setting_name())
     )
-    return system, backup["label"]
+    rules.require_same_rules(own_rules(), {"data_class": data_class_of(backup)})
+    return system, backup
+
+
+def data_class_of(backup: Backup) -> Optional[str]:
+    """Return the DATA_CLASS that a backup is annotated with; None for an older backup."""
+    annotation = (backup.get("annotation") or {}).get(CLASS_ANNOTATION)
+    return None if annotation is None else str(json.loads(annotation))
 
 
 def copy() -> None:
@@ -222,10 +230,11 @@ def copy_server(host: str) -> None:
 
 
 def copy_backup(repository: Repository) -> None:
-    """Only its files tell whether a backup fits. If it does not, all others are deleted."""
+    """Check the backup by its settings, too. If it does not fit, only those are kept."""
     if (PARTIAL / "PG_VERSION").exists():
         require_fitting_backup()
-    repository.restore(*checked_backup(repository), PARTIAL)
+    system, backup = checked_backup(repository)
+    repository.restore(system, backup["label"], PARTIAL)
     require_fitting_backup()
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import sys
 import time
 import uuid
 from contextlib import suppress
@@ -243,15 +244,34 @@ def demote() -> None:
     print(f"This site is read-only. To undo that, type `{COMMAND} promote --force {SERVICE}`.")
 
 
+def confirm_unknown_class(label: str) -> None:
+    """Warn that the copy may be refused after the deletion. At a terminal, ask whether to go on."""
+    own = setup.own_rules()["data_class"]
+    print(
+        f"The source's backup {label} does not show its DATA_CLASS, so the classes are compared"
+        f" only AFTER the data here is deleted. This site has {own or 'no class'}. If the source"
+        " has another class, all members stay empty until you set that class here. A new backup"
+        " shows the class, once the source's definition is updated."
+    )
+    if not sys.stdin.isatty():  # a script has confirmed the deletion with --discard
+        return
+    print("Delete the data of this site anyway? [y/N] ", end="", flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise Refused("nothing was deleted")
+
+
 def follow() -> None:
     """Have all members delete their data, and this one copy the source."""
     require_unpaused(store.object("config"), "here")
     try:
         host, _ = setup.checked_source()
+        backup = setup.checked_backup(source.ARCHIVE)[1] if source.ARCHIVE and not host else None
     except (Refused, OSError, wal.Unreachable) as error:
         raise Refused(
             f"nothing was deleted, because the source cannot be copied: {error}"
         ) from None
+    if backup and setup.data_class_of(backup) is None:
+        confirm_unknown_class(backup["label"])
     names = sorted({instance.NAME, *instance.peers(), *store.members(), *store.object("failsafe")})
     theirs, own = source.server(host) if host else None, members().values()
 

@@ -3,6 +3,7 @@
 import importlib
 import json
 import shlex
+from contextlib import nullcontext
 from unittest.mock import Mock
 
 import pytest
@@ -291,6 +292,42 @@ def test_the_pre_promote_script_of_the_operator_still_runs(timelines, monkeypatc
     words = shlex.split(json.loads(put.call_args.args[1])["postgresql"]["pre_promote"])
     timelines.main(*words[words.index("standby.timelines") + 1 :])
     execute.assert_called_once_with("fence", ("fence", "the other"))
+
+
+@pytest.mark.parametrize(
+    ("annotation", "typed", "refusal", "warns"),
+    [
+        ('"personal"', None, "nothing was deleted.*the source has DATA_CLASS=personal", False),
+        ('"public"', None, None, False),
+        ('""', None, None, False),
+        (None, "\n", "nothing was deleted", True),
+        (None, "y\n", None, True),
+        (None, None, None, True),  # a script
+    ],
+)
+def test_the_class_of_a_backup_is_checked_before_the_deletion(
+    program, monkeypatch, capsys, annotation, typed, refusal, warns
+):
+    monkeypatch.setenv("FRAMEWORK_NAME", "west")
+    monkeypatch.setenv("DATA_CLASS", "public")
+    monkeypatch.setenv("POSTGRES_BIN", "bin")
+    monkeypatch.setenv("ZOOKEEPER", "127.0.0.1:1")
+    switch = importlib.import_module("standby.switch")
+    setup, order = switch.setup, Mock()
+    chosen = {**backup("full"), "annotation": {setup.CLASS_ANNOTATION: annotation}}
+    if annotation is None:
+        del chosen["annotation"]
+    monkeypatch.setattr(switch, "store", Mock(object=lambda _: {}, members=list))
+    monkeypatch.setattr(switch.instance, "peers", list)
+    monkeypatch.setattr(switch.source, "ARCHIVE", Mock(major_of=lambda _: 15))
+    monkeypatch.setattr(setup.programs, "major_of", lambda _: 15)
+    monkeypatch.setattr(setup.archive, "backup_to_copy", lambda _: ("7", chosen))
+    monkeypatch.setattr(setup, "change", order)
+    monkeypatch.setattr("sys.stdin", Mock(isatty=lambda: bool(typed), readline=lambda: typed))
+    with pytest.raises(Refused, match=refusal) if refusal else nullcontext():
+        switch.follow()
+    assert order.called == (refusal is None)
+    assert ("does not show its DATA_CLASS" in capsys.readouterr().out) == warns
 
 
 def test_what_a_site_reports_of_the_archive(newest, standby):
