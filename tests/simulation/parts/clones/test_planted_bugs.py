@@ -27,10 +27,15 @@ def overlooks_retired_volumes(patch):
     patch.setattr(duplicates.Duplicates, "_record_of", unless_retired)
 
 
+def replaces_despite_a_duplicate(patch):
+    patch.setattr(duplicates.Duplicates, "advice", lambda self: {})
+
+
 PLANTED = [
     (takes_any_host_for_the_recorded_one, "CLONE", "70:clone:0,80:original_off:901"),
     (compares_only_host_names, "CLONE", "70:clone_with_its_name:0,80:original_off:901"),
     (overlooks_retired_volumes, "CLONE", "70:clone:0,80:pod_replace:0,120:destroy:1"),
+    (replaces_despite_a_duplicate, "DUPLICATE", "70:clone:0,150:gone_while_cut:0"),
 ]
 """Each with the rule that it breaks, and the faults that show that."""
 
