@@ -79,6 +79,15 @@ class SeenTask:
         return self.lives and self.state not in UNCERTAIN
 
     @property
+    def may_be_refused(self) -> bool:
+        """Whether it has ended without a status update that shows a start or a refusal.
+
+        The agent holds further updates back while no scheduler acknowledges the first one.
+        """
+        early = (TaskState.STAGING, TaskState.STARTING)
+        return not self.lives and (self.status is None or self.status.state in early)
+
+    @property
     def launched(self) -> float:
         """When it was launched: after all others if it has yet to report; 0 if it is not known."""
         return self.first or (math.inf if self.state is TaskState.STAGING else 0.0)

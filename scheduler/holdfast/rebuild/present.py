@@ -145,8 +145,13 @@ class Evidence:
         return [task for task in tasks if task.state not in NEVER_STARTED]
 
     def _launched_on(self, holding: Holding) -> float:
-        """Return when something was launched on it last; 0 if Mesos does not remember."""
-        return max((t.launched for t in self._launches() if holding.has_run(t)), default=0.0)
+        """Return when something was launched on it last; 0 if Mesos does not remember.
+
+        A launch that a stamp may have refused does not speak for its own reservation. It still
+        casts doubt on the others.
+        """
+        own = (task for task in self._launches() if holding.has_run(task))
+        return max((task.launched for task in own if not task.may_be_refused), default=0.0)
 
     def _refuse_outdated(self, chosen: Holding, executor: SeenExecutor | None) -> None:
         """An agent that was away brings back a reservation that the instance has left since."""

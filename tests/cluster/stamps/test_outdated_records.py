@@ -115,6 +115,29 @@ def meet_the_source_of_a_move(rows):
     return away, target, text
 
 
+def end_between_launches(rows):
+    """End the scheduler when it has received the refusal of each launch.
+
+    Otherwise a rebuild cannot know that the last launch was refused, and asks for the volume.
+    """
+
+    def has_executors():
+        known = operator_call(rows.cluster, "GET_EXECUTORS")["get_executors"].get("executors", [])
+        return any(each["executor_info"]["source"] == rows.name for each in known)
+
+    def has_ended_in_time():
+        rows.end()
+        rows.wait("the executor of the last refused launch ends", lambda: not has_executors())
+        tasks = operator_call(rows.cluster, "GET_TASKS")["get_tasks"].get("tasks", [])
+        if not any(task["task_id"]["value"].startswith(rows.name) for task in tasks):
+            return True
+        rows.start()
+        rows.wait_refused()
+        return False
+
+    rows.wait("the scheduler ends between two launches", has_ended_in_time)
+
+
 @pytest.fixture
 def moving(cluster, tmp_path):
     """A service whose test switches an agent off."""
@@ -130,13 +153,7 @@ def test_the_source_of_a_move_is_refused_and_a_rebuild_finds_the_target(moving, 
     cluster, source = moving.cluster, moving.data()
     away, target, text = meet_the_source_of_a_move(moving)
     assert "`--rebuild SERVICE` and an unused path in `--zookeeper`" in text
-    moving.end()
-
-    def has_executors():
-        known = operator_call(cluster, "GET_EXECUTORS")["get_executors"].get("executors", [])
-        return any(each["executor_info"]["source"] == moving.name for each in known)
-
-    moving.wait("the executor of the last refused launch ends", lambda: not has_executors())
+    end_between_launches(moving)
     service = {**definition(), "name": moving.name}
     options, path = ("--rebuild", moving.name), f"{cluster.zookeeper_address}/rebuilt"
     with Rows(cluster, tmp_path, service, options, zookeeper=path, port=8081).start() as rebuilt:

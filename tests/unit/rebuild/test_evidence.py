@@ -227,6 +227,21 @@ def test_a_launch_that_a_stamp_has_refused_is_not_the_later_one(spec):
     assert (world.volume_ids()["db-0"], world.volume_ids()["retired"]) == ({new}, {old})
 
 
+def test_a_launch_whose_end_no_scheduler_has_received_decides_nothing(spec):
+    """A stamp may have refused it. The master has its state, but only its first status update."""
+    world, former, _, _ = moved(spec)
+    world.stop("db-0")
+    known = len(world.ended)
+    former.reachable = True
+    world.stop("db-0")
+    world.now += 100
+    for task in world.ended[known:]:
+        first = {"state": "TASK_STARTING", "timestamp": world.now}
+        task["statuses"] = [{**task["statuses"][-1], **first}]
+    with pytest.raises(CannotRebuild, match="--rebuild-use"):
+        rebuilt(world, spec)
+
+
 def test_a_launch_that_mesos_has_forgotten_may_be_the_later_one(spec):
     world, former, old, new = moved(spec)
     world.stop("db-0")
