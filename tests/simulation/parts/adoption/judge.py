@@ -8,6 +8,7 @@ from math import inf
 from holdfast.core.conditions.availability import State, availability
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.records.adoption import ADOPTION_PATH
+from holdfast.core.records.causes import STARTS_EMPTY
 from holdfast.core.records.pods import Pod, Stage
 from holdfast.discovery.instances import listeners
 from holdfast.service.model import Goal
@@ -119,9 +120,18 @@ class AdoptionJudge(Judge):
     # -- what is stored ---------------------------------------------------------------------------
 
     def adoption_stored(self, writes, before) -> None:
+        retired = (data for path, data in writes if data and path.startswith("retired/"))
+        replaced = {
+            volume["id"]
+            for left in retired
+            if left["reason"]["code"] in STARTS_EMPTY
+            for volume in left["former"]["reservation"]["volumes"]
+        }
         for name, pod in self.plans.pods.items():
             former = before.get(name)
-            if former and former.volume_ids and not pod.volume_ids:
+            # One transaction can have both the replacement and the new volumes.
+            had = set(former.volume_ids) if former else set()
+            if had and (not pod.volume_ids or had <= replaced):
                 self._has_left(former)
             if stage_of(pod) is Stage.BETWEEN and stage_of(former) is not Stage.BETWEEN:
                 self._crossing.add(name)
