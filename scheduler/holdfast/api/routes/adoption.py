@@ -86,7 +86,8 @@ async def show_adoption(context: Current) -> Response:
 async def plan_adoption(context: Current, source: Source = "") -> Response:
     """Compare an old service with the definition. Changes nothing."""
     survey = await _first_look(context, source)
-    found = compare(context.view.service, survey, context.view.pods)
+    view = context.view
+    found = compare(view.service, survey, view.pods, view.guardrails)
     instances: list[OldInstanceBody] = [
         {
             "name": each.name,

@@ -6,14 +6,17 @@ from posixpath import normpath
 
 from holdfast.core.adoption.labels import amount_of, ports_of, reserved_for
 from holdfast.core.adoption.twins import find_twins
+from holdfast.core.placement.guardrails import forbidden_place
 from holdfast.core.placement.owner import SERVICE, role_for
 from holdfast.core.records.adoption import OldScheduler
+from holdfast.core.records.index import Peers, Place
 from holdfast.core.records.pods import Pod, Port, Volume
 from holdfast.core.records.survey import OldAgent, OldInstance, OldService, Survey
 from holdfast.core.records.twins import Twin
 from holdfast.mesos.messages import RELABELS_SINCE, Resource
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec
+from holdfast.service.policy.guardrails import Guardrails
 
 BY_COPY = "Otherwise copy the data into a new service (docs/install/migrating.md)"
 
@@ -76,7 +79,9 @@ class Comparison:
     twins: Sequence[Twin] = ()
 
 
-def compare(service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod]) -> Comparison:
+def compare(
+    service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod], rails: Guardrails
+) -> Comparison:
     """Return which instance becomes which, and all that is against it."""
     old = survey.old
     if isinstance(old, str):
@@ -117,6 +122,7 @@ def compare(service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod]) -> Co
         matches.append(match)
         obstacles += _of_reservations(service, match, old, survey.logs_in)
         obstacles += _of_definition(service, match)
+    obstacles += _forbidden_by_policy(rails, matches, pods)
     differences = [text for match in matches for text in _differences(match)]
     if not old.count and matches:
         differences.append("the app is suspended, but each instance starts when it is adopted")
@@ -191,6 +197,22 @@ def _of_reservations(
             yield (
                 f"the old service has the principal {each.principal}, but this scheduler logs in as"
                 f" {service.principal}. Start the scheduler with the old service's credentials"
+            )
+
+
+def _forbidden_by_policy(
+    rails: Guardrails, matches: Sequence[Match], pods: Mapping[str, Pod]
+) -> Iterator[str]:
+    """Yield the instances whose agents the policy would refuse as a new place."""
+    for match in matches:
+        same_type = (pod for pod in pods.values() if pod.type == match.spec.type)
+        others: dict[str, Place] = {p.name: p.reservation for p in same_type if p.reservation}
+        others |= {each.name: each.agent for each in matches if each.spec is match.spec}
+        del others[match.name]
+        if refusal := forbidden_place(rails, match.spec, match.agent, Peers(others)):
+            yield (
+                f"the policy does not allow {match.old.name} on agent {match.agent.hostname}:"
+                f" {refusal.detail} ({refusal.rule}). Ask the policy's operator. {BY_COPY}"
             )
 
 

@@ -114,7 +114,7 @@ def _begin(
 ) -> Adoption:
     if survey is None or ledger.framework_id is None:
         raise Conflict(f"name the old service with --from, once Mesos is reached. {UNCHANGED}")
-    found = compare(ledger.service, survey, ledger.pods)
+    found = compare(ledger.service, survey, ledger.pods, ledger.guardrails)
     if found.obstacles:
         raise Conflict("\n".join((*(f"{each}." for each in found.obstacles), UNCHANGED)))
     old = survey.old

@@ -2,10 +2,12 @@
 
 from tests.simulation.run import briefly
 
-BACKUPS, CLONE, IMAGES = "backups", "clone", "images"
+ADOPTION, BACKUPS, CLONE, IMAGES = "adoption", "backups", "clone", "images"
 
 
 def story(faults, policy, name):
+    if name == ADOPTION:
+        return briefly(1, f"5:policy_{policy}:0,{faults}", 60.0, "mixed of adoption guardrails")
     return briefly(44 if name == BACKUPS else 1, faults, 60.0, f"guardrails {policy} {name}")
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.backup import records
+from holdfast.core.adoption import compare
 from holdfast.core.backups import choice, run_book, schedule
 from holdfast.core.conditions import guardrails as conditions
 from holdfast.core.moves import offers, target
@@ -24,7 +25,7 @@ from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import DataClass, SitePolicy
 from tests.sampling import sample
 from tests.simulation.parts.guardrails.policies import CLASS
-from tests.simulation.parts.guardrails.stories import BACKUPS, CLONE, IMAGES, sound, story
+from tests.simulation.parts.guardrails.stories import ADOPTION, BACKUPS, CLONE, IMAGES, sound, story
 
 
 def nothing(*arguments):
@@ -153,6 +154,10 @@ def goes_far_from_the_copies(patch):
     patch.setattr(near, "remoteness", lambda *arguments: -right(*arguments))
 
 
+def adopts_anywhere(patch):
+    patch.setattr(compare, "forbidden_place", nothing)
+
+
 REPLACE = "40:pod_replace_named:0"
 BACK_UP = "30:backup_now:0"
 MENDED = "40:policy_abroad:0,45:look:0,46:task_crash:0,70:rebalance:0"
@@ -218,6 +223,7 @@ PLANTED = [
     (follows_the_tag_at_a_start, "UPDATE", "30:tag_moves:0,40:other_svc_yml:0", "home", IMAGES),
     (accepts_an_unchecked_image, "PINNED", "30:unchecked_image:0", "home", IMAGES),
     (goes_far_from_the_copies, "NEAR", "30:look:0", "home", CLONE),
+    (adopts_anywhere, "REGIONS", "70:adopt:0", "abroad", ADOPTION),
 ]
 """Each with the rule that it breaks, and the faults, first policy and service that show that."""
 

@@ -10,6 +10,8 @@ from holdfast.core.adoption.labels import Holding, calls_to_adopt
 from holdfast.core.placement.owner import Owner
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.pods import Reservation
+from holdfast.service.policy.guardrails import Guardrails
+from holdfast.service.policy.model import DataClass, SitePolicy
 from tests.unit.core.adoption.made_up import DATA, reserved, service, survey
 
 USUAL = survey()
@@ -20,7 +22,7 @@ COMMONS = {
 
 
 def test_instances_get_indexes_in_the_order_of_their_ids_and_keep_their_ports():
-    found = compare(service(), USUAL, {})
+    found = compare(service(), USUAL, {}, Guardrails())
     assert not found.obstacles
     assert [(each.name, each.old.name) for each in found.matches] == [("db-0", "a"), ("db-1", "b")]
     assert [(port.name, port.number) for port in found.matches[0].ports] == [("sql", 5432)]
@@ -50,7 +52,7 @@ def test_instances_get_indexes_in_the_order_of_their_ids_and_keep_their_ports():
     ],
 )
 def test_an_obstacle_of_the_old_service(found, words):
-    (obstacle,) = compare(service(), found, {}).obstacles
+    (obstacle,) = compare(service(), found, {}, Guardrails()).obstacles
     assert re.search(words, obstacle)
 
 
@@ -68,18 +70,20 @@ def test_an_obstacle_of_the_old_service(found, words):
     ],
 )
 def test_an_obstacle_of_the_definition(keys, words):
-    obstacles = compare(service(**keys), USUAL, {}).obstacles
+    obstacles = compare(service(**keys), USUAL, {}, Guardrails()).obstacles
     assert obstacles
     assert all(re.search(words, each) for each in obstacles), obstacles
 
 
 def test_a_host_path_that_the_definition_has_is_no_obstacle():
     mounted = {"host-volumes": {"srv": {"host-path": "/srv/", "container-path": "srv"}}}
-    assert not compare(service(**mounted), survey({"outside": frozenset({"/srv"})}), {}).obstacles
+    assert not compare(
+        service(**mounted), survey({"outside": frozenset({"/srv"})}), {}, Guardrails()
+    ).obstacles
 
 
 def test_another_image_is_a_difference_and_no_obstacle():
-    found = compare(service(), survey({"image": "postgres"}), {})
+    found = compare(service(), survey({"image": "postgres"}), {}, Guardrails())
     assert (found.obstacles, found.differences) == (
         [],
         ["db has the image postgres, and gets none"],
@@ -94,8 +98,29 @@ def test_no_call_changes_the_role_even_if_the_comparison_was_skipped():
 
 
 def test_it_is_told_that_a_suspended_app_starts():
-    found = compare(service(), survey(old={"count": 0}), {})
+    found = compare(service(), survey(old={"count": 0}), {}, Guardrails())
     assert not found.obstacles
     assert found.differences == [
         "the app is suspended, but each instance starts when it is adopted"
     ]
+
+
+@pytest.mark.parametrize(
+    ("rules", "words"),
+    [
+        ({"regions": ("eu",)}, "a on agent host-a: the agent is in region us.*guardrail regions"),
+        ({"min_zones": 2}, "a on agent host-a: .* in 2 zones.*guardrail min-zones"),
+        (None, "a on agent host-a: the scheduler knows no class personal"),
+    ],
+)
+def test_the_policy_judges_each_agent_as_a_new_place(rules, words):
+    policy = SitePolicy({"personal": DataClass("personal", **rules)} if rules else {})
+    found = compare(
+        service(), survey(agent={"region": "us"}), {}, Guardrails(policy, "db", "personal")
+    )
+    assert re.search(words, found.obstacles[0])
+
+
+def test_instances_that_are_spread_as_the_policy_asks_can_be_adopted():
+    policy = SitePolicy({"personal": DataClass("personal", min_copies=2)})
+    assert not compare(service(), USUAL, {}, Guardrails(policy, "db", "personal")).obstacles
