@@ -46,7 +46,10 @@ class Stamps:
         for each in expected:
             stamping = executor.stamping[each.volume]
             judge.starts(task, each.volume, self._folder(executor, each.volume))
-            stamping.stamp = rules.at_start(launch, each, folders[each.path])
+            if rules.changes_stamps(launch):
+                stamping.stamp = rules.at_start(launch, each, folders[each.path])
+        if not rules.changes_stamps(launch):
+            return None
         stamps = [each.stamp for each in executor.stamping.values() if each.stamp]
         task.skips_hook = rules.has_first_hook(launch) and any(s.hook_has_run for s in stamps)
         self._write(executor, launch)
@@ -62,7 +65,7 @@ class Stamps:
 
     def ended(self, executor: Executor, task: Task, state: str) -> None:
         launch, task.stamped_launch = task.stamped_launch, None
-        if launch is None or not rules.writes_at_end(launch):
+        if launch is None:
             return
         for id_, each in executor.stamping.items():
             if each.stamp and state == "TASK_FINISHED":

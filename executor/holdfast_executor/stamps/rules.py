@@ -100,8 +100,12 @@ def may_write(running: Iterable[TaskLaunch], launch: TaskLaunch | None = None) -
     return stamp.JOB not in kinds and (launch is not None or stamp.SERVER in kinds)
 
 
-def writes_at_end(launch: TaskLaunch) -> bool:
-    """A copy that an operator has made of a paused instance must not be older afterwards."""
+def changes_stamps(launch: TaskLaunch) -> bool:
+    """Return False for a paused task, which only checks the stamps.
+
+    A copy that an operator has made of a paused instance must not become older, not even when the
+    agent reboots and the paused task starts again.
+    """
     return _kind(launch) != stamp.PAUSED
 
 

@@ -38,7 +38,7 @@ class Stamps(Step):
         self._keeper = keeper
         self._log = log
         self._started: dict[str, TaskLaunch] = {}
-        """The tasks that have passed the check and have not ended, by id."""
+        """The tasks that change stamps, have passed the check and have not ended, by id."""
 
     def prepare(self, task: StartingTask) -> None:
         plan, launch = task.plan, task.plan.launch
@@ -48,7 +48,7 @@ class Stamps(Step):
         try:
             folders = {path: self._inspect(plan, path) for path in paths}
             refusal = rules.refusal(launch, folders)
-            for each in expected if refusal is None else ():
+            for each in expected if refusal is None and rules.changes_stamps(launch) else ():
                 stamp = rules.at_start(launch, each, folders[each.path])
                 self._keeper.keep(each.path, os.path.join(plan.sandbox, each.path), stamp)
         except (OSError, ValueError) as error:
@@ -56,6 +56,9 @@ class Stamps(Step):
             return
         if refusal is not None:
             task.fail(refusal.message, refusal.causes)
+            return
+        if not rules.changes_stamps(launch):
+            task.proceed()
             return
         may_write = self._may_write(launch)
         self._started[plan.task_id] = launch
@@ -85,7 +88,7 @@ class Stamps(Step):
     def before_last_status(self, task_id: str, end: End, then: Callable[[End], None]) -> None:
         """Stamp the volumes of a task that has ended. `then` gets the end to report."""
         launch = self._started.pop(task_id, None)
-        if launch is None or not (rules.writes_at_end(launch) and self._may_write(launch)):
+        if launch is None or not self._may_write(launch):
             then(end)
             return
         finished: list[str] = []

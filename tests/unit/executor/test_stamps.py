@@ -212,11 +212,16 @@ def test_no_stamp_changes_the_folder_while_a_job_reads_it(agent, executor, data)
 
 
 def test_a_copy_that_is_made_during_a_pause_is_not_older(agent, executor, data):
-    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW._replace(kind=stamp.PAUSED)), "paused")
-    agent.status("TASK_RUNNING", "paused")
+    """The paused task starts again after each reboot."""
+    executor.launch(TaskLaunch("sleep 600", {}, stamps=NEW), "server")
+    agent.status("TASK_RUNNING", "server")
     copied = read_stamp(str(data))
+    paused = check(31, (30,), None)._replace(kind=stamp.PAUSED)
+    executor.launch(TaskLaunch("sleep 600", {}, stamps=paused), "paused")
+    agent.status("TASK_RUNNING", "paused")
     agent.kill("paused")
     assert signs(agent.status("TASK_KILLED", "paused")).stamps == (copied,)
+    assert read_stamp(str(data)) == copied
 
 
 def test_the_counter_rests_unless_a_server_runs():
