@@ -49,9 +49,13 @@ class Data:
         self.on(target).writes = list(self.on(source).writes)
 
     def start(self, content: Content, copies: Iterable[Content]) -> None:
-        """A server starts. With an empty volume it gets the data of one of the `copies`."""
-        if not content.used and not content.filled:
-            content.writes = next((each.writes for each in copies if each.used), content.writes)
+        """A server starts. It catches up with one of the `copies` if it has only a beginning of
+        their writes, as on an empty volume or on a snapshot. A restored one does not."""
+        own = content.writes if content.used else []
+        others = (each.writes for each in copies if each.used and each is not content)
+        ahead = (writes for writes in others if writes[: len(own)] == own)
+        if not content.filled:
+            content.writes = next(ahead, content.writes)
         content.used, content.filled = True, False
         self.write(content)
 
