@@ -21,6 +21,10 @@ class StampJudge:
         """The last write before each stamp."""
         self.required: dict[str, dict[str, int]] = {}
         """By task and volume, the last write that was reported when the launch was decided."""
+        self.unstamped: set[str] = set()
+        """The volumes on which the last write of a stamp has failed."""
+        self.unguarded: set[str] = set()
+        """The tasks that have started on such a volume."""
         self.senders: dict[str, str] = {}
         """By volume, the last task that has copied it completely."""
         self.lost_moves: set[str] = set()
@@ -40,6 +44,8 @@ class StampJudge:
         return not present or present[-1] in folder.writes[len(present) - 1 :]
 
     def starts(self, task: Task, volume: str, folder: Folder) -> None:
+        if volume in self.unstamped:
+            self.unguarded.add(task.id)
         required = self.required.get(task.id, {}).get(volume)
         if required in self._present.get(volume, ()) and required not in folder.writes:
             self._violate("OLDER", f"{task.id} starts on {volume} without reported data", True)

@@ -119,3 +119,4 @@ class Stamps:
             else:
                 each.folder.stamp, each.durable, each.error = each.stamp, each.stamp, ""
                 judge.stamped(each.stamp, each.folder)
+            (judge.unstamped.add if each.error else judge.unstamped.discard)(id_)

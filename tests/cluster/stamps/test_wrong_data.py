@@ -1,9 +1,11 @@
 """No task starts on another or an older directory, and each way out works as it is printed."""
 
+import os
 import shutil
 
 import pytest
 
+from holdfast_executor.contract.stamp import ATTRIBUTE
 from tests.cluster.moving import agent_of
 from tests.cluster.stamps.rows import (
     copy,
@@ -150,3 +152,26 @@ def test_a_machine_that_was_set_back_is_refused_until_its_data_is_accepted(clust
         assert "app-0" in entry
         rows.restart()
         rows.assert_stamped()
+
+
+@pytest.mark.slow
+@needs_restic
+def test_a_backup_repairs_a_volume_that_was_set_back_under_its_server(cluster, tmp_path):
+    backups = with_backups(command="cat data/rows", restore="cat >data/rows")
+    with serving(cluster, tmp_path, definition(backups)) as rows:
+        data = rows.data()
+        older = os.getxattr(data, ATTRIBUTE)
+        (data / "rows").write_text("saved\n")
+        backup = rows.back_up()
+        (data / "rows").write_text("")
+        os.setxattr(data, ATTRIBUTE, older)
+
+        rows.type("backup", "now")
+        rows.wait("it is found", lambda: "volume-mismatch" in str(rows.conditions()))
+        (text,) = (each["text"] for each in rows.conditions() if each["code"] == "volume-mismatch")
+        assert text.startswith("app-0 runs on the wrong data")
+
+        with rows.starting_again():
+            rows.take_way_out(text, "Restore the backup", "--confirm", "app-0")
+        assert f"holdfast restore {backup}" in text
+        assert lines(rows.data() / "rows") == ["saved"]

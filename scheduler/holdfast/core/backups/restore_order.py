@@ -139,7 +139,9 @@ class RestoreOrders:
         """Have each backup checked on an agent, as far as instances run that can be asked."""
         ledger, choice = self._ledger, restore.choice
         pods = filter(None, map(ledger.pods.get, restore.names))
-        running = [pod.name for pod in pods if _runs(pod, backup_task(choice.spec.name))]
+        task = backup_task(choice.spec.name)
+        # No task starts on a volume that its stamp refuses, not even this check.
+        running = [pod.name for pod in pods if _runs(pod, task) and not pod.wrong_volumes]
         asked = {name: source for name, source in restore.sources.items() if name in running}
         if choice.for_all and running and not asked:
             ((name, source),) = restore.sources.items()
@@ -165,7 +167,9 @@ class RestoreOrders:
         notes = [f"{name} reports: {words}" for name, words in reports.items() if words]
         down = [name for name in restore.sources if name not in asked]
         if down and not (choice.for_all and asked):
-            notes.append(f"The backup of {', '.join(down)} was not checked first: it is down")
+            is_refused = any(ledger.pods[n].wrong_volumes for n in down if n in ledger.pods)
+            why = "no task starts on its present volume" if is_refused else "it is down"
+            notes.append(f"The backup of {', '.join(down)} was not checked first: {why}")
         if choice.time and not choice.spec.restore_check:
             notes.append(f"{UNCHECKED_TIME}: backups.{choice.spec.name} has no `restore-check`")
         elif choice.time and not asked:

@@ -28,7 +28,12 @@ def wrong_data(view: View, pod: Pod) -> Condition | None:
     records = [each.stamp.wrong for each in volumes if each.stamp.wrong is not None]
     host = pod.reservation.hostname
     findings = "; ".join(f"volume {each.path} on {host} {finding(each)}" for each in volumes)
-    serves = any(each.while_running for each in records) and pod.has_live_tasks
+    # A backup or another task that joins a running server can be the first to find older data.
+    has_server = any(task.running and not task.paused for task in pod.tasks)
+    serves = any(
+        (each.while_running and pod.has_live_tasks) or (each.verdict == OLDER and has_server)
+        for each in records
+    )
     state = "runs on the wrong data" if serves else "does not start"
     ways = " ".join(_ways_out(view, pod, host))
     text = f"{pod.name} {state}: {findings}. The ways out, best first: {ways}"

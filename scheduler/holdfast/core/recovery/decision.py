@@ -224,7 +224,9 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
         if name in situation.duplicates:
             waits = f"Otherwise {name} waits for {host}"
         elif name in situation.back:
-            waits = "It waits for that"
+            waits = (
+                "It waits for that: mount a missing disk or work directory, and restart the agent"
+            )
         why = f"{state}. {waits}. If it never comes back, {command} {then}"
         return RecoveryDecision(name, Choice.WAIT, why, since)
     if situation.disaster:
