@@ -257,6 +257,9 @@ class UnexpectedResources:
             volumes = left.reservation.volumes
             role = role_for(self._ledger.service, left.reservation.pre_reserved_role)
             offered = not pool.reserved.keys().isdisjoint(left.reservation.resource_ids)
+            missing_since, _ = self._absent.get(left.id, (now, 0.0))
+            if any(missing_since < task.since <= now for task in left.tasks):
+                del self._absent[left.id]  # that task still held its part of the reservation
             if (
                 role == pool.role
                 and all(volume.id in self._ledger.intents for volume in volumes)
