@@ -174,7 +174,9 @@ def _status(election: Election, before: RoleStatus | None, now: float) -> RoleSt
     lapsed = before.lapsed
     if other := {n for n in names if (n in silent and n in election.seen) != (n in lapsed)}:
         lapsed ^= other
-    since = before.since if same else now
+    # The time for the first election begins when the instances have started.
+    is_too_early = election.elected is None and not withheld and bool(before.starting)
+    since = before.since if same and not is_too_early else now
     return RoleStatus(leader, withheld, election.elected, since, silent, starting, lapsed)
 
 
