@@ -93,12 +93,13 @@ MENDED = {
     "backups": (302733, 500217, 502194, 504522, 504901),
     "moves": of_moves.MENDED,
     "replicated": of_storage.MENDED,
-    "drills": of_drills.MENDED,
+    "drills": (*of_drills.MENDED, 511398),
     "records": (38, 7700107, 7700133, 7700512, 7800093),
-    "triggers": (7800027, 9100000),
+    "triggers": (512075, 7800027, 9100000),
     "leaders": (9100022,),
-    "adoption": (14, 68, 97),
-    "mixed": (301294,),
+    "adoption": (14, 68, 97, 500884),
+    "stamps": (511333,),
+    "mixed": (301294, 500607, 510532, 511528, 511595),
 }
 
 

@@ -301,6 +301,7 @@ class AdoptionConditions(ConditionJudge):
         if (
             is_open
             and heard < lately
+            and view.at - view.begun > KNOWN_SECONDS  # the core of an update asks again
             and not is_shown
             and (names := self._world.judge.evident_twins())
         ):

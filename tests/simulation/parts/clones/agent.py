@@ -20,6 +20,7 @@ class ClonedAgent(Agent):
     unnamed: frozenset[str] = frozenset()
     """The resource ids that it got by cloning, and that no order has named since."""
     cloned_volumes: frozenset[str] = frozenset()
+    cloned_resources: frozenset[str] = frozenset()
 
     def take_disks_of(self, original: Agent) -> None:
         """Get the reservations and volumes that the original has at this moment."""
@@ -28,7 +29,7 @@ class ClonedAgent(Agent):
         self.total = dict(original.total)
         self.volumes = copy.deepcopy(original.volumes)
         self.cloned_volumes = frozenset(self.volumes)
-        self.unnamed = frozenset(resource_ids(self.total))
+        self.unnamed = self.cloned_resources = frozenset(resource_ids(self.total))
 
     def apply(self, less: Bag, more: Bag) -> None:
         changed = resources.plus(less, more)

@@ -178,5 +178,7 @@ class Tenant(World):
             for kind in agent.total if not unknown else ():
                 id_ = resources.labels(kind).get("resource_id", "")
                 listed = resources.persistence_id(kind) or f"{id_}/{kind[0]}@{agent.id}"
-                if resources.role(kind) == self.spec.role and listed not in self._was_quarantined:
+                is_duplicate = id_ in getattr(agent, "cloned_resources", ())  # it needs an order
+                is_kept = is_duplicate or listed in self._was_quarantined
+                if resources.role(kind) == self.spec.role and not is_kept:
                     self.judge.violate("UNINSTALL", f"{listed} is left on {agent.hostname}")

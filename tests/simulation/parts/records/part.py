@@ -272,7 +272,8 @@ class Rebuilds(Part):
         launch, name = TaskLaunch.decode(task.info["data"]), task.info["name"]
         has_hook = launch.hook is not None and launch.hook.name != "move" and not task.skips_hook
         prepares = has_hook or name.endswith("init") or ENV_RESTORES in launch.environment
-        prepares = prepares and task.id not in self.judge.stamps.unguarded
+        if self.world.stamps and task.id in self.judge.stamps.unguarded:
+            prepares = False
         for content in map(self.world.moves.data.on, volumes_of(executor)):
             if prepares and not self.rows.isdisjoint(content.writes):
                 self.judge.violate("PREPARED", f"{name} prepares {content.volume}, which has data")
