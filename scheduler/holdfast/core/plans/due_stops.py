@@ -46,9 +46,7 @@ class DueStops:
                 self._due[type_of(name), action].add(name)
 
     def _actions(self, pod: Pod) -> Iterator[Action]:
-        # The instance still serves while only the task of a plan, such as a backup, is stopped.
-        is_stopping = any(task.live and task.stopping and not task.run for task in pod.tasks)
-        if not pod.has_live_tasks or is_stopping or self._down.fails(pod.name):
+        if not pod.has_live_tasks or pod.stops_serving or self._down.fails(pod.name):
             return
         if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
             yield Action.CORDON

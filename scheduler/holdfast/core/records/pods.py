@@ -544,6 +544,11 @@ class Pod:
         """Why one of its live tasks is being killed."""
         return next((task.stopping for task in self.tasks if task.stopping and task.live), None)
 
+    @property
+    def stops_serving(self) -> bool:
+        """Whether a task is being killed that is not the task of a plan, such as a backup."""
+        return any(task.live and task.stopping and not task.run for task in self.tasks)
+
     def task(self, name: str) -> Task | None:
         for task in self.tasks:
             if task.name == name:

@@ -60,7 +60,8 @@ class Successors:
 
     def _stops(self, pod: Pod, going: Collection[str]) -> str:
         held = pod.reservation
-        if why := obstacle(self._ledger, Activity.SWITCHOVER, pod.name, subject=""):
+        harmless = () if pod.stops_serving else (Activity.STOP,)
+        if why := obstacle(self._ledger, Activity.SWITCHOVER, pod.name, but=harmless, subject=""):
             return why.lstrip()
         if pod.name in going or (held is not None and held.agent_id in self._down.serviced):
             return "is about to stop with its agent"
