@@ -659,6 +659,8 @@ class World:
             if not any(reason in why for reason in GOOD_REASONS):
                 self.judge.violate("I15", f"{volume} is not given back to {left.pod}: {why}")
             return
+        if any(plan.name == "deploy" and plan.interrupted for plan in self.newest.view.plans):
+            self.order(od.Verb.PLAN_CONTINUE, "deploy")  # it had nothing left to do until now
         deadline = self.clock.now + 600.0
         while not self._whole() and self.clock.now < deadline:
             self.clock.run_until(self.clock.now + 5.0)
