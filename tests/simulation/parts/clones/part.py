@@ -42,9 +42,9 @@ class Clones(Part):
             agent.unnamed &= resource_ids(listed.get(agent.original, {}))
 
     def ordered(self, verb, target, fields, answer) -> None:
-        self._note_order(self.world.newest.view, verb, target, answer)
+        self.note_order(self.world.newest.view, verb, target, answer)
 
-    def _note_order(self, view, verb, target, answer) -> None:
+    def note_order(self, view, verb, target, answer) -> None:
         """An order counts for the machine that the operator was shown with that name."""
         if verb not in (od.Verb.VOLUMES_DESTROY, od.Verb.VOLUMES_RESTORE):
             return
@@ -83,7 +83,7 @@ class Clones(Part):
             is_renamed = duplicate.host.hostname.startswith("renamed-")
             verb = od.Verb.VOLUMES_RESTORE if is_renamed else od.Verb.VOLUMES_DESTROY
             if duplicate.id not in view.intents:
-                self._note_order(view, verb, duplicate.id, service.order(verb, duplicate.id))
+                service.order(verb, duplicate.id)
 
     def missing(self):
         return [f"{each.where} has {each.id}" for _, each in self._duplicates()]

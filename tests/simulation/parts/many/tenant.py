@@ -90,6 +90,13 @@ class Tenant(World):
     def _is_ours(self, id_: str) -> bool:
         return id_.startswith(f"{prefix(self.name)}__")
 
+    def order(self, verb: od.Verb, target: str, *parts: Any, **fields: Any) -> Any:
+        """The machines, and so their clones, belong to the landlord."""
+        answer = super().order(verb, target, *parts, **fields)
+        if self.landlord.clones and answer is not None:
+            self.landlord.clones.note_order(self.newest.view, verb, target, answer)
+        return answer
+
     def host(self) -> None:
         """The operator adds the service, or changes it, whatever came of that before."""
         if self._scheduler.alive and not self.uninstalling:
