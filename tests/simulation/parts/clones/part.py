@@ -76,6 +76,12 @@ class Clones(Part):
         services = (s for s in self.world.services if s.newest.alive and not s.uninstalling)
         return [(s, each) for s in services for each in s.newest.view.duplicates.values()]
 
+    def heal(self) -> None:
+        """After a lost REVIVE the scheduler would find a clone only with its next sweep."""
+        for agent in self.world.agents:
+            if agent.original is not None:
+                self.announce(agent)
+
     def let_go(self) -> None:
         """The operator destroys what clones have, and chooses the machines that were renamed."""
         for service, duplicate in self._duplicates():
