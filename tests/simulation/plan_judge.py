@@ -59,6 +59,8 @@ class PlanJudge:
         now: Callable[[], float],
     ) -> None:
         self.forced: set[str] = set()
+        self.on_other_data: set[str] = set()
+        """The instances that an operator has told to accept what is in the place of a volume."""
         self.overruled: set[str] = set()
         self.to_pause: set[str] = set()
         """Instances that an operator wants paused, and that have not been stopped since."""
@@ -315,6 +317,8 @@ class PlanJudge:
         for before, task in _predecessors(service, self._plan[config], pod, name, last):
             if holds_up and before != pod and _type(before) == _type(pod):
                 continue  # a leader that is no longer ready must not wait for its followers
+            if before in self.on_other_data and task in self.pods[before].spared:
+                continue  # no first-time work runs on data that the records do not know
             if not self._is_done(before, service.pod(_type(before)).task(task), config):
                 self._violate(
                     "I8", f"{name} of {pod} is launched before {task} of {before} reached its goal"

@@ -25,6 +25,8 @@ class StampJudge:
         """The volumes on which the last write of a stamp has failed."""
         self.unguarded: set[str] = set()
         """The tasks that have started on such a volume."""
+        self.of_servers: set[int] = set()
+        """The writes with which servers have started."""
         self.senders: dict[str, str] = {}
         """By volume, the last task that has copied it completely."""
         self.lost_moves: set[str] = set()

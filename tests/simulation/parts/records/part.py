@@ -272,8 +272,12 @@ class Rebuilds(Part):
         launch, name = TaskLaunch.decode(task.info["data"]), task.info["name"]
         has_hook = launch.hook is not None and launch.hook.name != "move" and not task.skips_hook
         prepares = has_hook or name.endswith("init") or ENV_RESTORES in launch.environment
-        if self.world.stamps and task.id in self.judge.stamps.unguarded:
-            prepares = False
+        if self.world.stamps:  # an empty or an older folder may be in the place of the data
+            stamps, folders = self.judge.stamps, [e.folder for e in executor.stamping.values()]
+            if name.endswith(SERVERS):
+                stamps.of_servers.update(n for folder in folders for n in folder.writes[-1:])
+            has_data = any(not stamps.of_servers.isdisjoint(each.writes) for each in folders)
+            prepares = prepares and (has_data or not folders) and task.id not in stamps.unguarded
         for content in map(self.world.moves.data.on, volumes_of(executor)):
             if prepares and not self.rows.isdisjoint(content.writes):
                 self.judge.violate("PREPARED", f"{name} prepares {content.volume}, which has data")

@@ -98,6 +98,7 @@ class StampFaults(Part):
             self._last_statuses[event.status.uuid] = event.status.task_id, writes
         if isinstance(event, od.RestartPod) and event.target in event.accept:
             pod = ledger.pods.get(event.target)
+            self.judge.plans.on_other_data.add(event.target)
             self._to_accept[event.id] = list(pod.volume_ids) if pod else []
         return writes
 
