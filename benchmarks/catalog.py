@@ -28,6 +28,7 @@ BENCHMARKS: Mapping[str, Benchmark] = {
     "scale": Benchmark(40, from_outside=True),
     "many_services": Benchmark(20, from_outside=True),
     "restart": Benchmark(10),
+    "pod_restart": Benchmark(10, from_outside=True),
     "backups": Benchmark(30),
     "downtime": Benchmark(20, from_outside=True),
     "moves": Benchmark(45, from_outside=True),
