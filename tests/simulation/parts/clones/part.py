@@ -39,7 +39,10 @@ class Clones(Part):
         """Without records, nothing tells a clone from its original unless Mesos lists both."""
         listed = {known.agent: known.total for known in self.world.master.agents.values()}
         for agent in self.world.agents:
-            agent.unnamed &= resource_ids(listed.get(agent.original, {}))
+            has_original = resource_ids(listed.get(agent.original, {}))
+            if not agent.unnamed <= has_original and self.world.rebuilds:
+                self.world.rebuilds.last_copies.is_excused = True
+            agent.unnamed &= has_original
 
     def ordered(self, verb, target, fields, answer) -> None:
         self.note_order(self.world.newest.view, verb, target, answer)

@@ -143,7 +143,10 @@ class MoveJudge(Judge):
             self.violate("KEPT", f"{task_id} overwrites {content.volume}, which is no half copy")
 
     def destroying(self, volume_id: str) -> None:
-        if volume_id not in self._records.recorded_intents or self._may_go(volume_id):
+        # Older records lack the switch of a move. Its source has all that an unused target has.
+        is_unused = volume_id in self.targets and not self.data.on(volume_id).served
+        is_spare = is_unused and self.world.rebuilds and self.world.rebuilds.is_outdated
+        if volume_id not in self._records.recorded_intents or is_spare or self._may_go(volume_id):
             super().destroying(volume_id)
         else:
             self.violate("KEPT", f"DESTROY of {volume_id}, which is no half copy and was not named")

@@ -27,6 +27,10 @@ class LastCopyJudge:
     def __init__(self, world: World) -> None:
         self._world = world
         self._next = 0.0
+        self.is_excused = False
+        """The records name other volumes than those with the data, and nothing shows that."""
+        self._began_alone = False
+        """A replica without rows has started while no peer ran. A real one would not be ready."""
         self._seen: dict[str, float] = {}
         """When each volume last existed."""
         self._known: dict[int, set[int]] = {}
@@ -37,6 +41,8 @@ class LastCopyJudge:
 
         Those exchange their rows, and acknowledge none that only one of them has.
         """
+        if peers is not None and len(peers) == 1 and not self._rows({peers[0].volume}):
+            self._began_alone |= any(self._known.values())
         self._known[row] = {row} if peers is None else set()
         if peers and len(peers) > 1:
             rows = {row} | self._rows({each.volume for each in peers})
@@ -47,6 +53,10 @@ class LastCopyJudge:
         now, scheduler = self._world.clock.now, self._world.newest
         if self._world.uninstalling:  # that order is for all volumes
             return
+        if self.is_excused or (self._world.stamps and self._world.stamps.has_swapped):
+            return  # the rows of this judge stay with a volume's id, and not with its folder
+        if self._began_alone and self._world.target.pods[0].count == 1:
+            return  # after the scale-in, its readiness is all the evidence that there can be
         if now >= self._next and scheduler.alive and not scheduler._busy:
             self._next = now + LOOK_SECONDS
             self._look(scheduler.view)

@@ -105,6 +105,8 @@ class Rebuilds(Part):
         if verb is od.Verb.VOLUMES_RESTORE:
             self.removed.pop(target, None)
             self._has_returned = True
+            # A copy that is made before the answer lacks the return, too.
+            answer.add_done_callback(lambda _: setattr(self, "_has_returned", True))
             for left in self.world.newest.view.retired.values():
                 if any(volume.id == target for volume in left.reservation.volumes):
                     self.world.moves.data.on(target).guessed |= (
@@ -232,6 +234,7 @@ class Rebuilds(Part):
         is_converted = has_images and not spec.pods[0].replicated_volumes
         if self._has_returned or is_converted:  # Mesos does not show it, so the copy was accepted
             self._rules -= {"WRITES"}
+            self.last_copies.is_excused = True
         if self.world.backups:
             self.world.backups.restores.in_doubt |= self._half_restored
         self.world.trace += notes

@@ -33,6 +33,7 @@ def set_back(world: World, pick: int) -> None:
         return
     agent.power_off()
     world.log(f"the volumes of {agent.hostname} are set back")
+    world.stamps.has_swapped = True
     snapshot = world.stamps.snapshots.get(agent.number, {})
     for id_, volume in agent.volumes.items():
         volume.folder = copy.deepcopy(snapshot.get(id_, Folder()))

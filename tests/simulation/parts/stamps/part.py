@@ -47,6 +47,7 @@ class StampFaults(Part):
     def join(self, world) -> None:
         super().join(world)
         self.snapshots: dict[int, dict[str, Folder]] = {}
+        self.has_swapped = False
         self._set_aside: list[tuple[Volume, Folder]] = []
         self._last_statuses: dict[str, tuple[str, list[tuple[str, int, float]]]] = {}
         """By uuid, the task and the writes of each last status that a scheduler has received."""
@@ -66,6 +67,7 @@ class StampFaults(Part):
     def swap(self, volume: Volume, folder: Folder) -> None:
         self.log(f"another folder takes the place of volume {volume.id}")
         self._set_aside.append((volume, volume.folder))
+        self.has_swapped = True
         volume.folder = folder
 
     def put_back(self) -> None:
