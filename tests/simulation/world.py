@@ -88,7 +88,7 @@ class World:
     records_type: type[Records] = Records
     updated = staticmethod(updated)
     clones = moves = storage = backups = keys = leaders = triggers = drills = guardrails = None
-    stamps = None
+    rebuilds = stamps = None
     """The parts that other parts look for, if the world has them."""
     tenants: Sequence["World"] = ()
     """The other services of the framework."""

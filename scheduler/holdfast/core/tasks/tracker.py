@@ -255,7 +255,9 @@ class TaskTracker:
         """The records are older than this task. Its id begins with the name of its instance."""
         parts = task_id.removeprefix(self._ledger.task_prefix).split("-")
         for length in range(2, len(parts)):
-            pod = self._ledger.pods.get("-".join(parts[:length]))
+            name = "-".join(parts[:length])
+            doubt_copies(self._ledger, name)  # the task may run on the source of a move
+            pod = self._ledger.pods.get(name)
             # Without a place, its volumes may be newer than the task. Their claims tell of a use.
             if pod and pod.reservation and (told := note_outdated(self._ledger, pod.name)):
                 self._out.log(told, warning=True)

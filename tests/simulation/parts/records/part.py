@@ -234,7 +234,6 @@ class Rebuilds(Part):
         is_converted = has_images and not spec.pods[0].replicated_volumes
         if self._has_returned or is_converted:  # Mesos does not show it, so the copy was accepted
             self._rules -= {"WRITES"}
-            self.last_copies.is_excused = True
         if self.world.backups:
             self.world.backups.restores.in_doubt |= self._half_restored
         self.world.trace += notes
