@@ -53,7 +53,9 @@ class MoveAgent(Agent):
         if executor.id in self.sealed:
             self.end_task(task, "TASK_KILLED", "the executor starts no task after a last pass")
         elif marked and (transfer is None or transfer.sends):
-            if not all(content.guessed for content in marked):
+            # A rebuild may have found only a clone, whose original Mesos has forgotten.
+            is_clone = self.world.clones and self.original and self.world.rebuilds
+            if (not all(content.guessed for content in marked)) and not is_clone:
                 self.world.judge.violate("HALF", f"{task.id} is launched on a half copy")
             self.end_task(task, "TASK_FAILED", "the volume is a half copy")
         elif transfer is None:
