@@ -267,6 +267,8 @@ class Ledger:
         retired = self.retired.pop(id_)
         for volume in retired.reservation.volumes:
             self.observed.forget_volume(volume.id)
+            if volume.id in self.intents:  # otherwise its instance may be returning to it
+                self.observed.forget_stamp(volume.id)
         tasks = (task.id for task in retired.tasks if not task.dead)
         self.give_up((*tasks, *sorted(retired.reservation.resource_ids)))
         self.index.remove_retired(retired, for_good=True)

@@ -41,7 +41,6 @@ class Observed:
         if id_ in self.used:
             self.used = self.used.delete(id_)
         self.evidence = self.evidence.without_volume(id_)
-        self.forget_stamp(id_)
 
     def forget_stamp(self, id_: str) -> None:
         self.generations.pop(id_, None)
