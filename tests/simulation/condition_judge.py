@@ -103,6 +103,8 @@ class ConditionJudge:
         found = list(self._broken(service))
         self._since = {each.text: self._since.get(each.text, now) for each in found}
         heard = now - max(self._deaf, scheduler.subscribed_at)
+        if (view := self._world.newest.view).at >= view.begun:  # an update begins a new core
+            heard = min(heard, view.at - view.begun)
         return [
             each if heard >= NEWS_SECONDS else each._replace(least=INFO)
             for each in found

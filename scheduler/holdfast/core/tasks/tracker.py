@@ -19,6 +19,7 @@ from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.contents import doubt_copies, doubt_peers
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import TRANSFER_PREFIX
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.unrecorded import NOWHERE, runs
@@ -37,6 +38,7 @@ from holdfast.core.tasks.transfers import (
     live_transfers,
     note_current,
     note_missed_receiver,
+    note_missed_switch,
     note_transfer,
 )
 from holdfast.core.tasks.unsettled import other_unsettled_tasks, unsettled_tasks
@@ -245,6 +247,7 @@ class TaskTracker:
             if runs(status) and status.source == "SOURCE_MASTER":  # agents may repeat old news
                 self._missed_launch(status.task_id)
                 note_missed_receiver(ledger, status)
+                note_missed_switch(ledger, status)
         elif self.kill(status.task_id, status.agent_id, now):
             # The write makes sure that no newer scheduler's record knows it either: a scheduler
             # that was fenced without noticing is stopped here, before its kill is sent.
@@ -253,7 +256,8 @@ class TaskTracker:
 
     def _missed_launch(self, task_id: str) -> None:
         """The records are older than this task. Its id begins with the name of its instance."""
-        parts = task_id.removeprefix(self._ledger.task_prefix).split("-")
+        own = task_id.removeprefix(self._ledger.task_prefix)
+        parts = own.removeprefix(TRANSFER_PREFIX).split("-")
         for length in range(2, len(parts)):
             name = "-".join(parts[:length])
             doubt_copies(self._ledger, name)  # the task may run on the source of a move

@@ -106,6 +106,18 @@ def note_missed_receiver(ledger: Ledger, status: TaskStatus) -> None:
             ledger.put_move(replace(move, target=target.proven()))
 
 
+def note_missed_switch(ledger: Ledger, status: TaskStatus) -> None:
+    """Keep the target of a move if a task of its instance runs there that no record knows.
+
+    The move has switched since the records were saved. No status of its own tasks ends this doubt:
+    an agent that has lost power repeats the last one, although the switch has followed it.
+    """
+    for move in ledger.moves.values():
+        is_on_target = move.target is not None and move.target.agent_id == status.agent_id
+        if is_on_target and status.task_id.startswith(f"{ledger.task_prefix}{move.pod}-"):
+            ledger.observed.doubted[move.pod] = frozenset()
+
+
 def note_current(ledger: Ledger, status: TaskStatus) -> None:
     """Drop the doubt about a move if the status shows that its record is not outdated.
 
