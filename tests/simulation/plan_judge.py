@@ -194,12 +194,14 @@ class PlanJudge:
             return
         self._taken[pod.name] = self._decided_for
         (self._lagged.add if self._lags(before) else self._lagged.discard)(pod.name)
+        earlier = self._configs.get(self._decided_for, self._target).pods
+        count = min(each.count for each in (spec, *earlier) if each.type == pod.type)
         down = [
             other.name
             for other in self.pods.values()
             if other.type == pod.type
             and other.name != pod.name
-            and other.index < spec.count
+            and other.index < count
             and other.name in self._deployed
             and (
                 not self._serves(other)
