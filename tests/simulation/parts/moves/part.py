@@ -204,6 +204,7 @@ class Moves(Part):
                     restarted
                     or (self.world.agents[0].disks and volume not in self.judge.took_data)
                     or any(each.writes and not each.marked for each in map(self.data.on, ids))
+                    or (self.world.stamps and self.world.stamps.has_swapped)
                 ):
                     return True
         return False

@@ -91,6 +91,8 @@ class Rebuilds(Part):
         """The volumes that instances had when the copy was made, and those that they got later."""
         self._half_restored: set[str] = set()
         """The volumes that were waiting for a backup's data when the copy was made."""
+        self._is_creating = False
+        """Whether the copy has a reservation that Mesos had yet to confirm."""
         self._servers: set[str] = set()
         self.last_copies = LastCopyJudge(self.world)
 
@@ -204,6 +206,8 @@ class Rebuilds(Part):
             self._copied = set(self.world.records.recorded_volumes)
             pods = filter(is_half_restored, self.judge.plans.pods.values())
             self._half_restored = set(map(volume_of, pods))
+            held = (pod.reservation for pod in self.judge.plans.pods.values())
+            self._is_creating = any(each and not each.confirmed for each in held)
             if self.world.stamps:
                 self.world.stamps.records_copied()
 
@@ -234,6 +238,8 @@ class Rebuilds(Part):
         is_converted = has_images and not spec.pods[0].replicated_volumes
         if self._has_returned or is_converted:  # Mesos does not show it, so the copy was accepted
             self._rules -= {"WRITES"}
+        if self._is_creating:  # the master drops a repeated CREATE while an ending executor has it
+            self._rules -= {"REFUSED"}
         if self.world.backups:
             self.world.backups.restores.in_doubt |= self._half_restored
         self.world.trace += notes
