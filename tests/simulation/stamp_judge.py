@@ -24,7 +24,7 @@ class StampJudge:
         self.unstamped: set[str] = set()
         """The volumes on which the last write of a stamp has failed."""
         self.unguarded: set[str] = set()
-        """The tasks that have started on such a volume."""
+        """The tasks that have started on such a volume, or before the records had its stamp."""
         self.of_servers: set[int] = set()
         """The writes with which servers have started."""
         self.senders: dict[str, str] = {}
@@ -46,7 +46,8 @@ class StampJudge:
         return not present or present[-1] in folder.writes[len(present) - 1 :]
 
     def starts(self, task: Task, volume: str, folder: Folder) -> None:
-        if volume in self.unstamped:
+        is_other = folder.stamp is not None and folder.stamp.volume != volume
+        if volume in self.unstamped or is_other:
             self.unguarded.add(task.id)
         required = self.required.get(task.id, {}).get(volume)
         if required in self._present.get(volume, ()) and required not in folder.writes:

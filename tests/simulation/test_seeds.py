@@ -99,7 +99,7 @@ MENDED = {
     "triggers": (512075, 7800027, 9100000),
     "leaders": (9100022,),
     "adoption": (14, 68, 97, 500884),
-    "stamps": (511333, 700119, 700304, 700429, 760349),
+    "stamps": (511333, 700119, 700304, 700429, 760349, 781649),
     "mixed of clones stamps": (770530,),
     "mixed of stamps clones records moves": (
         710268,
