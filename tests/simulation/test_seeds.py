@@ -100,7 +100,7 @@ MENDED = {
     "leaders": (9100022,),
     "adoption": (14, 68, 97, 500884),
     "stamps": (511333, 700119, 700304, 700429, 760349, 781649),
-    "mixed of clones stamps": (770530,),
+    "mixed of clones stamps": (770530, 810355),
     "mixed of stamps clones records moves": (
         710268,
         710323,

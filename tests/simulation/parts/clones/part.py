@@ -91,7 +91,12 @@ class Clones(Part):
             view = service.newest.view
             is_renamed = duplicate.host.hostname.startswith("renamed-")
             verb = od.Verb.VOLUMES_RESTORE if is_renamed else od.Verb.VOLUMES_DESTROY
-            if duplicate.id not in view.intents:
+            is_lost = duplicate.recorded.agent_id in self.world.master.gone
+            if is_lost and duplicate.may_be_the_original(view.pods):  # it is not destroyed before
+                service.order(
+                    od.Verb.POD_REPLACE, duplicate.pod, force=True, empty=(duplicate.pod,)
+                )
+            elif duplicate.id not in view.intents:
                 service.order(verb, duplicate.id)
 
     def missing(self):
