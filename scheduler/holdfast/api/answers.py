@@ -19,6 +19,10 @@ T = TypeVar("T")
 INDENTED = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
 """Answers are indented, because people read them with curl, too."""
 
+IS_PUBLIC = "is_public"
+"""A route sets this key of the request's scope if its response is a file of Holdfast itself. Every
+other response to a reader is masked."""
+
 Responses = dict[int | str, dict[str, Any]]
 
 _ADDRESS = re.compile(r"[0-9]+(\.[0-9]*)+|[0-9a-fA-F]*:[0-9a-fA-F:.]+")
@@ -29,25 +33,26 @@ _CONTROLS = re.compile(rb"\x7f|\xc2[\x80-\x9f]")
 
 
 def as_json(body: object, code: int = 200) -> Response:
-    return Response(_encoded(body, INDENTED), code, media_type="application/json")
+    return Response(encoded(body, INDENTED), code, media_type="application/json")
 
 
 def in_pieces(body: Mapping[str, Any], key: str) -> Response:
     """Answer as `as_json` does, but encode the items of a huge list only as they are sent."""
     line = b'\n  "%s": [' % key.encode()
-    head, _, tail = _encoded({**body, key: []}, INDENTED).partition(line)
+    head, _, tail = encoded({**body, key: []}, INDENTED).partition(line)
 
     def pieces() -> Iterator[bytes]:
         yield head + line
         for number, item in enumerate(body[key]):
-            piece = b"\n" + _encoded(item, orjson.OPT_INDENT_2)
+            piece = b"\n" + encoded(item, orjson.OPT_INDENT_2)
             yield (b"," if number else b"") + piece.replace(b"\n", b"\n    ")
         yield b"\n  " + tail
 
     return StreamingResponse(pieces(), media_type="application/json")
 
 
-def _encoded(body: object, option: int) -> bytes:
+def encoded(body: object, option: int = 0) -> bytes:
+    """Return JSON without control characters."""
     content = orjson.dumps(body, option=option)
     if b"\x7f" in content or b"\xc2" in content:
         return _CONTROLS.sub(lambda found: b"\\u%04x" % found[0][-1], content)

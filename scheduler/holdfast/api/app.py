@@ -20,6 +20,7 @@ from holdfast.api.answers import Unknown, as_json
 from holdfast.api.auth.access import Access
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.context import Context, Unanswered, context_of
+from holdfast.api.masking.middleware import ReaderMask
 from holdfast.api.routes import (
     adoption,
     agents,
@@ -162,6 +163,7 @@ def create_app(
     app.state.full_statuses = full_statuses()
     app.state.names = {}
     app.add_middleware(BodyLimit)
+    app.add_middleware(ReaderMask, context=context)
     app.add_middleware(Access, source=context, credentials=credentials, names=names)
     app.add_exception_handler(HTTPException, _http_error)
     app.add_exception_handler(RequestValidationError, _invalid_parameter)

@@ -129,6 +129,10 @@ class Context:
     streams: set[object] = field(default_factory=set)
     """The open streams of events."""
     reader: Executor = field(default_factory=partial(ThreadPoolExecutor, 1, "reader"))
+    monitor: Executor = field(default_factory=partial(ThreadPoolExecutor, 1, "monitor"))
+    """The thread of health and metrics, which wait for no other request."""
+    comparer: Executor = field(default_factory=partial(ThreadPoolExecutor, 1, "comparer"))
+    """The thread for work on whole definitions and their revisions, which can take seconds."""
     service: str | None = None
     """The service that the request is about; None for all services. The application sets it."""
 
@@ -152,10 +156,10 @@ class Context:
     def events(self) -> EventLog:
         return self.source.events if self.service is None else self.source.events_of(self.service)
 
-    async def computed(self, work: Callable[[], T]) -> T:
+    async def computed(self, work: Callable[[], T], thread: Executor | None = None) -> T:
         """Return the result of work that reads every instance. One thread does all such work in
         turn, so that commands are answered meanwhile, and readers cannot outnumber the engine."""
-        return await asyncio.wrap_future(self.reader.submit(copy_context().run, work))
+        return await asyncio.wrap_future((thread or self.reader).submit(copy_context().run, work))
 
     def send(self, command: Command, service: str = "") -> "Future[Reply]":
         """Send a command to the service of the request, or to one of `views`."""

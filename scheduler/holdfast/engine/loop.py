@@ -27,7 +27,7 @@ from holdfast.core.tasks.news import BACKLOG_SECONDS
 from holdfast.engine.backlog import Backlog
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
-from holdfast.engine.masked import HostedSecrets, without_secrets
+from holdfast.engine.masked import DefinitionSecrets, without_secrets
 from holdfast.engine.sender import RETRY_SECONDS, SLOW_SECONDS, Master, Outgoing, Sender
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
@@ -173,7 +173,7 @@ class Engine:
         self._events_of: dict[str, EventLog] = {}
         for entry in core.journalled():
             self._publish(entry, self._now)
-        self._hosted_secrets = HostedSecrets()
+        self._definition_secrets = DefinitionSecrets()
         self.view = self._viewed()
 
     # -- from other threads -------------------------------------------------------------------
@@ -285,7 +285,7 @@ class Engine:
 
     def _viewed(self) -> FrameworkView:
         view = self._core.view(self._now)
-        self._hosted_secrets.note(view.hosted)
+        self._definition_secrets.note(view)
         return view
 
     def cycle(self, events: Iterable[ev.Event]) -> None:

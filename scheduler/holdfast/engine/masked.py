@@ -7,7 +7,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.core.framework.view import FrameworkView
 from holdfast.service.hosted import Hosted
+from holdfast.service.recipe import unpack_source
 from holdfast.service.redact import rendered, without_logins
 from holdfast_executor.contract.report import CheckState
 
@@ -45,15 +47,22 @@ def _masked(states: Mapping[str, CheckState], mask: Callable[[str], str]) -> dic
     return {kind: state.with_texts(mask) for kind, state in states.items()}
 
 
-class HostedSecrets:
-    """Tells `rendered` the variables of the services that the framework has accepted."""
+class DefinitionSecrets:
+    """Gives `rendered` the variables of each definition that the framework has accepted."""
 
     def __init__(self) -> None:
-        self._told: Mapping[str, Hosted] = {}
+        self._hosted: Mapping[str, Hosted] = {}
+        self._recipe = ""
 
-    def note(self, hosted: Mapping[str, Hosted]) -> None:
-        """`hosted` is never changed: it is another object after a change."""
-        for name, definition in () if hosted is self._told else hosted.items():
-            if self._told.get(name) is not definition:
+    def note(self, view: FrameworkView) -> None:
+        """`view.hosted` is never changed: it is another object after a change."""
+        for name, definition in () if view.hosted is self._hosted else view.hosted.items():
+            if self._hosted.get(name) is not definition:
                 rendered.add(definition.environment)
-        self._told = hosted
+        self._hosted = view.hosted
+        # A single service has the variables of an update only in its revision.
+        for service in () if view.hosted else view.services.values():
+            if service.revisions and service.revisions[-1].recipe != self._recipe:
+                self._recipe = service.revisions[-1].recipe
+                _, environment = unpack_source(self._recipe) or ("", {})
+                rendered.add(environment)

@@ -4,10 +4,8 @@ Values are compared before they are hidden, so a changed password is listed as a
 """
 
 import json
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass, replace
-from difflib import unified_diff
 from typing import Any
 
 from typing_extensions import TypedDict
@@ -15,26 +13,25 @@ from typing_extensions import TypedDict
 from holdfast.service.backup_section import backup_plans
 from holdfast.service.differences import field_name
 from holdfast.service.encode import with_all_keys
+from holdfast.service.line_diff import Budget, OverBudget, unified_lines
 from holdfast.service.model import ImagePin, ServiceSpec
 from holdfast.service.recipe import Recipe
+from holdfast.service.recipe_secrets import secrets_of, variables_of
 from holdfast.service.redact import (
     NOT_SHOWN,
     looks_secret,
-    precedes_secret,
     redacted,
     without_private_keys,
+    without_secret_entries,
 )
 from holdfast.service.settings.present import hiding_secrets
-from holdfast.service.settings.section import declared_in
-from holdfast.service.settings.values import values_of
 from holdfast_executor.contract import mustache
-from holdfast_executor.contract.masking import Mask, secret_values
+from holdfast_executor.contract.masking import Mask
 
-MOST_LINES = 5000
-"""Longer texts are not compared line by line, which takes quadratic time."""
-
-_ENTRY = re.compile(r"""[\s#"'-]*+([\w.-]++)["']?[\s:=]++(?=\S)""")
-"""The beginning of a line such as `password: x` or `requirepass x`."""
+STEPS = 20_000_000
+"""The budget of one request, about two seconds. What exceeds it is shown only by its size."""
+STEPS_FOR_A_LINE, STEPS_FOR_A_CHARACTER = 300, 15
+"""What it costs to mask a value, or a line of a text."""
 
 Values = dict[str, tuple[Any, bool]]
 """Each value by its path, and whether it is secret as a whole."""
@@ -49,7 +46,7 @@ class Change(TypedDict):
     diff: list[str]
 
 
-def changed_values(old: Recipe, new: Recipe) -> list[Change]:
+def changed_values(old: Recipe, new: Recipe, *, steps: int = STEPS) -> list[Change]:
     """Return the changed settings, and then the changed keys of the definition."""
     before, after = _settings(old), _settings(new)
     if before is None or after is None:
@@ -57,20 +54,20 @@ def changed_values(old: Recipe, new: Recipe) -> list[Change]:
     before.update(_flattened(_without_backup_plans(old.spec)))
     after.update(_flattened(_without_backup_plans(new.spec)))
     mask = Mask()
-    for secret in (*_secrets(old), *_secrets(new)):
+    for secret in (*secrets_of(old), *secrets_of(new)):
         for form in (secret, secret.translate(mustache.DEFINITION.escapes)):
             mask.add(form.encode(errors="replace"))
     # An earlier release has not kept the secret settings, so any text may contain one.
     in_doubt = any(each.kept and each.kept.withheld for each in (old, new))
     # A gap in the name of an image would give away a password such as `postgres`.
     images = [pod.image for each in (old, new) for pod in each.spec.pods]
-    changes = []
+    changes, budget = [], Budget(steps)
     for path in sorted({**after, **before}, key=lambda path: not path.startswith("settings.")):
         (was, was_secret), (now, is_secret) = (s.get(path, (None, False)) for s in (before, after))
         if was != now:
             hide = was_secret or is_secret or (in_doubt and isinstance(was or now, str | list))
             its = Mask() if was in images and now in images else mask
-            changes.append(_change(path, was, now, None if hide else its))
+            changes.append(_change(path, was, now, None if hide else its, budget))
     return changes
 
 
@@ -80,22 +77,37 @@ def _without_backup_plans(spec: ServiceSpec) -> ServiceSpec:
     return replace(spec, plans=tuple(plan for plan in spec.plans if plan not in made))
 
 
-def _change(path: str, was: Any, now: Any, mask: Mask | None) -> Change:
+def _change(path: str, was: Any, now: Any, mask: Mask | None, budget: Budget) -> Change:
     """Without a `mask`, both values are hidden."""
-    if mask and any(isinstance(each, str) and "\n" in each for each in (was, now)):
-        return Change(path=path, old=None, new=None, diff=list(_diff(was or "", now or "", mask)))
+    if mask is None:
+        return Change(path=path, old=_shown(was, None), new=_shown(now, None), diff=[])
+    texts = ["" if each is None else str(each) for each in (was, now)]
+    sizes = f"@@ {len(texts[0])} -> {len(texts[1])} characters @@"
+    try:
+        if any(isinstance(each, str) and "\n" in each for each in (was, now)):
+            diff = _diff(texts[0], texts[1], mask, budget)
+            return Change(path=path, old=None, new=None, diff=diff or [sizes])
+        budget.spend(_cost_of_masking(texts))
+    except OverBudget:
+        return Change(path=path, old=None, new=None, diff=[sizes])
     return Change(path=path, old=_shown(was, mask), new=_shown(now, mask), diff=[])
 
 
-def _diff(was: str, now: str, mask: Mask) -> Iterator[str]:
-    old, new = was.splitlines(), now.splitlines()
-    if max(len(old), len(new)) > MOST_LINES or old == new:
-        yield f"@@ {len(was)} -> {len(now)} characters @@"
-        return
+def _diff(was: str, now: str, mask: Mask, budget: Budget) -> list[str]:
+    """Raises OverBudget."""
+    budget.spend(len(was) + len(now))
+    lines = list(unified_lines(was.splitlines(), now.splitlines(), budget))
+    budget.spend(_cost_of_masking(lines))
     public = {line for text in (was, now) for line in without_private_keys(text).splitlines()}
-    for line in list(unified_diff(old, new, n=0, lineterm=""))[2:]:
-        shown = _shown(line[1:], mask) if line[1:] in public else NOT_SHOWN
-        yield line if line[0] == "@" else f"{line[0]}{shown}"
+
+    def shown(line: str) -> str:
+        return f"{line[0]}{_shown(line[1:], mask) if line[1:] in public else NOT_SHOWN}"
+
+    return [line if line[0] == "@" else shown(line) for line in lines]
+
+
+def _cost_of_masking(texts: list[str]) -> int:
+    return sum(STEPS_FOR_A_LINE + STEPS_FOR_A_CHARACTER * len(text) for text in texts)
 
 
 def _shown(value: Any, mask: Mask | None) -> str | None:
@@ -105,9 +117,7 @@ def _shown(value: Any, mask: Mask | None) -> str | None:
         return json.dumps(redacted({"args": [mask.output(each) for each in value]})["args"])
     if not isinstance(value, str):
         return json.dumps(value).removesuffix(".0")
-    text: str = redacted(mask.output(value))
-    if (entry := _ENTRY.match(text)) and precedes_secret(f"--{entry[1]}"):
-        return entry[0] + NOT_SHOWN
+    text = without_secret_entries(redacted(mask.output(value)))
     return text.encode(errors="replace").decode()
 
 
@@ -139,23 +149,9 @@ def _settings(recipe: Recipe) -> Values | None:
     if (present := recipe.settings()) is None:
         return None
     shown = hiding_secrets(present, with_all_keys(recipe.spec))
-    real = {**present.values, **_variables(recipe)}
+    real = {**present.values, **variables_of(recipe.yaml, recipe.environment)}
     return {
         f"settings.{s.name}": (real.get(s.name, v.text) or None, NOT_SHOWN in v.text)
         for s, v in shown.listed()
         if not s.name.startswith("FRAMEWORK_")
     }
-
-
-def _variables(recipe: Recipe) -> dict[str, str]:
-    """Return the variables of the svc.yml, with the defaults of its settings."""
-    values = values_of(declared_in(recipe.yaml).settings, recipe.environment)
-    return {**recipe.environment, **{name: value.text for name, value in values.of.items()}}
-
-
-def _secrets(recipe: Recipe) -> Iterator[str]:
-    """Yield the values that must not appear in any text."""
-    variables = _variables(recipe)
-    yield from (variables.get(name, "") for name in declared_in(recipe.yaml).secrets)
-    for task in (task for pod in recipe.spec.pods for task in pod.tasks):
-        yield from secret_values(task.env)

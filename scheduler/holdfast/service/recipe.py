@@ -5,6 +5,7 @@ import json
 import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from holdfast.codec import Codec
 from holdfast.service.encode import from_json, to_json
@@ -48,8 +49,21 @@ def pack(recipe: Recipe) -> str:
 def unpack(text: str) -> Recipe | None:
     """Return what `pack` got; None if the text is empty, damaged, or needs a later release."""
     try:
-        found = json.loads(zlib.decompressobj().decompress(base64.b64decode(text), _MOST_UNPACKED))
+        found = _document(text)
         kept = found["kept"] and _SETTINGS.from_json(found["kept"])
         return Recipe(from_json(found["definition"]), found["yaml"], found["environment"], kept)
     except (KeyError, TypeError, ValueError, zlib.error):
         return None
+
+
+def unpack_source(text: str) -> tuple[str, Mapping[str, str]] | None:
+    """Return only the svc.yml and its variables, which is much quicker than `unpack`."""
+    try:
+        found = _document(text)
+        return found["yaml"], found["environment"]
+    except (KeyError, TypeError, ValueError, zlib.error):
+        return None
+
+
+def _document(text: str) -> Any:
+    return json.loads(zlib.decompressobj().decompress(base64.b64decode(text), _MOST_UNPACKED))

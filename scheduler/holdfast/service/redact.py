@@ -1,19 +1,23 @@
 """Hides values that look like secrets, so that a configuration can be shown."""
 
+import base64
+import json
 import re
 from bisect import bisect
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
 from typing import Any, TypeGuard
 from urllib.parse import quote, quote_plus
 
-from holdfast_executor.contract import credentials, masking
+from holdfast_executor.contract import credentials, masking, mustache
 
 NOT_SHOWN = credentials.NOT_SHOWN
 ZOOKEEPER = "FRAMEWORK_ZOOKEEPER"
 
 _AFTER_HOST = re.compile(r"://[^\s/?]*([/?]\S*)")
 _PRIVATE_KEY = re.compile(r"(?<=PRIVATE KEY-----)(?:(?!-----)[\w\s+/=:,\\-])+(?=-----END)")
+_ENTRY = re.compile(r"""(?m)^([ \t#"'-]*+([\w.-]++)["']?[ \t:=]++)(\S.*)""")
+"""A line such as `password: x` or `requirepass x`."""
 _KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
 """The characters that HTTP clients do not encode in a URL."""
 _PAIRS = frozenset(
@@ -30,6 +34,32 @@ def looks_secret(name: str) -> bool:
     return credentials.SECRET_NAME.search(name) is not None
 
 
+def forms_of(value: str) -> set[str]:
+    """Return a secret as it is, and as URLs, Mustache, JSON, a shell and base64 spell it."""
+    raw = value.encode(errors="replace")
+    text = raw.decode()
+    return {
+        text,
+        quote(raw, safe=""),
+        quote(raw, safe=_KEPT_BY_CLIENTS),
+        quote_plus(raw),
+        text.translate(mustache.DEFINITION.escapes),
+        json.dumps(text)[1:-1],
+        text.replace("'", "''"),
+        text.replace("'", "'\"'\"'"),
+        base64.b64encode(raw).decode().rstrip("="),
+    }
+
+
+def spans_of(forms: Iterable[str], text: str) -> Iterator[tuple[int, int]]:
+    """Yield the start and end of each of the forms in the text."""
+    for form in forms:
+        start = text.find(form)
+        while start >= 0:
+            yield start, start + len(form)
+            start = text.find(form, start + len(form))
+
+
 class SecretVariables:
     """The values of the variables with names of secrets that definitions were rendered with.
 
@@ -41,17 +71,11 @@ class SecretVariables:
 
     def add(self, variables: Mapping[str, str]) -> None:
         for value in masking.secret_values(variables):
-            raw = value.encode(errors="replace")
-            encoded = (quote(raw, safe=""), quote(raw, safe=_KEPT_BY_CLIENTS), quote_plus(raw))
-            self._forms |= {value, *encoded}
+            self._forms |= forms_of(value)
 
     def spans(self, text: str) -> Iterator[tuple[int, int]]:
         """Yield the start and end of each value in the text."""
-        for form in self._forms:
-            start = text.find(form)
-            while start >= 0:
-                yield start, start + len(form)
-                start = text.find(form, start + len(form))
+        return spans_of(self._forms, text)
 
 
 rendered = SecretVariables()
@@ -80,6 +104,22 @@ def without_url_logins(text: str) -> str:
 def without_private_keys(text: str) -> str:
     """Return the text with each line of a private key in PEM hidden."""
     return _PRIVATE_KEY.sub(lambda key: re.sub(r"\S.*", NOT_SHOWN, key[0]), text)
+
+
+def without_secret_entries(text: str) -> str:
+    """Return a configuration file without the values of lines such as `requirepass x`.
+
+    The address after `proxy_pass` and the path after `ssl-key` stay.
+    """
+
+    def shown(entry: re.Match[str]) -> str:
+        beginning, name, value = entry.groups()
+        is_address = name.endswith("_pass") and "://" in value
+        is_path = name.lower().endswith("key") and value.startswith("/")
+        is_secret = precedes_secret(f"--{name}") and not (is_address or is_path)
+        return beginning + NOT_SHOWN if is_secret else entry[0]
+
+    return _ENTRY.sub(shown, text)
 
 
 def without_logins(text: str, *, anywhere: bool = False) -> str:

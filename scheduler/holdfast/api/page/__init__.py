@@ -8,9 +8,10 @@ from typing import Annotated, Any
 from fastapi import Request, Response
 from fastapi.responses import RedirectResponse
 from starlette.staticfiles import StaticFiles
+from starlette.types import Scope
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, new_router, ok
+from holdfast.api.answers import IS_PUBLIC, Example, as_json, new_router, ok
 from holdfast.api.auth.access import caller, caller_role
 from holdfast.api.context import Current
 
@@ -35,6 +36,10 @@ HEADERS = {
 
 
 class _Files(StaticFiles):
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        scope[IS_PUBLIC] = True
+        return await super().get_response(path, scope)
+
     def file_response(self, *args: Any, **kwargs: Any) -> Response:
         response = super().file_response(*args, **kwargs)
         response.headers.update(HEADERS)

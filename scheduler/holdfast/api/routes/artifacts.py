@@ -3,10 +3,10 @@
 from pathlib import Path
 from typing import Annotated
 
-from fastapi import HTTPException, Response
+from fastapi import HTTPException, Request, Response
 from fastapi.responses import FileResponse
 
-from holdfast.api.answers import as_text, documented, look_up, new_router, ok_text
+from holdfast.api.answers import IS_PUBLIC, as_text, documented, look_up, new_router, ok_text
 from holdfast.api.context import Current
 from holdfast.api.routes.configurations import ConfigurationId, configuration_by_id
 from holdfast.api.server.parameters import PodType, in_path
@@ -25,9 +25,10 @@ TemplateName = Annotated[str, in_path("A configuration file of the task.", "serv
     "/artifacts/{name}",
     responses=documented(ok_text("The file", "PK...", "application/octet-stream"), 404),
 )
-async def get_artifact(context: Current, name: ArtifactName) -> Response:
+async def get_artifact(context: Current, request: Request, name: ArtifactName) -> Response:
     """Return a file for agents. The content for a name never changes."""
     content = look_up("artifact", name, context.artifacts)
+    request.scope[IS_PUBLIC] = True
     headers = {"cache-control": "public, max-age=31536000, immutable"}
     if isinstance(content, Path):
         if not content.is_file():
@@ -47,7 +48,10 @@ async def get_template(
     task: SpecTaskName,
     name: TemplateName,
 ) -> Response:
-    """Return the template of a task's configuration file, without variables filled in."""
+    """Return the template of a task's configuration file, without variables filled in.
+
+    The role `read-only` gets no values that look secret.
+    """
     service = configuration_by_id(context, configuration)
     pod_spec = look_up("pod", pod, {each.type: each for each in service.pods})
     task_spec = look_up(f"task of {pod}", task, {each.name: each for each in pod_spec.tasks})

@@ -1,7 +1,7 @@
 """Configurations of the service by id, with secrets hidden."""
 
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Annotated, Any
 
 from fastapi import HTTPException, Response
@@ -42,7 +42,7 @@ async def show_target(context: Current) -> Response:
 
     Values of variables that look like secrets are hidden.
     """
-    return as_json(redacted(service_spec(context.view.service)))
+    return await _shown(context, service_spec, context.view.service)
 
 
 @router.get("/configurations/targetId", responses={200: _IDS})
@@ -65,7 +65,7 @@ def configuration_by_id(context: Context, id: str) -> ServiceSpec:
 async def show_configuration(context: Current, id: ConfigurationId) -> Response:
     """Show one configuration in the format of dcos-commons: the target or a former one."""
     try:
-        return as_json(redacted(service_spec(configuration_by_id(context, id))))
+        return await _shown(context, service_spec, configuration_by_id(context, id))
     except Unknown as error:
         raise error if _is_uuid(id) else HTTPException(400, error.detail) from None
 
@@ -75,13 +75,20 @@ async def show_definition(context: Current) -> Response:
     """Show the target configuration with all keys, also those that dcos-commons does not
     have.
     """
-    return as_json(redacted(with_all_keys(context.view.service)))
+    return await _shown(context, with_all_keys, context.view.service)
 
 
 @router.get("/definitions/{id}", responses=documented(_ALL_KEYS, 404))
 async def show_former_definition(context: Current, id: ConfigurationId) -> Response:
     """Show one configuration with all keys, also those that dcos-commons does not have."""
-    return as_json(redacted(with_all_keys(configuration_by_id(context, id))))
+    return await _shown(context, with_all_keys, configuration_by_id(context, id))
+
+
+async def _shown(
+    context: Context, as_document: Callable[[ServiceSpec], Any], service: ServiceSpec
+) -> Response:
+    """A definition can have a megabyte of scripts, which takes a moment to mask."""
+    return await context.computed(lambda: as_json(redacted(as_document(service))), context.comparer)
 
 
 def _is_uuid(text: str) -> bool:

@@ -151,7 +151,9 @@ async def check_definition(
         pods = with_leaders_last(preview_update(launched_as(view), spec), view, spec)
         body = _check_body((), on_data, in_adoption(with_runs(pods, view, spec), view))
     new = Recipe(spec, hosted.yaml, hosted.environment, None if hosted.yaml else settings)
-    body["changes"] = await context.computed(lambda: changed_values(recipe_of(view), new))
+    body["changes"] = await context.computed(
+        lambda: changed_values(recipe_of(view), new), context.comparer
+    )
     if resets:
         body["resets"] = list(resets)
     return as_json({**body, **images, "former": view.target_id, "at": at})

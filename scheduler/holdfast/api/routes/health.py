@@ -152,5 +152,7 @@ _STATUSES = {
 @router.get("/health", responses={code: ok(HealthBody, text) for code, text in _STATUSES.items()})
 async def show_health(context: Current) -> Response:
     """Show the state of the service, with an HTTP status for monitoring."""
-    code, body = await context.computed(lambda: health(context.view, context.vitals()))
+    code, body = await context.computed(
+        lambda: health(context.view, context.vitals()), context.monitor
+    )
     return as_json(body, code)

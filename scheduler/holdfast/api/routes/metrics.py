@@ -327,7 +327,7 @@ def _add_snapshots(families: Families, view: View) -> None:
 async def show_metrics(context: Current) -> Response:
     """Counters, gauges and timers in Codahale's JSON, under the names of dcos-commons."""
     known = context.views, context.subject.connected, context.source.offers_timer
-    return as_json(await context.computed(lambda: metrics_body(*known, time())))
+    return as_json(await context.computed(lambda: metrics_body(*known, time()), context.monitor))
 
 
 @router.get(
@@ -339,4 +339,4 @@ async def show_metrics(context: Current) -> Response:
 async def show_prometheus_metrics(context: Current, limit: MostSeries = None) -> Response:
     """Counters and gauges for Prometheus, each of a service with the label `service`."""
     metrics = Metrics(context.views.values, context.vitals, limit)
-    return Response(await context.computed(metrics.text), media_type=CONTENT_TYPE)
+    return Response(await context.computed(metrics.text, context.monitor), media_type=CONTENT_TYPE)

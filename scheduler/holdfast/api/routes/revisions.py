@@ -12,8 +12,9 @@ from holdfast.api.context import Context, Current
 from holdfast.api.routes.configurations import CONFIGURATION
 from holdfast.api.routes.known_settings import shown_to_caller
 from holdfast.api.server.parameters import between
+from holdfast.core.updates.history import MOST_REVISIONS
 from holdfast.core.view import View
-from holdfast.service.changed_values import Change, changed_values
+from holdfast.service.changed_values import STEPS, Change, changed_values
 from holdfast.service.hosted import Hosted
 from holdfast.service.recipe import Recipe, unpack
 
@@ -57,20 +58,23 @@ class SourceBody(TypedDict):
 @router.get("/definitions/history", responses={200: ok(HistoryBody)})
 async def show_history(context: Current) -> Response:
     """List the last revisions: who changed what, and when. Secret values are hidden."""
-    return as_json(await context.computed(lambda: _history(context.view)))
+    return as_json(await context.computed(lambda: _history(context.view), context.comparer))
 
 
 @router.get("/definitions/diff", responses=documented(ok(DiffBody), 400, 404, 409))
 async def show_diff(context: Current, old: Old = None, new: New = None) -> Response:
     """Show the values that differ between two revisions. Secret values are hidden."""
     recipes = (recipe_of(context.view, number) for number in (old, new))
-    return as_json({"changes": await context.computed(lambda: changed_values(*recipes))})
+    changes = await context.computed(lambda: changed_values(*recipes), context.comparer)
+    return as_json({"changes": changes})
 
 
 @router.get("/definitions/source", responses=documented(ok(SourceBody), 409))
 async def show_source(context: Current) -> Response:
     """Show the svc.yml of the service. The role `read-only` gets no values that look secret."""
-    shown = await context.computed(lambda: shown_to_caller(running_source(context)))
+    shown = await context.computed(
+        lambda: shown_to_caller(running_source(context)), context.comparer
+    )
     return as_json({"service": context.view.service.name, "yaml": shown.yaml})
 
 
@@ -93,7 +97,7 @@ def _history(view: View) -> HistoryBody:
 @lru_cache(maxsize=64)
 def _between(earlier: str, later: str) -> list[Change] | None:
     old, new = unpack(earlier), unpack(later)
-    return changed_values(old, new) if old and new else None
+    return changed_values(old, new, steps=STEPS // MOST_REVISIONS) if old and new else None
 
 
 def recipe_of(view: View, number: int | None = None) -> Recipe:

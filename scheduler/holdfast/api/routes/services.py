@@ -228,7 +228,7 @@ async def show_health(context: Current) -> Response:
 
     While the framework is uninstalled, the code of its plan.
     """
-    return await context.computed(lambda: _health(context))
+    return await context.computed(lambda: _health(context), context.monitor)
 
 
 def _health(context: Context) -> Response:

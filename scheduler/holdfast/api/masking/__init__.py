@@ -1,0 +1,1 @@
+"""Masks secrets in every response to a caller with the role `read-only`."""
