@@ -18,6 +18,8 @@ from holdfast_playground.spec import ClusterSpec
 from holdfast_playground.state import ClusterState
 
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+# With these, the layers of images keep the owners and the capabilities of their files.
+TAR_OPTIONS: Final = "--numeric-owner --xattrs --xattrs-include=security.capability"
 # This Python without site-packages and user settings, so that nothing the user installed is loaded.
 PYTHON: Final = os.path.realpath(sys.executable)
 PACKAGE_PARENT: Final = Path(__file__).resolve().parent.parent
@@ -134,6 +136,7 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
             "MESOS_IMAGE_PROVISIONER_BACKEND": "copy",
             "MESOS_ISOLATION": f"{LINUX_ISOLATION},{storage.ISOLATOR}",
             "PATH": f"{layout.drivers}:{PATH}",
+            "TAR_OPTIONS": TAR_OPTIONS,
             **storage.agent_settings(layout, number, state.block.agent(number)),
         }
     else:

@@ -25,10 +25,14 @@ from holdfast_executor.linux.stamp_attribute import write_stamp
 from holdfast_executor.volumes import disk_support, fscrypt
 
 DRIVER_FOLDERS = ("/usr/local/bin", "/usr/local/sbin", "/usr/bin", "/opt/bin")
+_OF_LAUNCH_HELPER = b"MESOS_CONTAINERIZER_LAUNCH_INFO="
 
 
 class Facts(NamedTuple):
-    """What an agent has. A limit of the task's cgroup is None if there is none."""
+    """What an agent has. A limit of the task's cgroup is None if there is none.
+
+    `tar_options` is the agent's variable TAR_OPTIONS, or None if the task cannot read it.
+    """
 
     python: str
     is_runtime: bool
@@ -45,6 +49,7 @@ class Facts(NamedTuple):
     has_driver: bool
     trusts_scheduler: bool = True
     stamp_problem: str = ""
+    tar_options: str | None = None
 
 
 def find(cache: str, driver_mark: str) -> Facts:
@@ -66,6 +71,7 @@ def find(cache: str, driver_mark: str) -> Facts:
         has_ceph=bool(_output("/usr/bin/python3", "-Ic", _FIND_CEPH)),
         has_driver=any(_contains(file, driver_mark) for file in drivers),
         stamp_problem=_stamp_problem(),
+        tar_options=_tar_options(),
     )
 
 
@@ -143,6 +149,25 @@ def _stamp_problem() -> str:
     finally:
         os.rmdir("stamped")
     return ""
+
+
+def _tar_options() -> str | None:
+    """Read TAR_OPTIONS from the process with which Mesos has launched this container.
+
+    Executors do not inherit the agent's environment, but `mesos-containerizer launch` does.
+    """
+    process = Path("/proc/self")
+    try:
+        while True:
+            variables = (process / "environ").read_bytes().split(b"\0")
+            if any(each.startswith(_OF_LAUNCH_HELPER) for each in variables):
+                break
+            parent = (process / "stat").read_bytes().rpartition(b")")[2].split()[1]
+            process = Path("/proc", parent.decode())
+    except OSError:  # the task is not root, or no ancestor is that process
+        return None
+    values = (each.partition(b"=")[2] for each in variables if each.startswith(b"TAR_OPTIONS="))
+    return next(values, b"").decode(errors="replace")
 
 
 def post(url: str, facts: Facts) -> None:

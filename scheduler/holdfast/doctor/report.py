@@ -8,6 +8,8 @@ from holdfast.mesos.messages import Json
 from holdfast.printable import printable
 
 ABILITIES = ("run", "move", "encrypt", "replicate")
+IMAGES = "images"
+"""A check that only root can make. If it is not made, the exit code stays as it is."""
 
 
 class Result(StrEnum):
@@ -58,7 +60,9 @@ class Report:
         optional = set(ABILITIES).difference(self.required)
         found = {each.result for each in self.cluster.values()}
         for agent in self.agents:
-            found |= {each.result for name, each in agent.checks.items() if name not in optional}
+            for name, each in agent.checks.items():
+                if name not in optional and (name, each.result) != (IMAGES, Result.UNKNOWN):
+                    found.add(each.result)
         return next((each for each in _ENDINGS if each in found), Result.UNKNOWN)
 
     @property

@@ -7,7 +7,7 @@ from holdfast.core.events import AgentInspected
 from holdfast.core.offers.agent_features import REPLICATED_VOLUMES, isolators_of
 from holdfast.core.tasks.missing import not_started, with_remedy
 from holdfast.doctor.probe import Facts
-from holdfast.doctor.report import ABILITIES, Finding, Result
+from holdfast.doctor.report import ABILITIES, IMAGES, Finding, Result
 from holdfast.doctor.task import CPUS, MEMORY_MB
 from holdfast.engine.fetch_errors import fetch_error, start_error
 from holdfast.mesos.machines import AgentState, Machine
@@ -19,6 +19,8 @@ NO_THREADS = (
     "tasks cannot start threads, so most servers fail. Usually the agent's seccomp profile refuses"
     " clone3, which glibc 2.34 and later use. Start the agent without --seccomp_profile_name"
 )
+TAR_OPTIONS = "--numeric-owner --xattrs --xattrs-include=security.capability"
+"""Mesos unpacks layers with a plain `tar -x`, which maps owners by name and drops capabilities."""
 
 
 def of_master(master: MasterInfo) -> Finding:
@@ -94,7 +96,29 @@ def of_agent(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
         "encrypt": _unless(facts.encryption_problem),
         "replicate": replicate if agent.features or replicate != YES else Finding(Result.UNKNOWN),
         **{name: Finding(Result.WARNING, text) for name, text in _warnings(facts, agent)},
+        **_of_images(facts, agent),
     }
+
+
+def _of_images(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
+    """Return whether an agent that runs images keeps the owners and capabilities of their files."""
+    if agent.features is None or "docker" not in agent.features.image_providers:
+        return {}
+    setting = f"TAR_OPTIONS='{TAR_OPTIONS}'"
+    if facts.tar_options is None:
+        text = (
+            f"the task cannot see whether the agent's environment has {setting}, which keeps the"
+            " owners and capabilities of files in images. Check that, or repeat with --user root"
+        )
+        return {IMAGES: Finding(Result.UNKNOWN, text)}
+    if set(TAR_OPTIONS.split()) <= set(facts.tar_options.split()):
+        return {IMAGES: YES}
+    text = (
+        "files in images lose their capabilities, and can get other owners, so some servers do not"
+        f" start. Put {setting} into the environment of the agent's process, and restart the agent."
+        " Layers that it has already stay as they are"
+    )
+    return {IMAGES: Finding(Result.WARNING, text)}
 
 
 def _unless(*problems: str) -> Finding:

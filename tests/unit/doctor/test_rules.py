@@ -53,6 +53,23 @@ def test_an_agent(change, expected):
 
 
 @pytest.mark.parametrize(
+    ("tar_options", "result", "exit_code"),
+    [
+        (f"-p {rules.TAR_OPTIONS}", "yes", 0),
+        ("--numeric-owner", "warning", 11),
+        ("", "warning", 11),
+        (None, "not checked", 0),
+    ],
+)
+def test_an_agent_with_images_needs_options_for_tar(tar_options, result, exit_code):
+    known = features({"flags": {"image_providers": "docker"}}, {"version": "1.11.0"})
+    checks = rules.of_agent(GOOD._replace(tar_options=tar_options), AgentInspected("a", known))
+    assert checks["images"].result == result
+    assert result == "yes" or f"TAR_OPTIONS='{rules.TAR_OPTIONS}'" in checks["images"].text
+    assert Report(["run"], {}, [AgentReport("a", "h", None, checks, None)]).exit_code == exit_code
+
+
+@pytest.mark.parametrize(
     ("state", "message", "stderr", "result", "words"),
     [
         ("FAILED", "Executor terminated", "sh: 1: exec: python3: not found", "no", "Install Pyth"),
