@@ -22,6 +22,7 @@ from urllib.request import Request, urlopen
 SILENT_SECONDS: Final = 30.0
 MOST_BYTES: Final = 4 << 20
 MANIFEST: Final = "application/vnd.docker.distribution.manifest.v2+json"
+LAYER: Final = "application/vnd.docker.image.rootfs.diff.tar"
 _CLIENT: Final = {"User-Agent": "holdfast"}
 """Cloudflare, which serves the blobs of several registries, blocks the name of urllib."""
 _PATH: Final = re.compile(r"/v2/((?:\w[\w.+-]*/)+)(manifests|blobs)/(\w[\w.+:-]*)", re.ASCII)
@@ -67,6 +68,7 @@ class Registry(socketserver.ThreadingTCPServer):
             with tarfile.open(path) as archive:
                 files = _files_of(archive, repository, version)
                 config, *layers = (self._keep(_member(archive, name)) for name in files)
+            layers = [{**each, "mediaType": LAYER} for each in layers]
             made = {"schemaVersion": 2, "mediaType": MANIFEST, "config": config, "layers": layers}
             return self._blobs / str(self._keep(io.BytesIO(json.dumps(made).encode()))["digest"])
         return None

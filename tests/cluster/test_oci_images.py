@@ -144,3 +144,19 @@ def test_an_index_is_pulled_once_and_a_bad_update_stops_nothing(cluster_factory,
         holdfast(service.url, "backup", "verify", *WATCH)
         (backup,) = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
         assert backup["verified"]
+
+
+def test_a_service_that_was_installed_without_its_registry_starts_later(cluster_factory, tmp_path):
+    with Registry(tmp_path / "registry") as registry:
+        image_of("1").push(registry, "app:1")
+    flags = {"MESOS_DOCKER_REGISTRY": registry.url}
+    cluster = cluster_factory(ClusterSpec(agents=1, launcher="linux", agent_settings=(flags,)))
+    svc_yml = tmp_path / "svc.yml"
+    plain = SVC_YML.partition("  networked:")[0].replace("    image-pull-secret: login\n", "")
+    svc_yml.write_text(plain.replace("TAG", "1"))
+    with Scheduler(cluster, svc_yml, tmp_path).start() as service:
+        wait_until("the pull fails", lambda: "failed" in service.log)
+        assert "app:1 is not checked" in service.log
+        with registry:
+            holdfast(service.url, "update", "start", str(svc_yml), *WATCH)
+            service.wait_well()

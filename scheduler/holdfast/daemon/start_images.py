@@ -41,19 +41,17 @@ def for_installation(
 ) -> SchedulerStart:
     """Return the first start of a service with its images checked.
 
-    Raises Fatal if the policy requires a check that fails. Otherwise the agents may try the image,
-    because nothing runs that it could stop.
+    Raises Fatal if the policy requires a check that fails, or if an image would crash an agent.
+    Otherwise the agents may try the image.
     """
-    images = checker.check(start.definition, (), policy)
-    if images.refused and policy.images.pin:
+    images = checker.check(start.definition, (), policy, is_installation=True)
+    if images.refused:
         listed = "".join(f"\n  {problem}" for problem in images.problems())
         text = f"{start.definition.name} is not installed; nothing was started:{listed}"
         raise Fatal(text, EXIT_BAD_INPUT)
-    for text in images.refused.values():
-        log.warning(f"{text}. The agents will try to pull it by its name")
     for text in images.unchecked.values():
         log.warning(text)
     for type_, pin in images.pins.items():
         if pin.digest:
             log.info(f"the image of {type_} is pinned", digest=pin.digest)
-    return replace(start, images=replace(images, refused={}))
+    return replace(start, images=images)

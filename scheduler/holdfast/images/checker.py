@@ -2,19 +2,26 @@
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import replace
 from functools import cache, partial
 
 from holdfast.images.agents import AgentSource
-from holdfast.images.errors import Denied, ImageRefused, StillScanning, Unpinnable, Unreachable
+from holdfast.images.errors import (
+    AbortsAgent,
+    Denied,
+    ImageRefused,
+    StillScanning,
+    Unpinnable,
+    Unreachable,
+)
 from holdfast.images.names import ImageName, parse_name
 from holdfast.images.registry import DOCKER_MANIFEST, Repository
 from holdfast.images.resolve import resolve
 from holdfast.images.scans import Scans
 from holdfast.secrets.store import SecretStore, Unavailable
 from holdfast.service.image_name import parse_image
-from holdfast.service.image_pins import CheckedImages, kept_pins
+from holdfast.service.image_pins import UNCHECKED, CheckedImages, kept_pins
 from holdfast.service.model import ImagePin, PodSpec, ServiceSpec
 from holdfast.service.policy.breach import Rule
 from holdfast.service.policy.definition import breaches
@@ -25,6 +32,10 @@ from holdfast_executor.contract.pull import ENV_LOGIN
 REGISTRY_SECONDS = 20.0
 """For all requests about one image. Checks that may be left out share this time."""
 _NO_REGISTRY = "--docker_registry is unknown ({}). Set `images.default-registry` in the policy"
+_CHECK_AGAIN = (
+    "No running instance stops for this image. To check it again, type"
+    " `holdfast update start SVC_YML`"
+)
 
 
 def _on_other_hosts(definition: ServiceSpec, policy: SitePolicy) -> dict[str, str]:
@@ -43,7 +54,8 @@ def _is_plain(pod: PodSpec) -> bool:
 def _replaces_checked(pod: PodSpec, earlier: Sequence[ServiceSpec]) -> bool:
     """Return whether the pod has relied on its pin. No unchecked image may stop such a pod."""
     formers = (each for spec in earlier for each in spec.pods if each.type == pod.type)
-    return any(each.pin and (each.pin.source or not _is_plain(each)) for each in formers)
+    checked = (each for each in formers if each.pin != UNCHECKED)
+    return any(each.pin and (each.pin.source or not _is_plain(each)) for each in checked)
 
 
 def _as_agents_read(image: str, agents: AgentSource) -> ImageName | None:
@@ -95,6 +107,8 @@ class ImageChecker:
         earlier: Sequence[ServiceSpec],
         policy: SitePolicy,
         *,
+        has_run: Container[str] = (),
+        is_installation: bool = False,
         pull: bool = False,
         is_preview: bool = False,
         scan_seconds: float | None = None,
@@ -103,10 +117,14 @@ class ImageChecker:
 
         With `pull`, also for the latter, as their tags are now. Raises StillScanning after
         `scan_seconds`. Only a preview leaves its scans to the next request.
+
+        An earlier image that could not be checked is checked again, unless its pod type is in
+        `has_run`. With `is_installation`, the agents may try a refused image, if that is harmless
+        and the policy requires no check.
         """
         rules, agents = policy.images, cache(self._ask_agents)
         deadline = None if scan_seconds is None else time.monotonic() + scan_seconds
-        kept = {} if pull else kept_pins(definition, earlier)
+        kept = {} if pull else kept_pins(definition, earlier, has_run)
         # One name has one digest in a definition, also if a pod is added after the tag has moved.
         known = {p.image: pin for p in definition.pods if (pin := kept.get(p.type)) and pin.digest}
         pins: dict[str, ImagePin] = {}
@@ -144,6 +162,8 @@ class ImageChecker:
             if pod.type not in kept and (policy.lost or pod.type in forbidden()):
                 if is_required and not policy.lost:
                     refused[pod.type] = forbidden()[pod.type]
+                elif pod.type in kept_pins(definition, earlier, {pod.type}):
+                    pins[pod.type] = UNCHECKED  # it was so before, and stays so
                 continue  # the scheduler must not even ask there
             try:
                 if pod.type not in kept and (pin := pin_of(pod, image, is_required)):
@@ -156,9 +176,16 @@ class ImageChecker:
                 if (is_enough and isinstance(error, Unreachable)) or (
                     not is_required and _agents_may_pull(error, agents())
                 ):
-                    unchecked[pod.type] = f"{image} is not checked, and runs by its name: {error}"
+                    warning = f"{image} is not checked, and runs by its name: {error}"
+                elif is_installation and not is_required and not isinstance(error, AbortsAgent):
+                    warning = (
+                        f"{image} is not accepted: {error}. The agents will try to pull it by its"
+                        " name"
+                    )
                 else:
                     refused[pod.type] = f"{image} is not accepted: {error}"
+                    continue
+                pins[pod.type], unchecked[pod.type] = UNCHECKED, f"{warning}. {_CHECK_AGAIN}"
             except StillScanning:
                 if not refused:
                     raise

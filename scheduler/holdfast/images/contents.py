@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import compress
 from typing import Any
 
-from holdfast.images.errors import ImageRefused, Unreachable
+from holdfast.images.errors import AbortsAgent, ImageRefused
 from holdfast.images.names import DIGEST
 from holdfast.images.registry import OCI_MANIFEST, Manifest, Repository, json_object
 from holdfast.printable import printable
@@ -33,17 +33,17 @@ def with_contents(
     agents_read_it = rules.oci and "mediaType" in manifest.content
     if repository.name.is_alias or (manifest.media_type == OCI_MANIFEST and not agents_read_it):
         pin = replace(pin, source=repository.url, blobs=blobs)
-    try:
-        document = json_object(repository.blob(config) or b"")
-    except Unreachable:  # blobs are often on another host, which only agents may reach
-        if pin.source:
-            raise
-        document = {}
+    document = json_object(repository.blob(config) or b"")
+    if document and not isinstance(document.get("config"), dict):
+        # OCI makes it optional, but Mesos has a CHECK for it (isolators/docker/runtime.cpp).
+        raise AbortsAgent(
+            "its configuration has no object `config`, and a Mesos agent crashes when it launches"
+            " such an image. Build it again with any setting, such as `ENV` or `CMD`"
+        )
     with ThreadPoolExecutor(ASKED_AT_ONCE) as pool:
         if missing := next(compress(blobs, pool.map(repository.lacks, blobs)), None):
             raise ImageRefused(f"{repository.name.host} lacks its blob {missing}. Push it again")
-    if pin.source:
-        _check_runs(layers, document, rules.platform)
+    _check_runs(layers, document, rules.platform)
     return replace(pin, config=config_of(document))
 
 

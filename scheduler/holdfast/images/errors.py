@@ -17,5 +17,9 @@ class Unpinnable(ImageRefused):
     """Agents may be able to pull the image by its name, but not by a digest."""
 
 
+class AbortsAgent(ImageRefused):
+    """A launch of the image would end the agent's process, so no agent may even try it."""
+
+
 class StillScanning(Exception):
     """The scanner has not ended yet. It goes on, and a later request gets its result."""

@@ -66,6 +66,13 @@ def json_object(content: bytes) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
+def _has_code_denied(answer: Answer) -> bool:
+    """Return whether the body has the error code with which a registry denies access."""
+    errors = json_object(answer.body).get("errors")
+    listed = errors if isinstance(errors, list) else ()
+    return any(isinstance(each, dict) and each.get("code") == "DENIED" for each in listed)
+
+
 def _origin(url: str) -> tuple[str, str | None, int]:
     """Raises ValueError, also for an address in which two programs might see different hosts."""
     parts = urlsplit(url)
@@ -171,9 +178,11 @@ class Repository:
             return None
         return self._successful(answer)
 
-    def _successful(self, answer: Answer) -> Answer:
+    def _successful(self, answer: Answer, is_login: bool = False) -> Answer:
         if answer.status in (401, 403):
-            raise (Denied if answer.status == 401 else Unreachable)(
+            # Any other 403 may come from a proxy or a firewall that lets the agents pass.
+            is_denial = answer.status == 401 or is_login or _has_code_denied(answer)
+            raise (Denied if is_denial else Unreachable)(
                 f"{self.name.host} denies access to {self.name.repository} (HTTP {answer.status})."
                 " Check the name, and the login for that host in the file of `images.docker-config`"
                 " in the policy, or in the pod's `image-pull-secret`"
@@ -187,7 +196,7 @@ class Repository:
         login = login_for(self.name.host, self._rules.docker_config, self._secret)
         if not (url := token_url(challenge, self.name.repository)):
             return login
-        body = json_object(self._successful(self._follow(url, login)).body)
+        body = json_object(self._successful(self._follow(url, login), is_login=True).body)
         token = body.get("token") or body.get("access_token")
         if not isinstance(token, str) or not _TOKEN.fullmatch(token):
             raise self._unreachable("its login server sent no token")

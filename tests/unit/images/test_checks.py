@@ -16,6 +16,7 @@ from holdfast.images.logins import login_for
 from holdfast.images.names import ImageName, parse_name
 from holdfast.images.registry import DOCKER_MANIFEST, OCI_INDEX, OCI_MANIFEST, Repository
 from holdfast.images.scans import Scans
+from holdfast.service.image_pins import UNCHECKED
 from holdfast.service.model import ImagePin
 from holdfast.service.policy.images import ImageRules, Scanner
 from holdfast.service.policy.model import NO_POLICY
@@ -88,13 +89,13 @@ def test_no_registry_is_asked_without_a_rule_or_for_an_image_that_runs():
     with answering() as server:
         host = server.url.removeprefix("http://")
         spec, pinning = with_images(f"{host}/app:1"), "images: {pin: required}"
-        for earlier, text in (
-            ((), "hosts: {uris: []}"),
-            ((), f"images: {{pin: required, exempt: ['{host}/*']}}"),
-            ([spec], pinning),
+        for earlier, text, pins in (
+            ((), "hosts: {uris: []}", {"p0": UNCHECKED}),  # no agent has named its registry
+            ((), f"images: {{pin: required, exempt: ['{host}/*']}}", {}),
+            ([spec], pinning, {}),
         ):
             found = ImageChecker().check(spec, earlier, parse_policy(text)[0])
-            assert (found.pins, found.refused) == ({}, {})
+            assert (found.pins, found.refused) == (pins, {})
         policy, _ = parse_policy(f"{pinning}\nhosts: {{images: [other.invalid]}}")
         assert "image-hosts" in ImageChecker().check(spec, (), policy).refused["p0"]
     assert server.asked == []

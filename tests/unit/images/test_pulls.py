@@ -14,7 +14,7 @@ from holdfast.images.contents import config_of
 from holdfast.images.names import parse_name
 from holdfast.images.registry import OCI_INDEX, OCI_MANIFEST
 from holdfast.secrets.store import SecretStore
-from holdfast.service.image_pins import CheckedImages, with_pins
+from holdfast.service.image_pins import UNCHECKED, CheckedImages, with_pins
 from holdfast.service.model import ImageConfig, ImagePin, MountSpec, NetworkSpec, SecretSpec
 from holdfast.service.policy.images import ImageRules
 from holdfast.service.policy.model import NO_POLICY
@@ -133,10 +133,10 @@ def test_with_different_mirrors_a_name_with_a_host_is_resolved_once(public):
         return ImageChecker(None, lambda: agents).check(spec, (), NO_POLICY)
 
     found = check_with("https://a.invalid", "https://b.invalid")
-    assert [pin.digest for pin in found.pins.values()] == [digest, digest]
+    assert [pin.digest for pin in found.pins.values()] == [digest, digest, ""]
     assert public.log.count("GET /v2/once/manifests/") == 1
     assert "differs between agents" in found.unchecked["p2"]
-    assert not check_with("https://a.invalid", "/images").pins
+    assert set(check_with("https://a.invalid", "/images").pins.values()) == {UNCHECKED}
     assert check_with("/one", "/two") == CheckedImages()
 
 

@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from holdfast.images.checker import ImageChecker
 from holdfast.images.registry import DOCKER_LIST, OCI_INDEX, OCI_MANIFEST
+from holdfast.service.image_pins import UNCHECKED
 from holdfast.service.model import ImageConfig, ImagePin
 from holdfast.service.policy.images import image_faults
 from holdfast.service.policy.read import parse_policy
@@ -207,7 +208,7 @@ def test_a_private_registry_and_one_that_is_away(tmp_path):
     assert "(no connection). Try again" in check(image, tmp_path)
     by_digest = with_images(f"{image}@{digest}")
     found = ImageChecker().check(by_digest, (), policy_of(tmp_path, pin="required"))
-    assert (found.pins, found.refused) == ({}, {}), "svc.yml has pinned it"
+    assert (found.pins, found.refused) == ({"p0": UNCHECKED}, {}), "svc.yml has pinned it"
     assert "no connection" in check(f"{image}@{digest}", tmp_path, scanner={"command": "true"})
 
 

@@ -13,10 +13,11 @@ from holdfast.api.answers import Example
 from holdfast.api.context import Context
 from holdfast.api.routes.definition_bodies import UNCHANGED, Unusable
 from holdfast.api.server.parameters import Flag
+from holdfast.core.instances.unchecked_images import types_that_ran
 from holdfast.core.updates.images import earlier_definitions
 from holdfast.images.errors import StillScanning
 from holdfast.inputs.problems import Problem
-from holdfast.service.image_pins import kept_pins, with_pins
+from holdfast.service.image_pins import UNCHECKED, kept_pins, with_pins
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.model import NO_POLICY
 
@@ -87,6 +88,8 @@ async def with_former_images(
     asked = replace(spec, pods=tuple(map(by_digest, spec.pods)))
     checked, warnings = await with_checked_images(context, asked, False, is_preview)
     for type_, now in ((pod.type, pod.pin) for pod in checked.pods if pod.pin):
+        if now == UNCHECKED and pins[type_].digest:
+            continue  # exactly this manifest has passed an earlier check
         renewed = replace(pins[type_], signed_by=now.signed_by, scanned_by=now.scanned_by)
         pins[type_] = renewed if renewed.digest else now  # it ran by its tag
     return with_pins(spec, pins), warnings
@@ -98,12 +101,19 @@ def _pinned(
     view = context.source.view
     running = view.services.get(spec.name)
     earlier = () if running is None else earlier_definitions(running)
+    has_run = () if running is None else types_that_ran(running, spec)
     policy = view.policy.site or NO_POLICY
     found = context.images.check(
-        spec, earlier, policy, pull=pull, is_preview=is_preview, scan_seconds=SCAN_SECONDS
+        spec,
+        earlier,
+        policy,
+        has_run=has_run,
+        pull=pull,
+        is_preview=is_preview,
+        scan_seconds=SCAN_SECONDS,
     )
     if problems := found.problems():
         raise Unusable(f"{'. '.join(map(str, problems))}. {UNCHANGED}", problems)
-    pins = found.pins if pull else {**kept_pins(spec, earlier), **found.pins}
+    pins = found.pins if pull else {**kept_pins(spec, earlier, has_run), **found.pins}
     warnings = [Problem(0, f"pods.{type_}.image", text) for type_, text in found.unchecked.items()]
     return with_pins(spec, pins), warnings

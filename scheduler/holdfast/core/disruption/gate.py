@@ -20,6 +20,7 @@ from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.outside_volumes import why_stop_erases
 from holdfast.core.instances.requirement import Reason, Requirement
+from holdfast.core.instances.unchecked_images import types_that_ran, why_image_may_fail
 from holdfast.core.placement.guardrails import forbidden_anywhere
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
@@ -41,6 +42,7 @@ class Rule(Enum):
     REACHABLE = auto()  # no unreachable task may write to its external volumes
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
+    IMAGE = auto()  # the image of its next launch was checked, or has run before
     UNLOCKED = auto()  # it is not down for want of a key
     GUARDRAILS = auto()  # the operator's policy allows it a new place, and new volumes
     WAY_BACK = auto()  # no old scheduler may get it back
@@ -67,14 +69,15 @@ CAN_START = (Rule.RECOVERY, Rule.SECRETS)
 ANEW = (Rule.WAY_BACK, *CAN_START, Rule.GUARDRAILS)
 AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
-CAN_RESTART = (Rule.FILES, *CAN_START, Rule.STORAGE, Rule.ACTIVE)
-PLANNED = (Rule.FILES, Rule.SECRETS, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
+CAN_RESTART = (Rule.FILES, *CAN_START, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE)
+PLANNED = (Rule.FILES, Rule.SECRETS, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
 ORDERED = (Rule.ACTIVITY, Rule.CHECK)
 GENTLY = (Rule.ACTIVITY, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
 DRILLED = (*AT_ONCE, Rule.RECONCILED, *ORDERED, Rule.ECHO)
 OF_LEADERS = (Rule.LAST, Rule.ACTIVITY, Rule.ROLE, Rule.HAND_OVER)
 FORCE_SKIPS = frozenset(
-    {Rule.WAY_BACK, Rule.FILES, Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE, *AT_ONCE, *ORDERED}
+    {Rule.WAY_BACK, Rule.FILES, Rule.IMAGE, Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE}
+    | {*AT_ONCE, *ORDERED}
 )
 
 
@@ -121,13 +124,13 @@ class Action(Enum):
     # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
     RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, *ORDERED, urgent=True)
     PAUSE = Row(Kind.PAUSE, Rule.FILES, *CAN_START, Rule.STORAGE, *ORDERED, urgent=True)
-    REPLACE = Row(Kind.REPLACE, *ANEW, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
-    RESTORE = Row(Kind.REPLACE, *ANEW, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
-    RESTORE_ALL = Row(Kind.REPLACE, *ANEW)
+    REPLACE = Row(Kind.REPLACE, *ANEW, Rule.IMAGE, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
+    RESTORE = Row(Kind.REPLACE, *ANEW, Rule.IMAGE, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
+    RESTORE_ALL = Row(Kind.REPLACE, *ANEW, Rule.IMAGE)
     RECOVER = Row(Kind.REPLACE, *ANEW)
     # The fault of a drill; the second one ends in a replacement.
     DRILL = Row(Kind.RESTART, *CAN_RESTART, *DRILLED, urgent=True)
-    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, *DRILLED, urgent=True)
+    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, Rule.IMAGE, *DRILLED, urgent=True)
     # By a timer or a command. The instance is down, and loses nothing.
     FAILOVER = Row(Kind.RESTART, *ANEW, Rule.STORAGE)
 
@@ -235,6 +238,10 @@ class Gate:
             self._doubts = Doubts(self._ledger, *found)
         return self._doubts
 
+    def types_that_ran(self) -> frozenset[str]:
+        """Return the pod types that `Rule.IMAGE` spares, because they have run with their image."""
+        return types_that_ran(self._ledger, self._ledger.service)
+
     def is_full(self, pod_type: str, now: float) -> bool:
         """Return whether `Rule.READY` lets no instance of the type stop that surely serves."""
         limit, doubts = self._ledger.service.pod(pod_type).max_unavailable, self.doubts(now)
@@ -255,6 +262,9 @@ class Gate:
         match rule:
             case Rule.FILES:
                 return why_stop_erases(ledger, pod, request.tasks)
+            case Rule.IMAGE:
+                why = why_image_may_fail(ledger, pod, config_id)
+                return why if why and not self.down.fails(pod.name) else None
             case Rule.ACTIVITY:
                 return self._under_way(request)
             case Rule.LAST | Rule.ROLE | Rule.HAND_OVER:

@@ -23,6 +23,7 @@ from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait, unproven_secret
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
+from holdfast.core.instances.unchecked_images import why_image_may_fail
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -545,6 +546,9 @@ class PlanCoordinator:
             return []
         broken = pod is not None and self._comes_first(pod, now)
         alone = is_recoverys(self._ledger, name)
+        if pod is not None and pod.tasks and not broken and self.down.fails(name):
+            # After a single failure it restarts as it was, rather than with an unchecked image.
+            alone = alone or bool(why_image_may_fail(self._ledger, pod, self._ledger.target_id))
         shares = self._progress.shares(pod_type, index, broken)
         if name in self._ledger.turns and pod is not None and pod.tasks:
             shares += turn_shares(self._ledger, pod)

@@ -34,6 +34,9 @@ class Waiters:
         self.for_others: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
         self._for_echo: set[str] = set()
+        self._for_image: set[str] = set()
+        """Those whose next image is unchecked. They go on once another instance runs with it."""
+        self._types_that_ran: frozenset[str] = frozenset()
         self._for_ready: set[str] = set()
         """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
         self._ready_by: ReadinessBasis | None = None
@@ -57,6 +60,8 @@ class Waiters:
                 self._serving_in_line.add(pod.name)
         elif denial.rule is Rule.ECHO:
             self._for_echo.add(pod.name)
+        elif denial.rule is Rule.IMAGE:
+            self._for_image.add(pod.name)
         elif denial.rule is Rule.WRITERS:
             self.for_writers.add(pod.name)
         elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
@@ -91,6 +96,7 @@ class Waiters:
         self._denied.discard(name)
         self.for_others.discard(name)
         self._for_echo.discard(name)
+        self._for_image.discard(name)
         self.for_writers.discard(name)
         self._for_ready.discard(name)
         self._for_leaders.discard(name)
@@ -104,6 +110,10 @@ class Waiters:
         """Enqueue those that depend on who leads, or on who is ready; all, if they are few."""
         queue, weights = self._queue, self._gate.leaders.known.weights
         queue.enqueue(self._denied if len(self._denied) <= MOST_POLLED else self._for_leaders)
+        ran = self._gate.types_that_ran() if self._for_image else frozenset()
+        if ran != self._types_that_ran:
+            self._types_that_ran = ran
+            queue.enqueue(self._for_image)
         if weights != self._weights:
             concerned, self._weights = (*weights, *self._weights), weights
             queue.enqueue(name for name in concerned if outcomes.get(name, NOTHING).reason)

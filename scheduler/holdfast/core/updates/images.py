@@ -1,5 +1,6 @@
 """Keeps the digests of images across updates, and refuses new images without evidence."""
 
+from holdfast.core.instances.unchecked_images import types_that_ran
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
@@ -25,7 +26,7 @@ def as_started(
     definition = with_earlier_reading(start.definition, known.service)
     if all(pod.image is None for pod in definition.pods):
         return definition, ()
-    kept = kept_pins(definition, earlier_definitions(known))
+    kept = kept_pins(definition, earlier_definitions(known), types_that_ran(known, definition))
     return with_pins(definition, {**start.images.pins, **kept}), start.images.problems(kept)
 
 
@@ -38,7 +39,8 @@ def unproven_images(
     """
     if policy is None or not (policy.lost or policy.images.pin):
         return ()
-    earlier = [kept_pins(definition, [each]) for each in earlier_definitions(known)]
+    has_run = types_that_ran(known, definition)
+    earlier = [kept_pins(definition, [each], has_run) for each in earlier_definitions(known)]
     problems = []
     for pod in definition.pods:
         if pod.image is None or any((pod.type, pod.pin) in kept.items() for kept in earlier):

@@ -34,6 +34,7 @@ class ImagePin:
     URL of the repository, and `blobs` has the digests of the config and of the layers.
 
     Without a `digest`, agents pull by name, and the pin only tells the image's `config`.
+    Without both, the scheduler has tried to check the image, and could not.
     """
 
     digest: str

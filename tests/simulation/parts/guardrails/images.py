@@ -1,13 +1,14 @@
 """A service with an image, whose tags move in the registry.
 
 PINNED: each definition and launch names a checked digest that the operator has asked for.
+CHECKED: no instance is stopped to start with an image that could not be checked.
 """
 
 import random
 from dataclasses import replace
 
 from holdfast.service.encode import from_json
-from holdfast.service.image_pins import CheckedImages, without_pins
+from holdfast.service.image_pins import UNCHECKED, CheckedImages, without_pins
 from holdfast.service.model import ImagePin
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.agent import ABLE
@@ -17,6 +18,8 @@ from tests.simulation.part import Part
 from tests.simulation.scheduler import Scheduler
 
 APP = "registry.invalid/app"
+UNSEEN = f"{APP}@sha256:{'f' * 64}"
+"""No check has seen this image. Its digest in svc.yml satisfies every policy here."""
 WITH_IMAGES = replace(
     ABLE,
     isolation=ABLE.isolation | {"docker/runtime", "volume/sandbox_path"},
@@ -45,20 +48,47 @@ def unchecked_image(world, pick):
         world.order_update(_with_image(world.target, "unchecked", None))
 
 
+def registry_away(world, pick):
+    """An update is accepted while the registry does not answer. The operator repeats it later."""
+
+    def repeat():
+        if world.target.pods[0].image == UNSEEN:
+            pull(world, pick)
+            world.clock.after(10.0, repeat)
+
+    if world.newest.alive:
+        world.images.asked_for.add(UNSEEN)
+        pods = (replace(pod, image=UNSEEN, pin=UNCHECKED) for pod in world.target.pods)
+        world.order_update(replace(world.target, pods=tuple(pods)))
+        world.clock.after(25.0, repeat)
+
+
 def other_svc_yml(world, pick):
     """A scheduler starts with a svc.yml in which something else has changed."""
     if world.newest.alive and world.target.pods[0].image == world.file.pods[0].image:
         world.update_to(world.updated(world.target, world._updates + 1, pick))
 
 
-OF_IMAGES = {each.__name__: each for each in (tag_moves, pull, unchecked_image, other_svc_yml)}
+_FAULTS = (tag_moves, pull, unchecked_image, registry_away, other_svc_yml)
+OF_IMAGES = {each.__name__: each for each in _FAULTS}
 
 
 class PinJudge(Judge):
+    def killing(self, task_id):
+        if self.world.target.pods[0].image == UNSEEN:
+            self.world.images.stopped_for_unseen.add(task_id)
+        super().killing(task_id)
+
     def launched(self, info, agent):
         name = TaskLaunch.decode(info["data"]).container["mesos"]["image"]["docker"]["name"]
         if name not in self.world.images.asked_for:
             self.violate("PINNED", f"{info['task_id']['value']} runs {name}")
+        images = self.world.images
+        former = images.last_launch.get(info["name"])
+        if name == UNSEEN and former in images.stopped_for_unseen and not images.unseen_ran:
+            self.violate("CHECKED", f"{former} was stopped for {name}, which is not checked")
+        images.last_launch[info["name"]] = info["task_id"]["value"]
+        images.unseen_ran |= name == UNSEEN
         super().launched(info, agent)
 
 
@@ -82,6 +112,7 @@ class Images(Part):
 
     def __init__(self):
         self.pushed, self.asked_for = 1, set()
+        self.last_launch, self.stopped_for_unseen, self.unseen_ran = {}, set(), False
 
     def equip(self, agent):
         agent.features = WITH_IMAGES

@@ -10,6 +10,7 @@ from holdfast.backup import records
 from holdfast.core.adoption import compare
 from holdfast.core.backups import choice, run_book, schedule
 from holdfast.core.conditions import guardrails as conditions
+from holdfast.core.disruption import gate
 from holdfast.core.moves import offers, target
 from holdfast.core.offers import evaluator, near
 from holdfast.core.records.policy import WITHOUT_POLICY
@@ -142,11 +143,15 @@ def launches_by_the_tag(patch):
 
 
 def follows_the_tag_at_a_start(patch):
-    patch.setattr(images, "kept_pins", lambda definition, earlier: {})
+    patch.setattr(images, "kept_pins", lambda *arguments: {})
 
 
 def accepts_an_unchecked_image(patch):
     patch.setattr(images, "image_faults", lambda pod, rules: ())
+
+
+def stops_for_an_unchecked_image(patch):
+    patch.setattr(gate, "why_image_may_fail", nothing)
 
 
 def goes_far_from_the_copies(patch):
@@ -222,6 +227,7 @@ PLANTED = [
     (launches_by_the_tag, "PINNED", "30:tag_moves:0", "home", IMAGES),
     (follows_the_tag_at_a_start, "UPDATE", "30:tag_moves:0,40:other_svc_yml:0", "home", IMAGES),
     (accepts_an_unchecked_image, "PINNED", "30:unchecked_image:0", "home", IMAGES),
+    (stops_for_an_unchecked_image, "CHECKED", "30:registry_away:0", "home", IMAGES),
     (goes_far_from_the_copies, "NEAR", "30:look:0", "home", CLONE),
     (adopts_anywhere, "REGIONS", "70:adopt:0", "abroad", ADOPTION),
 ]
