@@ -77,14 +77,14 @@ class Registry:
         self._process.kill()
         self._process.wait()
 
-    def push(self, name, version, media_type=DOCKER_MANIFEST, *, runs=False):
+    def push(self, name, version, media_type=DOCKER_MANIFEST, *, runs=False, architecture="amd64"):
         """Push an image whose /etc/version has `version` as REPOSITORY:TAG; return its digest.
 
         Only one that `runs` has programs."""
         repository, _, tag = name.partition(":")
         layer = layer_of({"etc/version": f"{version}\n".encode()}) if runs else version.encode()
         config = {
-            "architecture": "amd64",
+            "architecture": architecture,
             "os": "linux",
             "config": {"Env": ["PATH=/bin"]},
             "rootfs": {"type": "layers", "diff_ids": [digest_of(layer)]},

@@ -71,7 +71,7 @@ def test_a_tag_is_resolved_once_until_it_is_pulled(registry, tmp_path):
 
 @pytest.mark.parametrize("kind", [DOCKER_LIST, OCI_INDEX])
 def test_of_a_list_the_manifest_of_the_platform_is_pinned(registry, tmp_path, kind):
-    each = {name: registry.push("many", name) for name in ("arm64", "amd64")}
+    each = {name: registry.push("many", name, architecture=name) for name in ("arm64", "amd64")}
     index = registry.push_list("many:1", each, kind)
     for version in (":1", f"@{index}"):
         assert check(f"{registry.host}/many{version}", tmp_path) == pin_of(each["amd64"], index)
