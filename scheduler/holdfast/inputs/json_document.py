@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from holdfast.inputs.characters import damage_in
-from holdfast.inputs.limits import Limit
-from holdfast.inputs.problems import InputError, Kind, Problem, Warn
+from holdfast.inputs.limits import LONGEST_KEY, Limit
+from holdfast.inputs.problems import MOST_WARNINGS, InputError, Report, Stopped, Warn
 
 KeyPath = tuple[str, ...]
 
@@ -37,7 +37,16 @@ def parse_json(text: str, source: str, limit: Limit, warn: Warn | None = None) -
     except json.JSONDecodeError as error:
         what = f"is not valid JSON ({error.msg.removesuffix(' at')}, column {error.colno})"
         raise InputError(source, error.lineno, f"{what}: {_remedy(error)}") from None
-    return JsonDocument(value, _lines(text, source, warn))
+    report = Report(source)
+    try:
+        lines = _lines(text, source, report if warn else None)
+    except Stopped:
+        why = f"has more than {MOST_WARNINGS} keys that are set twice; remove them"
+        raise InputError(source, report.errors[0].line, why) from None
+    if warn is not None:
+        for warning in report.warnings:
+            warn(warning)
+    return JsonDocument(value, lines)
 
 
 def _check_size(text: str, source: str, limit: Limit) -> None:
@@ -60,8 +69,8 @@ def _check_size(text: str, source: str, limit: Limit) -> None:
             raise InputError(source, text.count("\n", 0, token.start()) + 1, why)
 
 
-def _lines(text: str, source: str, warn: Warn | None) -> dict[KeyPath, int]:
-    """Return the lines of the keys in valid JSON."""
+def _lines(text: str, source: str, report: Report | None) -> dict[KeyPath, int]:
+    """Return the lines of the keys in valid JSON. `report` gets the keys that are set twice."""
     lines: dict[KeyPath, int] = {}
     steps: list[str | int] = []
     seen: list[dict[str, int]] = []
@@ -77,11 +86,14 @@ def _lines(text: str, source: str, warn: Warn | None) -> dict[KeyPath, int]:
             why = "has an escape that is half a character; write the character itself"
             raise InputError(source, line, why)
         if token[2]:
+            if len(string) > LONGEST_KEY:
+                why = f"has a key that is too long: at most {LONGEST_KEY} characters are allowed"
+                raise InputError(source, line, why)
             steps[-1] = string
             path = tuple(map(str, steps))
-            if warn is not None and string in seen[-1]:
+            if report is not None and string in seen[-1]:
                 why = f"is set twice, and the one in line {seen[-1][string]} is ignored; remove one"
-                warn(Problem(line, ".".join(path), why, source, Kind.WARNING))
+                report.warn(line, ".".join(path), why)
             lines[path] = seen[-1][string] = line
         elif steps and isinstance(steps[-1], int):
             steps[-1] += 1

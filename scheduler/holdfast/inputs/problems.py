@@ -99,6 +99,10 @@ class Report:
                 f"stopped reading after {len(self.warnings)} warnings; fix some of them first",
             )
 
+    def add_warning(self, problem: Problem) -> None:
+        """Add the warning of another reader, like `warn`."""
+        self.warn(problem.line, problem.path, problem.message, problem.source)
+
     def remark(self, line: int, path: str, message: str) -> None:
         """Add a warning that never stops reading, so that a stored definition stays valid."""
         if self.remarks < MOST_PROBLEMS:
