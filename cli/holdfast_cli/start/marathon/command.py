@@ -17,6 +17,7 @@ from holdfast.service.writer import svc_yml_text
 from holdfast_cli.errors import Failure, Invalid
 from holdfast_cli.start import definition
 from holdfast_cli.start.marathon.download import download
+from holdfast_cli.start.marathon.origins import Origins, report_errors
 from holdfast_cli.start.marathon.service import translate
 
 
@@ -27,11 +28,12 @@ def import_marathon(source: Path | str, folder: Path, user: str | None, ca: str 
         text = (
             read_text(source, PACKAGE) if isinstance(source, Path) else download(source, user, ca)
         )
-        document = parse_json(text, report.source, PACKAGE, report.warnings.append)
-        service = translate(document, report, folder.name)
+        document = parse_json(text, report.source, PACKAGE, report.add_warning)
+        origins: Origins = {}
+        service = translate(document, report, folder.name, origins)
         text = svc_yml_text(service, "Imported from Marathon.")
         required = [name for name, keys in service["settings"].items() if keys.get("required")]
-        warnings = _validate(text, required, report)
+        warnings = _validate(text, required, origins)
     except InputError as error:
         raise Invalid(str(error)) from None
     except Stopped:
@@ -52,15 +54,14 @@ def import_marathon(source: Path | str, folder: Path, user: str | None, ca: str 
     )
 
 
-def _validate(text: str, required: list[str], report: Report) -> list[Problem]:
+def _validate(text: str, required: list[str], origins: Origins) -> list[Problem]:
     """Return the warnings of `holdfast validate`. Raises Stopped, with its errors in the report."""
     with TemporaryDirectory() as scratch:
         trial = Path(scratch, FILE)
         trial.write_text(text, "utf-8")
         problems = definition.problems_of(trial, dict.fromkeys(required, "any"))
-    for problem in (each for each in problems if each.kind is Kind.ERROR):
-        report.error(0, f"{problem.path or FILE} of the result", problem.message)
-    if report.errors:
+    if errors := [each for each in problems if each.kind is Kind.ERROR]:
+        report_errors(errors, origins)
         raise Stopped
     return [replace(each, source="") for each in problems]
 
@@ -71,4 +72,4 @@ def _merged(problems: Iterable[Problem]) -> Iterator[Problem]:
     for problem in sorted(set(problems)):
         alike.setdefault(problem.message, []).append(problem)
     for same in alike.values():
-        yield replace(same[0], path=", ".join(each.path for each in same))
+        yield replace(same[0], path=", ".join(each.path for each in same if each.path))

@@ -1,9 +1,11 @@
 """Refuses an app whose server would write its data beside its volumes."""
 
 import re
+from collections.abc import Iterator
 from posixpath import join, normpath
 
 from holdfast_cli.start.marathon.draft import Pod, Task
+from holdfast_cli.start.marathon.images import official_name, parsed
 from holdfast_cli.start.marathon.process import link_in_sandbox
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.mounts import is_within
@@ -11,11 +13,11 @@ from holdfast_executor.contract.mounts import is_within
 _DATA_VARIABLE = re.compile(r"PGDATA|path\.data|(.*_)?DATA_?(DIR|DIRECTORY|PATH)", re.IGNORECASE)
 _DATA_OPTION = re.compile(r"""(-data-?dir|-dbpath|path\.data|tsdb\.path)[= ]["']?(/[^\s"';&|,]*)""")
 _OF_SERVERS = tuple(
-    re.compile(rf"""\b(?:{server})\b[^;&|\n]* ({option})[= ]?["']?(/[^\s"';&|,]*)""")
+    (re.compile(rf"\b(?:{server})\b"), re.compile(rf""" ({option})[= ]?["']?(/[^\s"';&|,]*)"""))
     for server, option in (("redis|valkey", "--dir"), ("postgres|pg_ctl", "-D"))
 )
 """Options that name the data's folder only after these programs or images."""
-_NO_FOLDER = re.compile(r"|.*://.*|-?[0-9]+|true|false|yes|no|on|off", re.IGNORECASE)
+_NO_FOLDER = re.compile(r"|(?s:.*://.*)|-?[0-9]+|true|false|yes|no|on|off", re.IGNORECASE)
 _SANDBOX = re.compile(r"(?:\$\{?MESOS_SANDBOX\}?|/mnt/mesos/sandbox)")
 _TOO_SMALL_FOR_DATA_MB = 32
 _PGDATA_BEFORE_18 = "/var/lib/postgresql/data"
@@ -33,9 +35,8 @@ def check_data(pod: Pod) -> None:
     for task in pod.tasks.values():
         for name in pod.in_sandbox if pod.image else ():
             _use_mount(pod, task, name)
-        line = " ".join((pod.image, *task.texts()))
-        patterns = (_DATA_OPTION, *_OF_SERVERS) if pod.has_data else (_DATA_OPTION,)
-        options = [found for pattern in patterns for found in pattern.findall(line)]
+        line = " ".join((parsed(pod.image).repository, *task.texts()))
+        options = [*_DATA_OPTION.findall(line), *(_server_options(line) if pod.has_data else ())]
         for name, folders in (*_data_variables(task), *options):
             for folder in re.split(", *(?=/)", folders):
                 _check_folder(pod, task, name.lstrip("-"), folder)
@@ -47,6 +48,14 @@ def check_data(pod: Pod) -> None:
     if not pod.has_data:
         why = "has no writable volume, and loses its files at each restart"
         pod.source.note("", f"{why}; if it keeps data, add a `volume`")
+
+
+def _server_options(line: str) -> Iterator[tuple[str, str]]:
+    """Yield the last option for the data's folder in each command of a known server."""
+    for command in re.split(r"[;&|\n]", line):
+        for server, option in _OF_SERVERS:
+            if found := server.search(command):
+                yield from option.findall(command, found.end())[-1:]
 
 
 def _data_variables(task: Task) -> list[tuple[str, str]]:
@@ -93,17 +102,19 @@ def _kept_paths(pod: Pod) -> list[str]:
 
 def _check_version(pod: Pod, task: Task) -> None:
     """Warn of a tag such as `latest`, which Docker may have pulled years ago."""
-    name, _, tag = pod.image.rpartition("/")[2].partition(":")
-    if not (name and pod.has_data) or re.search("[0-9]", tag):
+    image = parsed(pod.image)
+    if not (pod.image and pod.has_data) or image.digest or re.search("[0-9]", image.tag):
         return
     why = "Holdfast pulls the newest image, which may not read the old data"
     pod.source.note("", f"{pod.image} names no version. {why}; name the version that runs now")
-    if pod.image.partition(":")[0] == "postgres" and _PGDATA_BEFORE_18 in _kept_paths(pod):
+    if official_name(pod.image) == "postgres" and _PGDATA_BEFORE_18 in _kept_paths(pod):
         task.env.setdefault("PGDATA", _PGDATA_BEFORE_18)
 
 
 def _check_folder(pod: Pod, task: Task, name: str, folder: str) -> None:
     """Check a variable or an option that names the folder of the data."""
+    if _names_host_path(pod, name, folder):
+        return
     kept = _kept_paths(pod)
     if not any(is_within(normpath(folder), path) for path in kept):
         remedy = f"Set it to a folder in {kept[-1]}" if pod.has_data else "Add a volume there"
@@ -112,9 +123,15 @@ def _check_folder(pod: Pod, task: Task, name: str, folder: str) -> None:
             f"data would be lost, because {name} is {folder!r}, which is on no volume. {remedy}."
             f" If those files may be lost, remove {name}, and add it to svc.yml after the import",
         )
-    unused = _REPLACED.get((re.split("[:@]", pod.image)[0], name), [])
+    unused = _REPLACED.get((official_name(pod.image), name), [])
     if unused and len(pod.tasks) == 1 and not any(is_within(folder, path) for path in unused):
         pod.keys["scratch"] = [path for path in unused if path not in kept]
+
+
+def _names_host_path(pod: Pod, name: str, folder: str) -> bool:
+    """Return whether a variable such as HOST_DATA_DIR tells where a volume is on the agent."""
+    on_agent = any(is_within(normpath(folder), path) for path in pod.host_data)
+    return on_agent and "HOST" in name.upper().split("_")
 
 
 def _check_use(pod: Pod, name: str) -> None:

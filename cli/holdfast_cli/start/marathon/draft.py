@@ -6,20 +6,22 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from holdfast.service.sandbox_files import fetched_name
-from holdfast_cli.start.marathon.fields import Fields
+from holdfast_cli.start.marathon.fields import Fields, Origin
 from holdfast_cli.start.marathon.left_out import PULL_SECRET
 
 
 @dataclass(slots=True)
 class Task:
     """An app, or a container of a pod. `keys` are those of svc.yml. `offered` are the variables
-    that Marathon would add, in the notation of `derived-env`."""
+    that Marathon would add, in the notation of `derived-env`. `origins` has the places in the JSON
+    for paths of svc.yml below the task."""
 
     source: Fields
     keys: dict[str, Any] = field(default_factory=dict)
     env: dict[str, str] = field(default_factory=dict)
     offered: dict[str, str] = field(default_factory=dict)
     ports: dict[str, dict[str, Any]] = field(default_factory=dict)
+    origins: dict[str, Origin] = field(default_factory=dict)
 
     def texts(self) -> list[str]:
         """Return the command, the arguments and the values of the variables."""
@@ -43,13 +45,25 @@ class Task:
         for name, value in self.offered.items():
             self.offered[name] = re.sub(rf"\b{old}\b", new, value)
 
-    def prefix_ports(self, prefix: str) -> None:
-        """Rename the ports, whose names must be unique in a service."""
-        self.ports = {f"{prefix}-{name}": port for name, port in self.ports.items()}
+    def port_source(self, name: str) -> Fields | None:
+        """Return the object that defines the port; None for a port that Marathon adds."""
+        origin = self.origins.get(f"ports.{name}")
+        return origin[0] if origin else None
+
+    def name_in_marathon(self, name: str) -> str:
+        """Return the name that the JSON gives the port; "" if it gives none."""
+        source = self.port_source(name)
+        return source.text("name") if source else ""
+
+    def rename_ports(self, names: dict[str, str]) -> None:
+        """Give ports new names, also in the checks. `names` has each new name by the old one."""
+        self.ports = {names.get(name, name): port for name, port in self.ports.items()}
+        paths = {f"ports.{old}": f"ports.{new}" for old, new in names.items()}
+        self.origins = {paths.get(path, path): origin for path, origin in self.origins.items()}
         for check in self.checks():
             owner, key = (check["http"], "port") if "http" in check else (check, "tcp")
-            if isinstance(owner.get(key), str):
-                owner[key] = f"{prefix}-{owner[key]}"
+            if owner.get(key) in names:
+                owner[key] = names[owner[key]]
 
     def run_first(self, command: str) -> bool:
         """Put a step before the shell command. Return False if the task has no such command."""
@@ -64,6 +78,7 @@ class Pod:
     `mounted` the source in the sandbox for each path, and `host_data` what only some agents have.
     `in_sandbox` has the persistent and external volumes by their path in Marathon's sandbox.
     `docker_network` and `shares_uts` come from Docker's options `network` and `uts`.
+    `origins` has the places in the JSON for paths of svc.yml below the pod.
     """
 
     source: Fields
@@ -80,6 +95,7 @@ class Pod:
     mounted: dict[str, str] = field(default_factory=dict)
     in_sandbox: dict[str, dict[str, Any]] = field(default_factory=dict)
     host_data: list[str] = field(default_factory=list)
+    origins: dict[str, Origin] = field(default_factory=dict)
 
     @property
     def has_data(self) -> bool:
@@ -102,7 +118,7 @@ class Pod:
         volume["mount" if "mount" in volume else "container-path"] = path
         self.mounted[path] = name
 
-    def fetch(self, uri: str, old_path: str = "", cached: bool = False) -> bool:
+    def fetch(self, origin: Origin, uri: str, old_path: str = "", cached: bool = False) -> bool:
         """Add the file to `uris`. Return False if it is left out."""
         name = fetched_name(uri)
         if self.under_docker and name in ("docker.tar.gz", ".dockercfg"):
@@ -111,14 +127,17 @@ class Pod:
         if (item := {"uri": uri} if cached else uri) not in self.keys.setdefault("uris", []):
             if name in self.files.values():
                 self.source.error("", f"two fetched files would be saved as {name!r}; rename one")
+            self.origins[f"uris[{len(self.keys['uris'])}]"] = origin
             self.keys["uris"].append(item)
         self.files[old_path or name] = name
         return True
 
-    def add(self, key: str, wish: str, entry: dict[str, Any]) -> None:
+    def add(self, origin: Origin, key: str, wish: str, entry: dict[str, Any]) -> None:
         """Add the entry to a mapping of the pod, unless it is there already."""
         if entry not in (entries := self.named(key)).values():
-            entries[free_name(wish, entries)] = entry
+            name = free_name(wish, entries)
+            entries[name] = entry
+            self.origins[f"{key}.{name}"] = origin
 
 
 def free_name(wish: str, taken: dict[str, Any]) -> str:

@@ -108,7 +108,7 @@ def add_external(
     if keys.get("driver-name", "").partition(":")[0] == PORTWORX:
         _read_portworx_options(pod, at, name, keys)
     keys |= {"exact-name": name, "container-path": path, "volume-mode": None if writes else "RO"}
-    pod.add("external-volumes", path, keys)
+    pod.add((at, ""), "external-volumes", path, keys)
     if writes and not isabs(path):
         pod.in_sandbox[path] = keys
 

@@ -9,6 +9,8 @@ from holdfast.inputs.json_document import JsonDocument, KeyPath
 from holdfast.inputs.problems import Report
 from holdfast.inputs.section import LARGEST
 
+MOST_ENTRIES = 1000
+
 
 @dataclass(slots=True)
 class Fields:
@@ -61,8 +63,15 @@ class Fields:
     def items(self, key: str) -> "Fields":
         return self._open(key, list, "a list in [ ]")
 
-    def children(self, key: str) -> "list[Fields]":
+    def limited(self, key: str, most: int = MOST_ENTRIES) -> "Fields":
+        """Return a list whose entries are compared with each other. Stop if it is too long."""
         items = self.items(key)
+        if len(items.values) > most:
+            self.report.stop(*self._place(key), f"has more than {most} entries; remove some")
+        return items
+
+    def children(self, key: str, most: int = MOST_ENTRIES) -> "list[Fields]":
+        items = self.limited(key, most)
         return [items.child(each) for each in items.values]
 
     def texts(self, key: str) -> list[str]:
@@ -117,6 +126,10 @@ class Fields:
         near = (path, (*self.path, next(iter(self.values), "")), self.path, self.path[:-1])
         line = next(filter(None, map(self.document.lines.get, near)), 0)
         return line, "".join(f"[{k}]" if k.isdigit() else f".{k}" for k in path).removeprefix(".")
+
+
+Origin = tuple[Fields, str]
+"""An object of the JSON and one of its keys; with "", the object itself."""
 
 
 def by_key(value: dict[str, Any] | list[Any]) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from holdfast_cli.start.marathon.fields import Fields
 from holdfast_cli.start.marathon.left_out import SERVICE_PORT
 
 _BRIDGE = "mesos-bridge"
+_PORT_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 
 
 def read_networks(pod: Pod) -> None:
@@ -36,6 +37,7 @@ def _join(pod: Pod, network: Fields, name: str) -> None:
         why = f"agents need the CNI network {name or 'dcos'}, because Docker's is not used"
         pod.source.note("", f"{why}. If they lack it, import the app with the host's network")
     labels = ",".join(f"{key}:{value}" for key, value in network.pairs("labels").items())
+    pod.origins[f"networks.{name or 'dcos'}"] = (network, "")
     pod.named("networks")[name or "dcos"] = {"labels": labels} if labels else Raw("{}")
 
 
@@ -46,7 +48,11 @@ def read_app_ports(pod: Pod, task: Task) -> None:
         port["env-key"] = key = f"PORT{index}"
         task.offered.setdefault("PORT", f"${key}")
         task.offered["PORTS"] = f"{task.offered['PORTS']},${key}" if index else f"${key}"
-        for alias in filter(None, (asked[index], name != key.lower() and env_name(name))):
+        # Marathon keeps a dash in the name. A shell can only read the variable without one.
+        for_shells = name != key.lower() and env_name(name)
+        own = task.name_in_marathon(name)
+        as_in_marathon = _PORT_NAME.fullmatch(own) and own.upper()
+        for alias in filter(None, (asked[index], as_in_marathon, for_shells)):
             task.offered[f"PORT_{alias}"] = f"${key}"
 
 
@@ -60,7 +66,7 @@ def _definitions(task: Task) -> list[int]:
         for port, number in zip(app.children("portDefinitions"), numbers, strict=True):
             _add(task, port, port.text("protocol"), {"port": number if is_fixed else 0})
     else:
-        listed = app.items("ports")
+        listed = app.limited("ports")
         numbers = [listed.whole(each) for each in listed.values] if app.has("ports") else [0]
         for index, number in enumerate(numbers):
             name = f"port{index}" if app.has("ports") else "default"
@@ -110,12 +116,28 @@ def join_protocols(task: Task) -> None:
     def numbers(port: dict[str, Any]) -> tuple[int, int | None]:
         return port["port"], port.get("container-port")
 
-    of_tcp = {numbers(each): each for each in task.ports.values() if "protocol" not in each}
+    of_tcp = {numbers(port): name for name, port in task.ports.items() if "protocol" not in port}
     for name, port in list(task.ports.items()):
-        if port["port"] and port.get("protocol") == "udp" and (twin := of_tcp.get(numbers(port))):
+        if port["port"] and port.get("protocol") == "udp" and numbers(port) in of_tcp:
+            twin = task.ports[of_tcp[numbers(port)]]
             twin |= task.ports.pop(name) | twin | {"protocol": "tcp,udp"}
+            task.rename_ports({name: of_tcp[numbers(port)]})
             task.rename_variable(port["env-key"], twin["env-key"])
             task.offered[port["env-key"]] = f"${twin['env-key']}"
+
+
+def name_ports(task: Task, prefix: str, in_group: bool) -> None:
+    """Rename the ports whose names are not possible in svc.yml. Virtual addresses keep theirs."""
+    # The names must be unique in a service, and a check would take 80 for the port's number.
+    if in_group or any(map(str.isdigit, task.ports)):
+        task.rename_ports({name: f"{prefix}-{name}" for name in task.ports})
+    vips = {name: port["vip"]["prefix"] for name, port in task.ports.items() if "vip" in port}
+    of_others = {vip for name, vip in vips.items() if vip != name}
+    for name in [each for each in task.ports if each in of_others]:
+        new = free_name(f"{name}-port", dict.fromkeys((*task.ports, *vips.values())))
+        why = f"because the VIP of another port is called {name}"
+        (task.port_source(name) or task.source).note("", f"the endpoint is called {new}, {why}")
+        task.rename_ports({name: new})
 
 
 def _numbers(pod: Pod, port: Fields, inside: int) -> dict[str, Any]:
@@ -131,9 +153,12 @@ def _numbers(pod: Pod, port: Fields, inside: int) -> dict[str, Any]:
 
 def _add(task: Task, port: Fields, protocol: str, keys: dict[str, Any]) -> None:
     name = free_name(port.text("name") or f"port{len(task.ports)}", task.ports)
+    if port.text("name") not in ("", name):
+        port.note("name", f"is now {name}, because a name is unique, of letters, digits and dashes")
     if "udp" in protocol.lower():
         keys["protocol"] = "tcp,udp" if "tcp" in protocol.lower() else "udp"
     task.ports[name] = keys = {**keys, "advertise": True}
+    task.origins[f"ports.{name}"] = (port, "")
     labels = port.child("labels")
     for label, value in port.pairs("labels").items():
         found = re.fullmatch(r"([\w./-]+):([0-9]{1,5})", value)

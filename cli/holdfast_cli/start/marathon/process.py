@@ -56,7 +56,7 @@ def set_command(pod: Pod, task: Task, shell: str, args: list[str], user: str) ->
 
 def _in_place_of_shell(command: str) -> str:
     """Add `exec` where that is safe, so that no shell stays between the executor and the server."""
-    if re.search(r"(^|[;&|])\s*exec\s", command, re.MULTILINE):
+    if re.search(r"(^|[;&|])[^\S\n]*exec\s", command, re.MULTILINE):
         return command
     if _ONE_PROGRAM.fullmatch(command):
         return f"exec {command}"
@@ -105,7 +105,7 @@ def read_artifacts(pod: Pod, task: Task, key: str) -> None:
         uri = artifact.required("uri")
         name = fetched_name(uri)
         target = posixpath.normpath(artifact.text("destPath") or name)
-        if not pod.fetch(uri, target, artifact.flag("cache")):
+        if not pod.fetch((artifact, "uri"), uri, target, artifact.flag("cache")):
             artifact.skip(*artifact.values)
             continue
         mode = 755 if artifact.flag("executable") else 644

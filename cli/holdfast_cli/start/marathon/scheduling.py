@@ -57,7 +57,8 @@ def pin_to_hosts(pod: Pod, setting: str) -> dict[str, Any]:
         rules.append(["hostname", "UNIQUE"])
     if any(map(_names_one_host, rules)):
         return {}
-    hosts = sorted({task.text("host") for task in pod.source.children("tasks")} - {""})
+    tasks = pod.source.items("tasks")
+    hosts = sorted({tasks.child(each).text("host") for each in tasks.values} - {""})
     pod.source.skip("tasks")
     rules.append(["hostname", "LIKE", text_setting(setting)])
     keys = {"description": "The agents that have the data, as in host1|host2"}

@@ -7,7 +7,9 @@ from itertools import islice
 from typing import Any
 
 from holdfast.inputs.json_document import JsonDocument
+from holdfast.inputs.limits import DEFINITION, LONGEST_KEY
 from holdfast.inputs.problems import Report, Stopped
+from holdfast.service.mount_section import MOST_MOUNTS
 from holdfast.service.short_form import ONLY_TASK
 from holdfast.service.task_env import env_name
 from holdfast.service.usual_settings import text_setting, with_usual_settings
@@ -16,7 +18,8 @@ from holdfast_cli.start.marathon.draft import Pod, free_name
 from holdfast_cli.start.marathon.fields import Fields, by_key
 from holdfast_cli.start.marathon.hostname import name_instances
 from holdfast_cli.start.marathon.left_out import list_unread
-from holdfast_cli.start.marathon.ports import join_protocols
+from holdfast_cli.start.marathon.origins import Origins
+from holdfast_cli.start.marathon.ports import join_protocols, name_ports
 from holdfast_cli.start.marathon.scheduling import pin_to_hosts
 from holdfast_cli.start.marathon.specs import read_app, read_pod
 from holdfast_cli.start.marathon.variables import add_marathons_variables
@@ -29,20 +32,26 @@ Needs = list[tuple[Fields, str]]
 """The ids that an app depends on, each with the app or group that says so."""
 
 
-def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, Any]:
+def translate(
+    document: JsonDocument, report: Report, name: str, origins: Origins | None = None
+) -> dict[Any, Any]:
     """Return the service for the writer. It is called `name` if its apps have no common group.
 
-    Raises Stopped if there are errors, which are in the report.
+    Fills `origins`. Raises Stopped if there are errors, which are in the report.
     """
+    origins = {} if origins is None else origins
     value = document.value
     top = Fields(by_key(value) if isinstance(value, dict | list) else {}, (), document, report)
     roots = [top.child(each) for each in top.values] if isinstance(value, list) else [top]
     found = list(islice((each for root in roots for each in _walk(root, "/", [])), MOST_APPS + 1))
-    if not 0 < len(found) <= MOST_APPS:
-        report.stop(0, "", f"expected 1 to {MOST_APPS} apps or pods; import one app or one group")
     if report.errors:
         raise Stopped
+    if not 0 < len(found) <= MOST_APPS:
+        report.stop(0, "", f"expected 1 to {MOST_APPS} apps or pods; import one app or one group")
+    _check_size([pod for pod, _ in found], report)
     group = posixpath.commonpath([pod.id for pod, _ in found])
+    first = found[0][0].source
+    origins |= {"": (top, ""), "name": (first, "id"), "scheduler.user": (first, "user")}
     pods: dict[str, Any] = {}
     settings: dict[str, Any] = {}
     for pod in _in_order(found, report):
@@ -51,9 +60,9 @@ def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, An
         name_instances(pod, own)
         settings |= pin_to_hosts(pod, f"NODE_HOSTS_{env_name(own)}" if found[1:] else "NODE_HOSTS")
         for task in pod.tasks.values():
-            # A check would take a name such as 80 for the number of the port.
-            if found[1:] or any(map(str.isdigit, task.ports)):
-                task.prefix_ports(own)
+            join_protocols(task)
+            name_ports(task, own, in_group=len(found) > 1)
+        origins |= _origins_of(pod, f"pods.{own}")
         pods[own] = _keys_of(pod)
     users = {pod.user or "root" for pod, _ in found}
     if len(users) > 1:
@@ -74,6 +83,20 @@ def translate(document: JsonDocument, report: Report, name: str) -> dict[Any, An
     )
 
 
+def _check_size(pods: list[Pod], report: Report) -> None:
+    """Stop early if the result would be too large, because each volume is sought in each text."""
+    tasks = [task for pod in pods for task in pod.tasks.values()]
+    commands = [check.get("cmd", "") for task in tasks for check in task.checks()]
+    texts = [*commands, *(text for task in tasks for text in task.texts())]
+    offered = sum(len(task.offered) for task in tasks)
+    if sum(map(len, texts)) > DEFINITION.characters or len(texts) + offered > DEFINITION.values:
+        most = f"{DEFINITION.values} commands and variables with {DEFINITION.characters} characters"
+        report.stop(0, "", f"a service has at most {most}; move some into fetched files")
+    for pod in (each for each in pods if len(each.in_sandbox) > MOST_MOUNTS):
+        pod.source.error("", f"has more than {MOST_MOUNTS} volumes; join some of them")
+        raise Stopped
+
+
 def _plans(pods: dict[str, Any], in_turn: bool) -> dict[str, Any]:
     """Start instances together, as Marathon does: no member of a quorum is ready by itself."""
     phases = {name: {"pod": name, "strategy": "parallel"} for name in pods}
@@ -91,8 +114,11 @@ def _walk(node: Fields, base: str, needs: Needs) -> Iterator[tuple[Pod, Needs]]:
         node.error("", "is no app, group or pod of Marathon: it has no `id`")
         return
     id_ = _absolute(base, node.text("id"))
-    named = node.texts("dependencies")
-    needs = [*needs, *((node, _absolute(id_ if is_group else base, each)) for each in named)]
+    if len(id_) > LONGEST_KEY:
+        node.error("id", f"is too long: with its groups it has at most {LONGEST_KEY} characters")
+        return
+    named = (_absolute(id_ if is_group else base, each) for each in node.texts("dependencies"))
+    needs = [*needs, *((node, each) for each in dict.fromkeys(named))]
     if not is_group:
         yield (read_pod if node.has("containers") else read_app)(node, id_), needs
     for member in (each for key in _MEMBERS for each in node.children(key)):
@@ -106,13 +132,15 @@ def _absolute(base: str, id_: str) -> str:
 def _in_order(found: list[tuple[Pod, Needs]], report: Report) -> list[Pod]:
     pods = {pod.id: pod for pod, _ in found}
     order = TopologicalSorter[str](dict.fromkeys(pods, ()))
+    all_needed = {needed for _, needs in found for _, needed in needs}
+    members = {each: [id_ for id_ in pods if is_within(id_, each)] for each in all_needed}
     for pod, needs in found:
         if pods[pod.id] is not pod:
             pod.source.error("id", "another app has the same id; remove one of them")
-        for owner, needed in needs:
-            inside = [id_ for id_ in pods if is_within(id_, needed) and id_ != pod.id]
+        for needed, owner in {needed: owner for owner, needed in needs}.items():
+            inside = [id_ for id_ in members[needed] if id_ != pod.id]
             order.add(pod.id, *inside)
-            if not inside:
+            if not members[needed]:
                 owner.note("dependencies", f"left out: {needed} is not imported; start it first")
     try:
         return [pods[id_] for id_ in order.static_order()]
@@ -122,12 +150,26 @@ def _in_order(found: list[tuple[Pod, Needs]], report: Report) -> list[Pod]:
         )
 
 
+def _origins_of(pod: Pod, at: str) -> Origins:
+    """Return the origins of the pod's keys, for each form in which `_keys_of` can write them."""
+    origins = {at: (pod.source, "")}
+    origins |= {f"{at}.{path}": origin for path, origin in pod.origins.items()}
+    for name in pod.named("volumes") if len(pod.named("volumes")) == 1 else ():
+        for key in ("", ".mount"):
+            if origin := pod.origins.get(f"volumes.{name}{key}"):
+                origins[f"{at}.volume{key}"] = origin
+    for name, task in pod.tasks.items():
+        origins[f"{at}.tasks.{name}"] = (task.source, "")
+        for path, origin in task.origins.items():
+            origins[f"{at}.{path}"] = origins[f"{at}.tasks.{name}.{path}"] = origin
+    return origins
+
+
 def _keys_of(pod: Pod) -> dict[str, Any]:
     if not pod.count:
         pod.source.note("", "is suspended; set `count` to the number of instances that you want")
     tasks = {}
     for name, task in pod.tasks.items():
-        join_protocols(task)
         add_marathons_variables(pod, task)
         tasks[name] = task.keys | {
             "ports": task.ports,

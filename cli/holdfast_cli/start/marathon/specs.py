@@ -1,11 +1,15 @@
 """Translates one app, or one pod, of Marathon."""
 
+from holdfast.inputs.limits import DEFINITION
+from holdfast.inputs.problems import Stopped
 from holdfast.service.short_form import ONLY_TASK
+from holdfast.service.size import MOST_TASKS
 from holdfast_cli.start.marathon import ports, process, scheduling, variables, volumes
-from holdfast_cli.start.marathon.checks import read_checks
+from holdfast_cli.start.marathon.checks import read_app_checks, read_container_checks
 from holdfast_cli.start.marathon.draft import Pod, Task
 from holdfast_cli.start.marathon.external import read_dvdi_variables
 from holdfast_cli.start.marathon.fields import Fields
+from holdfast_cli.start.marathon.images import parsed
 from holdfast_cli.start.marathon.parameters import read_parameters
 
 
@@ -23,8 +27,9 @@ def read_app(app: Fields, id_: str) -> Pod:
     process.read_grace_period(task, app, "taskKillGracePeriodSeconds")
     process.read_pull_secret(pod, docker)
     process.read_linux(pod, container)
-    for uri in app.texts("uris"):
-        pod.fetch(uri)
+    uris = app.limited("uris")
+    for number in uris.values:
+        pod.fetch((uris, number), uris.text(number))
     process.read_artifacts(pod, task, "fetch")
     variables.read_variables(pod, task, app.child("env"))
     variables.read_labels(task, app)
@@ -34,7 +39,7 @@ def read_app(app: Fields, id_: str) -> Pod:
     ports.read_networks(pod)
     ports.read_old_network(pod, docker)
     ports.read_app_ports(pod, task)
-    read_checks(task)
+    read_app_checks(task)
     constraints = app.items("constraints")
     for number in constraints.values:
         scheduling.add_constraint(pod, app, constraints.texts(number))
@@ -48,13 +53,18 @@ def read_app(app: Fields, id_: str) -> Pod:
 
 
 def read_pod(source: Fields, id_: str) -> Pod:
-    containers, scaling = source.children("containers"), source.child("scaling")
-    images = {each.child("image").text("id") for each in containers}
-    if len(images) != 1:
+    containers, scaling = source.children("containers", MOST_TASKS), source.child("scaling")
+    shared = sum(len(source.child(key).values) for key in ("environment", "labels"))
+    if shared * len(containers) > DEFINITION.values:
+        why = f"each container gets all variables and labels, and a service has {DEFINITION.values}"
+        source.error("containers", f"{why} values at most; remove some of them")
+        raise Stopped
+    images = [each.child("image").text("id") for each in containers]
+    if len(set(map(parsed, images))) != 1:
         why = "all tasks of a pod have one image; use an image with all programs, or split the pod"
         source.error("containers", why)
     scaling.choice("kind", "fixed")
-    pod = Pod(source, id_, scaling.whole("instances", 1), max(images, default=""))
+    pod = Pod(source, id_, scaling.whole("instances", 1), next(iter(images), ""))
     pod.tasks = {each.required("name"): Task(each) for each in containers}
     if len(pod.tasks) < len(containers):
         source.error("containers", "two containers have the same name; rename one of them")
@@ -93,4 +103,4 @@ def _read_container(pod: Pod, task: Task) -> None:
         variables.read_labels(task, owner)
     read_dvdi_variables(pod, task)
     ports.read_endpoints(pod, task)
-    read_checks(task)
+    read_container_checks(task)

@@ -26,9 +26,10 @@ def read_variables(pod: Pod, task: Task, variables: Fields) -> None:
         if isinstance(value, dict):
             task.env.pop(name, None)
             path = secret_path(pod, variables.child(name))
-            pod.add("secrets", name.lower(), {"secret": path, "env-key": name})
+            pod.add((variables, name), "secrets", name.lower(), {"secret": path, "env-key": name})
         else:
             task.env[name] = variables.text(name)
+            task.origins[f"env.{name}"] = (variables, name)
 
 
 def read_labels(task: Task, owner: Fields) -> None:

@@ -8,6 +8,7 @@ from holdfast_cli.start.marathon.external import read_external
 from holdfast_cli.start.marathon.fields import Fields
 from holdfast_cli.start.marathon.process import in_sandbox, link_in_sandbox
 from holdfast_cli.start.marathon.variables import secret_path
+from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.mounts import is_within
 
 _NO_DATA = re.compile(
@@ -15,9 +16,14 @@ _NO_DATA = re.compile(
 )
 
 
+def container_path(written: str) -> str:
+    """Return the path in its shortest form. A path inside the sandbox becomes a relative one."""
+    return normpath(written).removeprefix(f"{SANDBOX_IN_CONTAINER}/")
+
+
 def read_app_volumes(pod: Pod, task: Task, container: Fields) -> None:
     for volume in sorted(container.children("volumes"), key=lambda each: each.has("hostPath")):
-        path = normpath(volume.required("containerPath"))
+        path = container_path(volume.required("containerPath"))
         writes = volume.choice("mode", "RW", "RO") == "RW"
         if volume.has("persistent"):
             _persistent(pod, volume, path)
@@ -28,7 +34,7 @@ def read_app_volumes(pod: Pod, task: Task, container: Fields) -> None:
         elif volume.has("external"):
             read_external(pod, volume.child("external"), path, writes)
         elif volume.has("secret"):
-            pod.add("secrets", path, {"secret": secret_path(pod, volume), "file": path})
+            _secret(pod, volume, volume, path)
         else:
             mount_host_path(pod, task, volume, volume.required("hostPath"), path, writes)
 
@@ -40,12 +46,12 @@ def read_pod_volumes(pod: Pod) -> None:
             _persistent(pod, each, name)
     for task in pod.tasks.values():
         for mount in task.source.children("volumeMounts"):
-            name, path = mount.required("name"), normpath(mount.required("mountPath"))
+            name, path = mount.required("name"), container_path(mount.required("mountPath"))
             writes = not mount.flag("readOnly")
             if (volume := volumes.get(name)) is None:
                 mount.error("name", "the pod has no such volume; add it to `volumes`")
             elif volume.has("secret"):
-                pod.add("secrets", path, {"secret": secret_path(pod, volume), "file": path})
+                _secret(pod, mount, volume, path)
             elif volume.has("host"):
                 mount_host_path(pod, task, volume, volume.required("host"), path, writes)
             elif volume.values.keys() == {"name"} or volume.has("persistent"):
@@ -54,6 +60,10 @@ def read_pod_volumes(pod: Pod) -> None:
                     volume.note("", "is emptied at each restart; for data, make it `persistent`")
             else:
                 volume.error("", "is of an unknown kind; use `persistent`, `host` or `secret`")
+
+
+def _secret(pod: Pod, at: Fields, volume: Fields, path: str) -> None:
+    pod.add((at, ""), "secrets", path, {"secret": secret_path(pod, volume), "file": path})
 
 
 def _persistent(pod: Pod, volume: Fields, path: str) -> None:
@@ -71,6 +81,7 @@ def _persistent(pod: Pod, volume: Fields, path: str) -> None:
         "type": None if kind == "ROOT" else kind,
         "profiles": [profile] if profile else None,
     }
+    pod.origins[f"volumes.{path}"] = (volume, "")
     if not isabs(path):
         pod.in_sandbox[path] = pod.named("volumes")[path]
 
@@ -80,7 +91,7 @@ def mount_host_path(pod: Pod, task: Task, at: Fields, host: str, path: str, writ
     host = normpath(host)
     if isabs(host):
         keys = {"host-path": host, "container-path": path, "mode": None if writes else "RO"}
-        pod.add("host-volumes", path, keys)
+        pod.add((at, ""), "host-volumes", path, keys)
         # Agents keep the data of some servers, such as Kafka, among their logs.
         if writes and not _NO_DATA.match(path if is_within(host, "/var/log") else host):
             pod.host_data.append(host)
@@ -109,14 +120,17 @@ def _mount_from_sandbox(
 ) -> None:
     volume = pod.named("volumes").get(source)
     if not isabs(path):
-        steps = [] if volume else [f"mkdir -p {in_sandbox(source)}"]
+        exists = volume or source in pod.files.values()
+        steps = [] if exists else [f"mkdir -p {in_sandbox(source)}"]
         steps += [] if path == source else [link_in_sandbox(source, path)]
         if steps and not task.run_first(" && ".join(steps)):
-            at.error("", f"{source!r} cannot be mounted inside the sandbox; use an absolute path")
+            at.error("", f"{source!r} cannot be mounted inside the sandbox; use a path outside it")
+    pod.origins.setdefault(f"mounts.{path}", (at, ""))
     if pod.mounted.setdefault(path, source) != source:
         at.error("", f"all tasks of a pod see the same volume at {path}; choose another path")
     elif writes and isabs(path) and volume and volume["mount"] in (None, path):
         volume["mount"] = path
+        pod.origins[f"volumes.{source}.mount"] = (at, "")
         pod.named("mounts").pop(path, None)
     elif writes and isabs(path):
         pod.named("mounts")[path] = source

@@ -142,7 +142,18 @@ def test_a_command_reaches_its_volume_without_the_sandbox(importer, volumes, pat
     assert (list(pod.data_mounts), pod.tasks[0].health_check.cmd) == ([path], f"ls {path}")
 
 
-@pytest.mark.parametrize(("image", "is_known"), [("postgres:17", True), ("our/postgres", False)])
+@pytest.mark.parametrize(
+    ("image", "is_known"),
+    [
+        ("postgres:17", True),
+        ("library/postgres:17", True),
+        ("docker.io/library/postgres:17", True),
+        ("mirror.example:5000/postgres:17", True),
+        ("mirror.example/docker/library/postgres@sha256:" + "a" * 64, True),
+        ("our/postgres", False),
+        ("postgres.example/our/db", False),
+    ],
+)
 def test_the_folder_that_an_official_image_no_longer_uses_is_scratch(importer, image, is_known):
     pod = importer.pod(app(DISK, env={"PGDATA": "data"}, docker={"image": image}))
     assert ("/var/lib/postgresql/data" in pod.scratch) == is_known
@@ -177,7 +188,15 @@ def test_the_option_that_erases_a_volume_is_left_out(importer):
     assert "can erase the volume" in importer.output
 
 
-@pytest.mark.parametrize(("image", "is_set"), [("postgres:latest", True), ("postgres:9.6", False)])
+@pytest.mark.parametrize(
+    ("image", "is_set"),
+    [
+        ("postgres:latest", True),
+        ("mirror.example:5000/library/postgres", True),
+        ("postgres:9.6", False),
+        ("postgres@sha256:" + "a" * 64, False),
+    ],
+)
 def test_the_newest_postgres_keeps_its_data_where_the_volume_is(importer, image, is_set):
     folder = "/var/lib/postgresql/data"
     pod = importer.pod(app({**EXTERNAL, "containerPath": folder}, docker={"image": image}))
@@ -208,6 +227,7 @@ def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importe
         (app({**EXTERNAL, "external": {**REXRAY, "shared": True}}, instances=2), "both write"),
         (app(EXTERNAL, docker={"image": "registry.example:5000/db"}), "names no version"),
         ({"id": "a", "cmd": "db", "env": {"DVDI_VOLUME_NAME": "a"}}, "check that the server uses"),
+        (app(portDefinitions=[{"name": "größe=1"}]), "name: is now gr-e-1"),
         (app(env={"REGION": "eu"}), "Holdfast also sets REGION"),
         (app(cmd="a", fetch=[{"uri": "http://a.example/1", "destPath": "a.tgz"}]), "not unpacked"),
         (app(cpus=0, mem=0, env={"DATA_PATH": "s3://a"}), "has no writable volume"),
@@ -229,6 +249,12 @@ def test_one_number_can_be_mapped_for_tcp_and_for_udp(importer):
     assert [(each.env_key, each.port) for each in task.ports] == [("PORT1", 54)]
     assert (task.derived_env["PORT0"], task.derived_env["PORTS"]) == ("$PORT1", "$PORT1,$PORT1")
     assert "protocol: 'tcp,udp'" in (importer.made / "svc.yml").read_text()
+
+
+def test_a_check_follows_a_udp_port_that_is_joined_with_its_tcp_port(importer):
+    ports = [{"port": 53, "protocol": each} for each in ("udp", "tcp")]
+    (task,) = importer.pod(app(portDefinitions=ports, requirePorts=True, healthChecks=[{}])).tasks
+    assert [each.name for each in task.ports] == [task.port_checks["health"].port]
 
 
 def test_data_in_a_host_path_stays_on_the_agents_of_the_tasks(importer):
@@ -331,6 +357,74 @@ def test_a_check_that_never_kills_becomes_a_readiness_check(importer):
     assert (task.health_check, task.readiness_check.interval) == (None, 60)
 
 
+@pytest.mark.parametrize("protocol", ["MESOS_TCP", "MESOS_HTTP", "COMMAND"])
+def test_mesos_kills_at_the_first_failure_if_none_is_allowed(importer, protocol):
+    check = {"protocol": protocol, "command": {"value": "true"}, "maxConsecutiveFailures": 0}
+    (task,) = importer.pod(app(healthChecks=[check])).tasks
+    assert task.health_check.max_consecutive_failures == 1
+
+
+def test_mesos_also_runs_the_health_check_of_a_container(importer):
+    check = {"exec": {"command": {"shell": "true"}}, "maxConsecutiveFailures": 0}
+    container = {"name": "a", "image": {"id": "db:1"}, "healthCheck": check}
+    (task,) = importer.pod({"id": "a", "containers": [container]}).tasks
+    assert task.health_check.max_consecutive_failures == 1
+
+
+def test_an_app_has_no_check_in_the_key_of_containers(importer):
+    (task,) = importer.pod(app(healthCheck=[{"protocol": "TCP"}])).tasks
+    assert task.health_check is None
+    assert "healthCheck: left out" in importer.output
+
+
+def test_the_variable_of_a_port_keeps_its_dashes(importer):
+    document = app(portDefinitions=[{"name": "a--b"}], readinessChecks=[{"portName": "a--b"}])
+    (task,) = importer.pod(document).tasks
+    assert (task.derived_env["PORT_A--B"], task.derived_env["PORT_A_B"]) == ("$PORT0", "$PORT0")
+    assert task.port_checks["readiness"].port == task.ports[0].name
+
+
+def test_a_port_makes_way_for_the_vip_of_another_port(importer):
+    ports = [
+        {"name": "db", "labels": {"VIP_0": "/db:7000"}},
+        {"name": "admin", "labels": {"VIP_1": "/db:7001"}},
+    ]
+    (task,) = importer.pod(app(portDefinitions=ports, healthChecks=[{}])).tasks
+    found = [(each.name, each.vip.prefix, each.vip.port) for each in task.ports]
+    assert found == [("db-port", "db", 7000), ("admin", "db", 7001)]
+    assert (task.port_checks["health"].port, task.derived_env["PORT_DB"]) == ("db-port", "$PORT0")
+    assert "portDefinitions[0]: the endpoint is called db-port" in importer.output
+
+
+def test_a_volume_may_be_mapped_to_its_own_place_in_the_sandbox(importer):
+    own_place = {**MAPPED, "containerPath": "/mnt/mesos/sandbox/data"}
+    pod = importer.pod(app(DISK, own_place, env={"HOME": "/mnt/mesos/sandbox/data"}))
+    assert (pod.data_mounts, pod.tasks[0].env["HOME"]) == ({"/mnt/data": "data"}, "/mnt/data")
+
+
+def test_a_fetched_file_can_be_mapped_inside_the_sandbox(importer, tmp_path):
+    volume = {"hostPath": "db.conf", "containerPath": "/mnt/mesos/sandbox/etc/conf"}
+    document = app(
+        volume, engine="MESOS", cmd="cp etc/conf seen", uris=["http://a.example/db.conf"]
+    )
+    (task,) = importer.pod(document).tasks
+    (tmp_path / "db.conf").write_text("row")
+    subprocess.run(["sh", "-c", f"MESOS_SANDBOX=$PWD\n{task.cmd}"], cwd=tmp_path, check=True)
+    assert (tmp_path / "seen").read_text() == "row"
+
+
+def test_only_a_variable_for_the_host_may_name_the_host_path(importer):
+    assert "on no volume" in importer.refusal(app(ON_HOST, env={"DB_DATA_DIR": "/srv/db"}))
+    pod = importer.pod(app(ON_HOST, env={"HOST_DB_DATA_DIR": "/srv/db"}), NODE_HOSTS="a")
+    assert pod.tasks[0].env["HOST_DB_DATA_DIR"] == "/srv/db"
+
+
+def test_containers_may_spell_their_image_differently(importer):
+    names = ("db", "library/db:latest", "docker.io/db")
+    containers = [{"name": f"c{n}", "image": {"id": name}} for n, name in enumerate(names)]
+    assert importer.pod({"id": "a", "containers": containers}).image == "db"
+
+
 def test_a_group_starts_in_the_order_of_its_dependencies(importer):
     inner = {"id": "front", "dependencies": ["../db"], "apps": [app(id="web")]}
     apps = [app(id="lb", dependencies=["front"]), app(id="db", instances=3)]
@@ -374,7 +468,7 @@ def test_unknown_keys_are_listed_and_nothing_is_overwritten(importer):
         (app(uris=["http://a.example/get?1", "http://a.example/get?2"]), "saved as 'get'"),
         ([app(), app()], "the same id"),
         ([app(id="a", dependencies=["b"]), app(id="b", dependencies=["a"])], "wait for each other"),
-        (app(constraints=[["a", "NEAR"]]), "placement of the result: unknown operator"),
+        (app(constraints=[["a", "NEAR"]]), "error: constraints: unknown operator"),
     ],
 )
 def test_bad_input_is_refused(importer, document, why):
