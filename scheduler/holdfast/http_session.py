@@ -2,6 +2,9 @@
 
 By itself `requests` takes these from the environment: it asks a proxy for machines that the proxy
 cannot reach, and replaces given credentials by those in ~/.netrc.
+
+A credential goes only to the exact origin that it is for. A session follows no redirect, and a
+`Login` adds nothing to a request for another scheme, host or port.
 """
 
 import os
@@ -11,13 +14,15 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
 from dataclasses import dataclass
+from functools import lru_cache
 from ipaddress import ip_address
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import urlsplit
 
 import requests
 import urllib3
 from requests.adapters import HTTPAdapter
+from requests.auth import AuthBase
 from requests.utils import get_environ_proxies
 
 CONNECT_SECONDS = 5.0
@@ -25,6 +30,7 @@ CONNECT_SECONDS = 5.0
 
 PIECE_BYTES = 4096
 MOST_BYTES = 1 << 20
+USUAL_PORTS = {"http": 80, "https": 443}
 
 T = TypeVar("T")
 
@@ -49,13 +55,65 @@ class Answer:
         return self.body.decode(errors="replace").strip()[:most]
 
 
+class Origin(NamedTuple):
+    """The scheme, host and port of a URL."""
+
+    scheme: str
+    host: str
+    port: int
+
+
+@lru_cache(64)
+def origin_of(url: str) -> Origin | None:
+    """Return where `requests` connects for the URL; None if it is not a valid http or https URL.
+
+    `urlsplit` can find another host, for example behind a backslash.
+    """
+    try:
+        parts = urllib3.util.parse_url(requests.Request("GET", url).prepare().url or "")
+    except (requests.RequestException, ValueError):
+        return None
+    if parts.scheme not in USUAL_PORTS or not parts.host:
+        return None
+    port = USUAL_PORTS[parts.scheme] if parts.port is None else parts.port
+    return Origin(parts.scheme, parts.host, port)
+
+
+class Login(AuthBase):
+    """A credential for the origin of `url` alone: headers, or an authentication of `requests`."""
+
+    def __init__(self, url: str, credential: AuthBase | Mapping[str, str]) -> None:
+        self._origin, self._credential = origin_of(url), credential
+
+    def at(self, url: str) -> "Login":
+        """Return the same credential for another origin, such as that of the leading master."""
+        return Login(url, self._credential)
+
+    def __call__(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+        if self._origin is None or origin_of(request.url or "") != self._origin:
+            return request
+        if isinstance(self._credential, Mapping):
+            request.headers.update(self._credential)
+            return request
+        return self._credential(request)
+
+
+class _Session(requests.Session):
+    """A session that follows no redirect. `requests` would send the body and most headers on."""
+
+    def get_redirect_target(self, resp: requests.Response) -> None:
+        return None
+
+
 def open_session(
     verify: Verify = True,
     proxies: Mapping[str, str] | None = None,
     adapter: HTTPAdapter | None = None,
+    login: Login | None = None,
 ) -> requests.Session:
     """Return a session that asks directly, unless `proxies` are given: see `proxies_for`."""
-    session = requests.Session()
+    session = _Session()
+    session.auth = login
     session.trust_env = False
     session.verify = trusted() if verify is True else verify
     session.proxies = dict(proxies or {})

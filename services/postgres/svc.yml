@@ -718,7 +718,7 @@ backups:
     # All have the same data, and the leader has enough to do. Only pgBackRest needs the leader.
     member: exec python3 ./member.py replica
     {{/STORAGE}}
-    command: {{#BACKUP_TOOL=pgbackrest}}BACKUP_FULL_DAYS={{BACKUP_FULL_DAYS}} {{/BACKUP_TOOL=pgbackrest}}exec python3 ./backups.py backup
+    command: {{#BACKUP_TOOL=pgbackrest}}BACKUP_FULL_DAYS={{BACKUP_FULL_DAYS}} {{#DATA_CLASS}}DATA_CLASS='{{{DATA_CLASS}}}' {{/DATA_CLASS}}{{/BACKUP_TOOL=pgbackrest}}exec python3 ./backups.py backup
     restore-check: exec python3 ./backups.py check "$RESTORE_TIME"
     restore: exec python3 ./backups.py restore "$RESTORE_TIME"
     # A member that an update has not restarted yet lacks trial.py. `restore` has started its backup, too.

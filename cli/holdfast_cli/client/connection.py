@@ -476,8 +476,14 @@ def open_session(url: str, access: Access) -> "Session":
     """Return a session for that URL, with the credentials of `access` and no others."""
     from holdfast import http_session
 
-    session = http_session.open_session(access.trusted(url), http_session.proxies_for(url))
-    session.headers.update({"User-Agent": f"holdfast/{__version__}", **access.credentials()})
+    verify, proxies, credentials = (
+        access.trusted(url),
+        http_session.proxies_for(url),
+        access.credentials(),
+    )
+    login = http_session.Login(url, credentials) if credentials else None
+    session = http_session.open_session(verify, proxies, login=login)
+    session.headers["User-Agent"] = f"holdfast/{__version__}"
     return session
 
 

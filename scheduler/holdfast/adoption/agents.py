@@ -24,14 +24,14 @@ MOST_BYTES = 64 << 20
 
 def ask_agent(access: Access, agent_access: Access, master_url: str, agent_id: str) -> OldAgent:
     """Raises NoAnswer, also that of `AgentApi`; for a strange answer LookupError or ValueError."""
-    with access.session() as session:
+    with access.session(master_url) as session:
         known = get(session, f"{master_url}/slaves?slave_id={quote(agent_id)}", "the master")
     if not (found := [each for each in known["slaves"] if each["id"] == agent_id]):
         raise NoAnswer(f"the master has no contact with agent {agent_id}")
     (listed,) = found
     address = listed["pid"].rpartition("@")[2]
     url = f"{urlsplit(master_url).scheme}://{address}"
-    with agent_access.session() as session:
+    with agent_access.session(url) as session:
         state = get(session, f"{url}/state", f"agent {listed['hostname']}")
         tasks = AgentApi(session, url).call("GET_TASKS", None)
     if state["id"] != agent_id:

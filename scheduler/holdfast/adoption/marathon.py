@@ -7,42 +7,45 @@ import json
 import netrc
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from posixpath import isabs, normpath
 from typing import Any
 from urllib.parse import quote, urlsplit
 
 import requests
+from requests.auth import HTTPBasicAuth
 
 from holdfast.adoption.errors import NoAnswer
 from holdfast.core.effects import Deed
 from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.survey import OldInstance, OldService
-from holdfast.http_session import ask, open_session
+from holdfast.http_session import Login, Origin, ask, open_session, origin_of
 from holdfast.mesos.access import Access
 from holdfast.mesos.messages import Json
+from holdfast.mesos.service_account import ServiceAccount
 from holdfast.mesos.stream import connection_problem
 
 APP_PATH = re.compile(r"(/[\w.-]+)*/v2/apps/+[a-z0-9][a-z0-9./-]*")
 ANSWER_SECONDS = 10.0
 MOST_BYTES = 16 << 20
 ACTIVE = ("TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING")
-_NAME_IN_CLUSTER = re.compile(r"[\w.-]+\.mesos")
+BEHIND_ADMIN_ROUTER = ("", "/marathon", "/service/marathon")
+"""Where DC/OS has its own Marathon. Other paths below /service lead to tasks."""
 _TASK_OF_INSTANCE = re.compile(r"(\._app)?(\.\d+)?\Z")
 
 
 class Marathon:
     """The app at that URL.
 
-    The token of a service account goes only to a name below `mesos`, and a login only to a host
-    that the scheduler's `.netrc` names: an operator's URL can lead anywhere.
+    The URL comes from a request, and can lead anywhere. So it gets a credential only if it is that
+    of a Marathon in `configured`, or of the Marathon at the service account's login server.
     """
 
-    def __init__(self, url: str, access: Access) -> None:
-        self._url, host = url.rstrip("/"), urlsplit(url).hostname or ""
-        self._session = open_session(access.verify)
-        is_of_cluster = _NAME_IN_CLUSTER.fullmatch(host)  # `requests` ends a host at a backslash
-        self._session.auth = (access.account if is_of_cluster else None) or _login(host)
+    def __init__(self, url: str, access: Access, configured: Collection[str] = ()) -> None:
+        self._url = url.rstrip("/")
+        self._base = self._url.partition("/v2/apps/")[0]
+        self._login = _login(self._base, access, configured)
+        self._session = open_session(access.verify, login=self._login)
 
     def close(self) -> None:
         self._session.close()
@@ -57,7 +60,7 @@ class Marathon:
 
     def read(self) -> OldService:
         """Raises NoAnswer, also if it is not certain that Marathon itself has answered."""
-        info = self._ask("GET", f"{self._url.partition('/v2/apps/')[0]}/v2/info")
+        info = self._ask("GET", f"{self._base}/v2/info")
         app = self._app()
         if info is None:
             raise NoAnswer(f"there is no Marathon at {self._url}")
@@ -85,9 +88,15 @@ class Marathon:
             answer = ask(self._session, method, url, ANSWER_SECONDS, MOST_BYTES, json=body)
         except requests.RequestException as error:
             raise NoAnswer(f"Marathon does not answer: {connection_problem(error)}") from error
+        if answer.status in (401, 403) and self._login is None:
+            raise NoAnswer(
+                f"Marathon requires a login (HTTP {answer.status}), and none was sent. Start the"
+                f" scheduler with --marathon-url {self._base}, and with a service account or a"
+                " login in its .netrc"
+            )
         if answer.status in (401, 403):
             raise NoAnswer(
-                f"Marathon refuses the scheduler (HTTP {answer.status}). Give it a login in its"
+                f"Marathon refuses the scheduler (HTTP {answer.status}). Check the login in its"
                 " .netrc, or let its service account read /v2/info, and read and update the app"
             )
         if answer.status == 409:
@@ -97,13 +106,30 @@ class Marathon:
         return None if answer.status == 404 else json.loads(answer.body or "{}")
 
 
-def _login(host: str) -> tuple[str, str] | None:
+def _login(base: str, access: Access, configured: Collection[str]) -> Login | None:
+    """Return the credential for the Marathon at `base`; None unless the operator has named it."""
+    account, address = access.account, _address(base)
+    if address in map(_address, configured):
+        credential = _of_netrc(urlsplit(base).hostname or "") or account
+        return Login(base, credential) if credential else None
+    if isinstance(account, ServiceAccount):
+        router = origin_of(account.login_endpoint)
+        if address in ((router, path) for path in BEHIND_ADMIN_ROUTER):
+            return Login(account.login_endpoint, account)
+    return None
+
+
+def _address(url: str) -> tuple[Origin | None, str]:
+    return origin_of(url), urlsplit(url).path.rstrip("/")
+
+
+def _of_netrc(host: str) -> HTTPBasicAuth | None:
     """Unlike `requests`, this ignores the entry `default`, which is for every host."""
     try:
         known = netrc.netrc(os.path.expanduser(os.environ.get("NETRC", "~/.netrc"))).hosts
     except (OSError, ValueError, netrc.NetrcParseError):
         return None
-    return (known[host][0], known[host][2] or "") if host in known else None
+    return HTTPBasicAuth(known[host][0], known[host][2] or "") if host in known else None
 
 
 def read_app(app: Json, info: Json) -> OldService:

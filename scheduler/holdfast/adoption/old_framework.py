@@ -22,7 +22,7 @@ STAY_SECONDS = 3.0
 
 def kill_as(access: Access, master_url: str, framework_id: str, task_ids: Sequence[str]) -> None:
     """Ask for the end of the tasks, and wait a moment for it. Raises NoAnswer or NoInventory."""
-    with access.session() as session, closing(EventStream(access)) as stream:
+    with access.session(master_url) as session, closing(EventStream(access)) as stream:
         known = ask_operator(session, master_url, "GET_FRAMEWORKS").get("frameworks", ())
         infos = {each["framework_info"]["id"]["value"]: each["framework_info"] for each in known}
         info, url = infos.get(framework_id, {}), f"{master_url}/api/v1/scheduler"

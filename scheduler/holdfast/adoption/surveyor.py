@@ -1,7 +1,7 @@
 """Does what the core asks of an old scheduler and the master, and then reports what there is."""
 
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
@@ -52,7 +52,8 @@ def why_no_source(url: str) -> str:
 
 
 class Surveyor:
-    """`zookeeper` returns a client for these hosts, which has not started."""
+    """`zookeeper` returns a client for these hosts, which has not started. `marathons` are the
+    URLs of `--marathon-url`."""
 
     def __init__(
         self,
@@ -60,7 +61,9 @@ class Surveyor:
         agent_access: Access,
         master_url: Callable[[], str | None],
         zookeeper: Callable[[str], FailFastClient],
+        marathons: Collection[str] = (),
     ) -> None:
+        self._marathons = marathons
         self._access, self._agent_access = access, agent_access
         self._master_url, self._zookeeper = master_url, zookeeper
         self._logs_in = access.principal is not None or access.account is not None
@@ -86,7 +89,7 @@ class Surveyor:
 
     def _open(self, source: str) -> DcosCommons | Marathon:
         if not source.startswith("zk://"):
-            return Marathon(source, self._access)
+            return Marathon(source, self._access, self._marathons)
         address = parse_zk_address(source)
         return DcosCommons(
             *(self._zookeeper(address.hosts), address.path),
@@ -95,8 +98,8 @@ class Surveyor:
 
     def _act(self, scheduler: DcosCommons | Marathon, deed: Deed) -> None:
         if deed.calls:
-            with self._access.session() as session:
-                send_calls(session, self._master(), deed.calls)
+            with self._access.session(master := self._master()) as session:
+                send_calls(session, master, deed.calls)
         if deed != Deed(calls=deed.calls):
             scheduler.act(deed)
 
@@ -106,8 +109,8 @@ class Surveyor:
         return url
 
     def _master_version(self) -> tuple[int, ...]:
-        with self._access.session() as session:
-            return parse_version(get(session, f"{self._master()}/version", "the master")["version"])
+        with self._access.session(master := self._master()) as session:
+            return parse_version(get(session, f"{master}/version", "the master")["version"])
 
     def _agents(self, ids: Iterable[str]) -> dict[str, OldAgent | str]:
         def one(id_: str) -> tuple[str, OldAgent | str]:

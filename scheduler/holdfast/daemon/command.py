@@ -23,10 +23,11 @@ from holdfast.daemon import credentials_dir
 from holdfast.daemon.exposed import close_memory, refuse_password, warnings
 from holdfast.daemon.leader import Leader
 from holdfast.daemon.leading import lead
-from holdfast.daemon.options import Options, multi_options
+from holdfast.daemon.options import MarathonUrl, Options, multi_options
 from holdfast.daemon.own_definition import OwnDefinition
 from holdfast.daemon.settings import BadSettings, Settings, ignored, read_settings
 from holdfast.daemon.standby import Prepared
+from holdfast.daemon.start_folders import with_judged_folders
 from holdfast.daemon.start_images import for_update
 from holdfast.daemon.starting import StandbyLines, announced
 from holdfast.daemon.upgrading import UpgradingStore, roll_back
@@ -221,6 +222,12 @@ class SchedulerCommand(click.Command):
     help="At the first start or a rebuild, missing instances wait for `holdfast adopt start`.",
 )
 @click.option(
+    "--marathon-url",
+    type=MarathonUrl(),
+    multiple=True,
+    help="An adoption may log in to the Marathon at exactly this URL; may be repeated.",
+)
+@click.option(
     "--roll-back",
     is_flag=True,
     help="Convert the records back for the release before the last upgrade, and exit.",
@@ -384,8 +391,13 @@ def _run(options: Options) -> None:
             if hosts == records.hosts
             else new_client(hosts)
         ),
+        options.marathon_url,
     )
-    check_images = partial(for_update, peek=store.peek, checker=prepared.images, policy=policy)
+
+    def check_update(start: SchedulerStart) -> SchedulerStart:
+        start = with_judged_folders(start, store.peek, prepared.backup_store.lister.find, policy)
+        return for_update(start, store.peek, prepared.images, policy)
+
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
     monitor.server, monitor.announcer = server, prepared.announcer
     try:
@@ -395,7 +407,7 @@ def _run(options: Options) -> None:
         elif store.start(ending.stop, _tell) and store.elect(
             ending.stop,
             StandbyLines(
-                store.peek, _announce(options, own, scheduler, store, check_images), _tell
+                store.peek, _announce(options, own, scheduler, store, check_update), _tell
             ),
             prepared.app.build,
         ):
@@ -511,14 +523,14 @@ def _announce(
     own: OwnDefinition | None,
     scheduler: str,
     store: ZooKeeperStore,
-    check_images: Callable[[SchedulerStart], SchedulerStart],
+    check_update: Callable[[SchedulerStart], SchedulerStart],
 ) -> SchedulerStart | None:
     """Return this scheduler's start, and let the leader hear of it unless it orders no update."""
     start = own.early_start(scheduler, store.peek) if own else None
     if start is not None:
         _check_secrets(options, start.definition)
         if not options.uninstall:
-            store.announce(announced(check_images(start)))
+            store.announce(announced(check_update(start)))
     return start
 
 

@@ -27,6 +27,7 @@ from holdfast.daemon.idle_options import idle_options, refuse_incomplete
 from holdfast.daemon.leader import Leader, new_id
 from holdfast.daemon.lost_records import LostRecords, copies_remedy, restored_records
 from holdfast.daemon.policy_file import PolicyFile, require_guardrails
+from holdfast.daemon.start_folders import require_folders, with_judged_folders
 from holdfast.daemon.start_images import for_installation, for_update
 from holdfast.daemon.starting import check_uninstall
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_RECORDS, Fatal
@@ -141,10 +142,13 @@ def load_core(
         allowed_commands=frozenset(leader.options.allow_command),
         records=(leader.prepared.repositories or NONE).records,
     )
+    find = leader.prepared.backup_store.lister.find
     if start is not None and not stored and not leader.options.uninstall:
         require_guardrails(start.definition, policy.site, framework.records)
+        require_folders(start.definition, find, policy.site)
         start = for_installation(start, leader.prepared.images, policy.site)
     elif start is not None and not leader.options.uninstall:
+        start = with_judged_folders(start, stored.get, find, policy.site)
         start = for_update(start, stored.get, leader.prepared.images, policy.site)
     try:
         return FrameworkScheduler(

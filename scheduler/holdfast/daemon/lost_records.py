@@ -116,7 +116,7 @@ class LostRecords:
 def _ask_cluster(access: Access, url: str) -> "Cluster":
     from holdfast.rebuild.cluster import parse_cluster
 
-    with access.session() as session:
+    with access.session(url) as session:
         state = ask_operator(session, url, "GET_STATE")
     try:
         return parse_cluster(state)

@@ -1,5 +1,6 @@
 """The options of the command line, as the rest of the process reads them."""
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -8,6 +9,7 @@ from typing import Any, TypeVar
 import click
 
 from holdfast.api.auth.settings import ApiSettings
+from holdfast.http_session import origin_of
 from holdfast.mesos.settings import MesosSettings
 from holdfast.secrets.settings import SecretSettings
 from holdfast.service.admission.commands import DIGEST, OPTION, digest
@@ -54,6 +56,7 @@ class Options:
     rebuild_services: Path | None
     roll_back: bool
     uninstall: bool
+    marathon_url: tuple[str, ...] = ()
 
 
 class _AllowedCommand(click.ParamType[str]):
@@ -71,6 +74,19 @@ class _AllowedCommand(click.ParamType[str]):
         if not text or text.startswith("sha256:"):
             self.fail("expected a command, or sha256: and 64 hexadecimal digits", param, ctx)
         return digest(text)
+
+
+class MarathonUrl(click.ParamType[str]):
+    """The exact address of a Marathon, without the path of an app."""
+
+    name = "url"
+
+    def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        is_exact = re.fullmatch(r"https?://[\w.:\[\]-]+(/[\w.-]+)*/?", value) and origin_of(value)
+        if not is_exact or "/v2/apps" in value:
+            example = "such as https://marathon.mesos:8443, without a login, a pattern or an app"
+            self.fail(f"expected the URL of Marathon, {example}", param, ctx)
+        return value
 
 
 F = TypeVar("F", bound=Callable[..., Any])

@@ -86,6 +86,7 @@ class Prepared:
         runtimes: RuntimeFolder = NO_RUNTIMES,
         ignored: Collection[str] = (),
         zookeeper: Callable[[str], FailFastClient] = new_client,
+        marathons: Collection[str] = (),
     ) -> None:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
@@ -110,7 +111,9 @@ class Prepared:
         def ask(roles: Collection[str]) -> Inventory:
             return ask_master(access, self.awaited.master_url, roles)
 
-        self.surveyor = Surveyor(access, agent_access, lambda: self.awaited.master_url, zookeeper)
+        self.surveyor = Surveyor(
+            access, agent_access, lambda: self.awaited.master_url, zookeeper, marathons
+        )
         self.leaders = LeaderWatch(lambda: source.view.services)
         self.announcer = Announcer(lambda: source.view.services, self.leaders)
         self.agents = Agents(access, agent_access, lambda: self.awaited.master_url)

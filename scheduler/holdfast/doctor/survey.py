@@ -69,7 +69,7 @@ def _agent(framework: Framework, access: Access, scheme: str, machine: Machine) 
         return report(checks, facts._asdict())
     wanted = OutputWanted(id_, framework.id, id_, task="", stream="stderr", last=id_)
     try:
-        with access.session() as session:
+        with access.session(url) as session:
             output = read_output(lambda _: AgentApi(session, url).call, wanted).text, ""
     except NoAnswer as problem:
         output = "", str(problem)

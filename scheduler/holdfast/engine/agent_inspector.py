@@ -61,7 +61,7 @@ def inspect(access: Access, question: InspectAgent) -> AgentInspected:
     if not question.url:
         return AgentInspected(id_, None, "its offers do not contain its address")
     try:
-        with access.session() as session:
+        with access.session(question.url) as session:
             flags = _answer(session, f"{question.url}/flags")
             # This option applies to the whole process, not to the agent in it.
             version = _answer(session, urljoin(question.url, "/version"))

@@ -40,7 +40,7 @@ class QuotaAsker(Asker[AskQuotas, QuotasTold]):
         if url is None:
             return QuotasTold({})
         try:
-            with self._access.session() as session:
+            with self._access.session(url) as session:
                 answer = session.get(f"{url}/roles", timeout=ANSWER_SECONDS)
             answer.raise_for_status()
             return QuotasTold(parse_quotas(answer.json()))

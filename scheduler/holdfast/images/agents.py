@@ -33,7 +33,7 @@ def ask_agents(detector: LeaderDetector, access: Access, agent_access: Access) -
 
     def flags_of(url: str) -> dict[str, str]:
         try:
-            with agent_access.session() as session:
+            with agent_access.session(url) as session:
                 told = within(SECONDS, lambda: AgentApi(session, url).call("GET_FLAGS", None))
         except (Missing, NoAnswer, requests.Timeout):
             return {}

@@ -1,12 +1,25 @@
 """Credentials and TLS settings for requests to masters and agents."""
 
 from dataclasses import dataclass, field
+from urllib.parse import urlsplit
 
 import requests
 from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase, HTTPBasicAuth
 
-from holdfast.http_session import open_session
+from holdfast.http_session import Login, open_session
+
+
+def leader_at(master_url: str, location: str) -> str | None:
+    """Return the URL of the leader that a master redirects to, which then gets the login.
+
+    This is the only redirect that a credential follows: Mesos names its leader in no other way.
+    Return None if the `location` has no host, or would give up TLS.
+    """
+    scheme, target = urlsplit(master_url).scheme, urlsplit(location)
+    if not target.netloc or target.scheme not in ("", scheme, "https"):
+        return None
+    return f"{target.scheme or scheme}://{target.netloc}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,12 +38,18 @@ class Access:
     tls: bool = False
     certificate: tuple[str, str] | None = None
 
-    def session(self, adapter: HTTPAdapter | None = None) -> requests.Session:
-        """Return a session for requests to masters or agents."""
-        session = open_session(self.verify, adapter=adapter)
+    def session(self, url: str | None, adapter: HTTPAdapter | None = None) -> requests.Session:
+        """Return a session for the master or agent at `url`. No other origin gets the login."""
+        session = open_session(self.verify, adapter=adapter, login=self.login(url))
         session.cert = self.certificate
-        if self.account is not None:
-            session.auth = self.account
-        elif self.principal is not None:
-            session.auth = HTTPBasicAuth(self.principal.encode(), (self.secret or "").encode())
         return session
+
+    def login(self, url: str | None) -> Login | None:
+        """Return the credentials for the master or agent at `url`, if there are any."""
+        if url is None:
+            return None
+        if self.account is not None:
+            return Login(url, self.account)
+        if self.principal is None:
+            return None
+        return Login(url, HTTPBasicAuth(self.principal.encode(), (self.secret or "").encode()))

@@ -50,7 +50,7 @@ def agent_urls(access: Access, master_url: str | None) -> dict[str, str]:
         return agent["agent_info"]["id"]["value"], f"{scheme}://{agent['pid'].rpartition('@')[2]}"
 
     try:
-        with access.session() as session:
+        with access.session(master_url) as session:
             return dict(ask_operator(session, master_url, "GET_AGENTS", url).get("agents", []))
     except NoInventory as problem:
         raise NoAnswer(str(problem)) from problem

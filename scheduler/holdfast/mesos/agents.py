@@ -4,7 +4,7 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 
@@ -66,8 +66,8 @@ class Agents:
 
     def read_output(self, wanted: OutputWanted) -> Output:
         """Return what a task wrote. Raises NoAnswer."""
-        with self._agent_access.session() as session:
-            return read_output(lambda id_: AgentApi(session, self._url(id_)).call, wanted)
+        with ExitStack() as sessions:
+            return read_output(lambda id_: sessions.enter_context(self._agent(id_)), wanted)
 
     def usage(
         self, agents: Collection[str], framework_id: str
@@ -111,8 +111,8 @@ class Agents:
 
     @contextmanager
     def _agent(self, agent_id: str) -> Iterator[Call]:
-        with self._agent_access.session() as session:
-            yield AgentApi(session, self._url(agent_id)).call
+        with self._agent_access.session(url := self._url(agent_id)) as session:
+            yield AgentApi(session, url).call
 
     def _url(self, agent_id: str) -> str:
         """Return where an agent is; without a master, where it was last. Raises NoAnswer."""

@@ -79,7 +79,8 @@ class CallChannel:
     """A pool of open connections. Thread-safe."""
 
     def __init__(self, access: Access, answer_timeout: float = ANSWER_TIMEOUT_SECONDS) -> None:
-        self._session = access.session()
+        self._access = access
+        self._session = access.session(None)
         self._timeout = (CONNECT_SECONDS, answer_timeout)
         self._pipeline = Pipeline(self._session, answer_timeout)
 
@@ -118,6 +119,7 @@ class CallChannel:
         """POST calls at once, and return the results of the first ones: the others had no effect.
         For one thread at a time."""
         bodies = [orjson.dumps(message) for message in messages]
+        self._session.auth = self._access.login(url)
         try:
             sent = self._pipeline.post(url, _headers(stream_id), bodies)
         except NotConnected:
@@ -142,6 +144,7 @@ class CallChannel:
     def _post(self, url: str, stream_id: str, body: bytes) -> CallResult:
         response = self._session.post(
             url,
+            auth=self._access.login(url),
             data=body,
             headers=_headers(stream_id),
             timeout=self._timeout,

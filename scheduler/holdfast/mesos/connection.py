@@ -9,10 +9,9 @@ import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, NoReturn, Protocol
-from urllib.parse import urlsplit
 
 from holdfast.mesos import calls
-from holdfast.mesos.access import Access
+from holdfast.mesos.access import Access, leader_at
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import SENT, CallChannel, CallOutcome, CallResult, rejected
 from holdfast.mesos.large_event import parse_event
@@ -328,12 +327,12 @@ class SchedulerConnection:
                 )
             if answer.status != 307:
                 raise StreamEnded(f"HTTP {answer.status}: {answer.reason}")
-            target = urlsplit(answer.location)
-            if not target.netloc:
+            if (leader := leader_at(url, answer.location)) is None:
                 raise StreamEnded(
-                    f"it redirected to {answer.location!r}, which is not the address of a master"
+                    f"it redirected to {answer.location!r}, which is not the address of a master,"
+                    " or lacks TLS"
                 )
-            url = f"{target.scheme or urlsplit(url).scheme}://{target.netloc}"
+            url = leader
             stream.close()
         raise StreamEnded(f"it redirected more than {_MOST_REDIRECTS} times, last to {url}")
 

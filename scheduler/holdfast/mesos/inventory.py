@@ -7,12 +7,11 @@ import json
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import urlsplit, urlunsplit
 
 import requests
 
-from holdfast.http_session import CONNECT_SECONDS
-from holdfast.mesos.access import Access
+from holdfast.http_session import CONNECT_SECONDS, Login
+from holdfast.mesos.access import Access, leader_at
 from holdfast.mesos.large_answer import parse_answer
 from holdfast.mesos.messages import Held, Json
 from holdfast.mesos.parse import parse_resource
@@ -69,7 +68,7 @@ class Inventory:
 
 def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -> Inventory:
     """Ask the master once. Raises NoInventory."""
-    with access.session() as session:
+    with access.session(master_url) as session:
         state = ask_operator(session, master_url, "GET_STATE")
     try:
         return parse_state(state, frozenset(roles))
@@ -92,12 +91,11 @@ def ask_operator(
     url = f"{master_url}/api/v1"
     try:
         answer = _post(session, url, kind)
-        if answer.status_code == 307:  # another master leads
+        leader = leader_at(master_url, answer.headers.get("Location", ""))
+        if answer.status_code == 307 and leader is not None:
             answer.close()
-            target = urlsplit(answer.headers.get("Location", ""))
-            scheme = target.scheme or urlsplit(url).scheme
-            url = urlunsplit((scheme, target.netloc, "/api/v1", "", ""))
-            answer = _post(session, url, kind)
+            login = session.auth.at(leader) if isinstance(session.auth, Login) else None
+            answer = _post(session, f"{leader}/api/v1", kind, login)
         if answer.status_code != 200:
             text = answer.text.strip()[:MOST_OF_A_REASON] or answer.reason
             why = f"{master_url} refused the request: HTTP {answer.status_code}, {text}"
@@ -115,10 +113,13 @@ def ask_operator(
         raise NoInventory(f"cannot parse the answer of {master_url}: {error!r}") from error
 
 
-def _post(session: requests.Session, url: str, kind: str) -> requests.Response:
+def _post(
+    session: requests.Session, url: str, kind: str, login: Login | None = None
+) -> requests.Response:
     call: Json = {"type": kind, **({kind.lower(): {}} if kind == "GET_METRICS" else {})}
     return session.post(
         url,
+        auth=login,
         json=call,
         headers={"Accept": "application/json"},
         timeout=(CONNECT_SECONDS, ANSWER_SECONDS),

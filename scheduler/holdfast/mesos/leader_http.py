@@ -55,7 +55,7 @@ class HttpDetector:
         `/master/redirect` answers 307 on every master that knows the leader.
         """
         try:
-            with self._access.session() as session:
+            with self._access.session(self._url) as session:
                 answer = ask(session, "GET", f"{self._url}/master/redirect", _ANSWER_SECONDS)
         except LoginRefused:
             raise

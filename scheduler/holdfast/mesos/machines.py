@@ -38,7 +38,7 @@ class Machine:
 
 def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
     """Ask the master once. Raises NoInventory."""
-    with access.session() as session:
+    with access.session(master_url) as session:
         known = ask_operator(session, master_url, "GET_AGENTS", _machine)
     try:
         return (*known.pop("agents", ()), *parse_machines(known))
@@ -69,7 +69,7 @@ def ask_agents(access: Access, master_url: str | None, known: Container[str]) ->
         is_deactivated = _state(agent) is AgentState.DEACTIVATED
         return ListedAgent(id_, registration, is_deactivated, frozenset(filter(None, labels)))
 
-    with access.session() as session:
+    with access.session(master_url) as session:
         answer = ask_operator(session, master_url, "GET_AGENTS", listed)
     return list(answer.get("agents", ()))
 

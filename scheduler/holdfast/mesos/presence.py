@@ -27,7 +27,7 @@ _LEAST = 0.001
 
 def ask_presence(access: Access, master_url: str | None) -> Presence:
     """Ask the master, or the leader that it names. Raises NoInventory."""
-    with access.session() as session:
+    with access.session(master_url) as session:
         frameworks = ask_operator(session, master_url, "GET_FRAMEWORKS")
         agents = ask_operator(session, master_url, "GET_AGENTS")
         metrics = ask_operator(session, master_url, "GET_METRICS")

@@ -34,7 +34,7 @@ class NotRelabelled(Exception):
 
 def relabel(access: Access, master_url: str, agent_id: str, calls: Iterable[Json]) -> None:
     """Send calls of `operations.relabel`. Raises NotRelabelled at the first one that fails."""
-    with access.session() as session:
+    with access.session(master_url) as session:
         _require_versions(session, master_url, agent_id)
         send_calls(session, master_url, calls)
 

@@ -104,6 +104,10 @@ class ServiceAccount(AuthBase):
     def uid(self) -> str:
         return self._credential.uid
 
+    @property
+    def login_endpoint(self) -> str:
+        return self._credential.login_endpoint
+
     def __call__(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
         request.headers["Authorization"] = f"token={self._current()}"
         request.register_hook("response", self._again_when_unauthorized)  # type: ignore[no-untyped-call]

@@ -44,7 +44,8 @@ class EventStream:
     """Used by one thread, except `interrupt`, which is thread-safe."""
 
     def __init__(self, access: Access) -> None:
-        self._session = access.session(_SocketReportingAdapter(self._adopt))
+        self._access = access
+        self._session = access.session(None, _SocketReportingAdapter(self._adopt))
         self._response: requests.Response | None = None
         self._socket: socket.socket | None = None
         self._interrupted: str | None = None
@@ -58,6 +59,7 @@ class EventStream:
         try:
             response = self._session.post(
                 url,
+                auth=self._access.login(url),
                 data=orjson.dumps(call),
                 headers={
                     "Content-Type": "application/json",

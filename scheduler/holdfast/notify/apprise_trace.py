@@ -15,7 +15,7 @@ from urllib.parse import urljoin, urlsplit
 
 import requests
 
-from holdfast.http_session import PIECE_BYTES, Answer, is_loopback, trusted
+from holdfast.http_session import PIECE_BYTES, Answer, Origin, is_loopback, origin_of, trusted
 from holdfast.notify.failures import (
     CORRECT,
     Busy,
@@ -124,8 +124,14 @@ class Trace:
 
 
 def _is_harmless(redirect: requests.Response) -> bool:
-    """Return whether the same request goes to the same path, as from HTTP to HTTPS."""
-    new = urljoin(redirect.url, redirect.headers["Location"])
+    """Return whether the same request goes to the same path and origin, or from HTTP to HTTPS.
+
+    The path, the headers and the body can each have a credential.
+    """
+    new, former = urljoin(redirect.url, redirect.headers["Location"]), origin_of(redirect.url)
+    secured = Origin("https", former.host, 443) if former and former.port == 80 else former
+    if origin_of(new) not in (former, secured):
+        return False
     same_path = urlsplit(new).path.rstrip("/") == urlsplit(redirect.url).path.rstrip("/")
     return same_path and (redirect.status_code in (307, 308) or redirect.request.method == "GET")
 

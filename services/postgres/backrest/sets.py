@@ -42,12 +42,13 @@ def make(repository: Repository, archive: wal.Archive, wait_seconds: float) -> D
     days = int(os.environ["BACKUP_FULL_DAYS"])
     release = version.as_text(version.installed())
     site = patroni_settings.saved(DATABASE).get("holdfast_site") or {}
+    data_class = os.environ.get("DATA_CLASS") or site.get("data_class", "")
     repository.write(
         system,
         "backup",
         f"--type={rules.next_type(repository.backups(system), time.time(), days, release)}",
         f"--annotation={rules.ANNOTATION}={instance.NAME}",
-        f"--annotation={rules.CLASS_ANNOTATION}={json.dumps(site.get('data_class', ''))}",
+        f"--annotation={rules.CLASS_ANNOTATION}={json.dumps(data_class)}",
         f"--archive-timeout={wait_seconds:g}",
         *(["--repo1-block"] if has_blocks else []),
         *_log_in(),

@@ -19,6 +19,7 @@ from holdfast.core.records.adoption import OldScheduler
 from holdfast.core.records.survey import OldInstance, OldService
 from holdfast.http_session import Answer
 from holdfast.mesos.access import Access
+from holdfast.mesos.service_account import Credential, ServiceAccount
 from holdfast.zookeeper.client import FailFastClient
 from tests.adoption import recorded, recorded_nodes
 from tests.adoption.dcos_commons import encoded, field
@@ -35,9 +36,9 @@ def as_json(value):
     return json.dumps(value).encode()
 
 
-def look(source, zookeeper=None):
+def look(source, zookeeper=None, marathons=()):
     """Return what the core hears of the old scheduler."""
-    surveyor = Surveyor(Access(), Access(), lambda: None, lambda _hosts: zookeeper)
+    surveyor = Surveyor(Access(), Access(), lambda: None, lambda _hosts: zookeeper, marathons)
     return surveyor.answer(AskOldScheduler("1", "db", source, (), Deed())).survey.old
 
 
@@ -302,7 +303,7 @@ def test_a_kill_overrules_only_a_deployment_that_stops_nothing(
     ("status", "body", "words"),
     [
         (401, b"", "login in its .netrc"),
-        (403, b"", "read /v2/info"),
+        (403, b"", "--marathon-url"),
         (409, b"", "locks the app"),
         (307, b"", "HTTP 307"),
         (503, b"", "HTTP 503"),
@@ -323,32 +324,45 @@ def test_only_marathon_can_say_that_an_app_is_gone(server):
     assert look(source) == f"there is no Marathon at {source}"
 
 
-def test_the_login_is_that_of_netrc_for_this_host(server, logins):
+def test_the_login_of_netrc_goes_only_to_a_configured_marathon(server, logins):
     server.judge = lambda got: None if got.headers.get("Authorization") == "Basic YTpi" else 401
+    source = f"{server.url}/v2/apps/db"
     for entry in ("machine other", "default", "damaged"):
         logins.write_text(f"{entry} login a password b\n")
-        assert "HTTP 401" in look(f"{server.url}/v2/apps/db")
+        assert "HTTP 401" in look(source, marathons=[server.url])
     logins.write_text("machine 127.0.0.1 login a password b\n")
-    assert look(f"{server.url}/v2/apps/db") == app_with()
+    assert f"--marathon-url {server.url}," in look(source, marathons=["http://127.0.0.1:1"])
+    assert look(source, marathons=[server.url]) == app_with()
+    logins.write_text("machine 127.0.0.1 login a password wrong\n")
+    assert "read /v2/info" in look(source, marathons=[server.url])
 
 
 @pytest.mark.parametrize(
-    ("host", "gets_it"),
+    ("base", "gets_it"),
     [
-        ("marathon.mesos:8443", True),
-        ("127.0.0.1", False),
-        ("marathon.mesos.invalid", False),
-        ("marathonmesos", False),
-        ("other.invalid\\.mesos", False),
+        ("https://marathon.mesos:8443", True),
+        ("https://master.mesos/service/marathon", True),
+        ("https://master.mesos:443/marathon", True),
+        ("https://master.mesos/service/anyapp", False),
+        ("http://master.mesos/service/marathon", False),
+        ("http://marathon.mesos:8443", False),
+        ("https://marathon.mesos:8080", False),
+        ("http://anyapp.marathon.mesos:8443", False),
+        ("http://node-0-server.db.mesos", False),
+        ("https://other.invalid\\.marathon.mesos:8443", False),
     ],
 )
-def test_the_token_stays_below_mesos(monkeypatch, host, gets_it):
+def test_the_token_goes_only_to_a_configured_marathon(monkeypatch, base, gets_it):
     """Nothing is sent."""
-    ask, account = Mock(side_effect=requests.ConnectionError), Mock()
+    ask, account = Mock(side_effect=requests.ConnectionError), ServiceAccount(Credential("db", ""))
     monkeypatch.setattr(marathon, "ask", ask)
+    monkeypatch.setattr(account, "_current", lambda: "secret")
+    configured = ["https://marathon.mesos:8443/"]
     with pytest.raises(NoAnswer):
-        Marathon(f"https://{host}/v2/apps/db", Access(account=account)).read()
-    assert (ask.call_args.args[0].auth is account) is gets_it
+        Marathon(f"{base}/v2/apps/db", Access(account=account), configured).read()
+    session, method, url = ask.call_args.args[:3]
+    headers = session.prepare_request(requests.Request(method, url)).headers
+    assert (headers.get("Authorization") == "token=secret") is gets_it
 
 
 @pytest.mark.parametrize(

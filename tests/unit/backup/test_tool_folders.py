@@ -139,7 +139,8 @@ def test_an_update_gets_no_folder_of_a_stricter_class_or_during_a_change_of_pass
     view = SimpleNamespace(services={}, classes={}, policy=SimpleNamespace(site=STRICT))
     context = SimpleNamespace(source=SimpleNamespace(view=view), many=False)
     context.backup_store = shelf.store
-    context.find_backups = lambda *_: Found((Backup("archive", bank.backups()[0]),))
+    found = Found((Backup("archive", bank.backups()[0]),))
+    context.find_backups = lambda _, maker: found if maker else Found()
 
     asyncio.run(require_tool_folders(context, shop()))
     with pytest.raises(HTTPException, match="has the class strict"):

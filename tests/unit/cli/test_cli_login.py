@@ -1,4 +1,5 @@
 from base64 import b64encode
+from typing import Any
 
 import pytest
 import requests
@@ -19,13 +20,13 @@ def test_an_option_counts_before_the_variables(
     arguments: list[str], sent: str, url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = []
-    real = requests.Session.request
+    real = requests.Session.send
 
-    def request(self: requests.Session, *given: object, **more: object) -> requests.Response:
-        seen.append({**self.headers, **(more.get("headers") or {})}.get("Authorization"))  # type: ignore[dict-item]
-        return real(self, *given, **more)  # type: ignore[arg-type]
+    def send(self: requests.Session, request: requests.PreparedRequest, **more: Any) -> Any:
+        seen.append(request.headers.get("Authorization"))
+        return real(self, request, **more)
 
-    monkeypatch.setattr(requests.Session, "request", request)
+    monkeypatch.setattr(requests.Session, "send", send)
     environment = {"HOLDFAST_URL": url, "HOLDFAST_TOKEN": "t1", "HOLDFAST_USER": "bob:pw"}
     CliRunner(env=environment).invoke(main, [*arguments, "pod", "list"])
     assert seen == [sent]

@@ -113,6 +113,14 @@ def test_apprise_follows_a_redirect_that_is_harmless_or_allowed(server, tmp_path
     assert [each.path for each in server.asked] == ["/a", "/a/"]
 
 
+def test_apprise_follows_no_redirect_to_another_origin(server, tmp_path):
+    with answering() as other:
+        server.status, server.headers = 308, {"Location": f"{other.url}/token"}
+        with pytest.raises(NotSent, match="308"):
+            target(tmp_path, apprise=f"{server.url.replace('http:', 'json:')}/token")(FIRING)
+        assert not other.asked
+
+
 @pytest.mark.parametrize("signs", ["lost ", "容量💾", "<a>&_*"])
 @pytest.mark.parametrize(
     ("url", "text_of", "most"),

@@ -36,6 +36,13 @@ def at(rules):
     return server
 
 
+def test_a_source_without_a_site_password_gives_its_backups_its_class():
+    settings = {"BACKUP_TOOL": "pgbackrest", "BACKUP_REPOSITORY": "a", "DATA_CLASS": "personal"}
+    (pod,) = load(SVC_YML, settings).pods
+
+    assert any("DATA_CLASS='personal' exec" in task.cmd for task in pod.tasks if task.backup)
+
+
 def test_no_order_of_commands_and_late_requests_gives_two_writers(rules, at):
     """A command can die anywhere, and its request to stop can arrive at any later time. `proven`
     has the switches for which a command has seen the source stopped."""

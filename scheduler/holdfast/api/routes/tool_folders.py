@@ -10,13 +10,12 @@ from holdfast.agent.backup.rules.work import FORMER_PASSWORD
 from holdfast.agent.backup.tool_folder import TOOL_PASSWORD
 from holdfast.api.context import Context
 from holdfast.api.server.switchover_command import run_in_task
-from holdfast.core.backups.guardrails import last_class, require_class
-from holdfast.core.errors import CannotRestore
+from holdfast.backup.tool_folders import folder_refusals
 from holdfast.core.records.pods import Pod
 from holdfast.secrets.delivery import tool_folder_fault
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.model.backups import ToolFolder
-from holdfast.service.policy.guardrails import Guardrails
+from holdfast.service.policy.model import NO_POLICY
 
 CHECK_SECONDS = 10.0
 
@@ -40,11 +39,18 @@ async def require_tool_folders(context: Context, spec: ServiceSpec) -> None:
             if why:
                 at = f"pods.{pod.type}.tool-folders.{folder.variable}"
                 raise HTTPException(409, f"{at}: {why}. Nothing was changed.")
+    present = context.source.view
+    running = [each.service for each in present.services.values()]
+    refusals = folder_refusals(
+        spec, running, present.policy.site or NO_POLICY, context.find_backups
+    )
+    if refused := await run_in_threadpool(". ".join, refusals):
+        raise HTTPException(409, f"{refused}. Nothing was changed.")
 
 
 def _refusal(context: Context, spec: ServiceSpec, folder: ToolFolder) -> str:
     """Return why the scheduler does not hand out the folder; "" if it does."""
-    view, framework = context.source.view, context.framework.name if context.many else ""
+    framework = context.framework.name if context.many else ""
     repositories = context.backup_store.repositories.for_agents("", framework)
     if why := tool_folder_fault(spec.name, folder.repository, repositories):
         return why
@@ -54,16 +60,6 @@ def _refusal(context: Context, spec: ServiceSpec, folder: ToolFolder) -> str:
             f"the password of the repository {folder.repository} is being changed. Finish that, and"
             f" remove {FORMER_PASSWORD} from its env-file"
         )
-    if folder.service and view.policy.site and view.policy.site.classes:
-        found = context.find_backups(spec, folder.service)
-        for unread in (each for each in found.unread if each.repository == folder.repository):
-            return f"the data class of {folder.service} cannot be read: {unread.why}"
-        judged = (*found.backups[:1], *last_class(found))
-        rails = Guardrails.of(spec, view.policy.site)
-        try:
-            require_class(rails, folder.service, judged, view.classes)
-        except CannotRestore as error:
-            return str(error)
     return ""
 
 

@@ -9,6 +9,7 @@ from holdfast.core.adoption.labels import amount_of
 from holdfast.core.adoption.twins import why_not_finished
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.availability import is_down
+from holdfast.core.placement.guardrails import forbidden_reservation
 from holdfast.core.records.adoption import Adoption, OldScheduler
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Adopting, Pod, Reservation, Stage
@@ -102,11 +103,22 @@ def start(ledger: Ledger, command: od.StartAdoption, new_id: Callable[[], str], 
         begun = [pod.name for pod, its in found if its.stage is not Stage.OLD]
         down = [pod.name for pod, _ in found if is_down(ledger, pod)]  # it would hold others up
         names = begun or (down or names)[:1]
+    _require_allowed(ledger, [p for p, its in found if p.name in names and its.stage is Stage.OLD])
     _order(ledger, record, now, {*names, *(p.name for p, its in found if not p.is_foreign)})
     if not names:
         return "all instances are adopted. `holdfast adopt finish` ends the way back"
     then = ", and then the adoption pauses" if command.first else ", one after the other"
     return f"adopting {', '.join(names)} from {record.scheduler}{then}"
+
+
+def _require_allowed(ledger: Ledger, pods: Sequence[Pod]) -> None:
+    """Raise Conflict if the policy forbids a place. It may have changed since the first order."""
+    for pod in pods:
+        held = pod.reservation
+        if held is not None and (breach := forbidden_reservation(ledger.guardrails, held)):
+            raise Conflict(
+                f"{pod.name} cannot be adopted on {held.hostname}: {breach}. {UNCHANGED}"
+            )
 
 
 def _begin(

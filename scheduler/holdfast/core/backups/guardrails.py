@@ -5,13 +5,15 @@ from collections.abc import Iterable, Mapping
 
 from holdfast.core.errors import CannotRestore
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.placement.guardrails import forbidden_plain
+from holdfast.core.placement.guardrails import forbidden_location, forbidden_plain
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.ledger import TARGET_PATH, Ledger, config_path
 from holdfast.core.records.load import Stored
 from holdfast.service.hosted import split_path
-from holdfast.service.policy.breach import Breach
-from holdfast.service.policy.guardrails import Guardrails, classes_of
+from holdfast.service.model import ServiceSpec
+from holdfast.service.model.backups import ToolFolder
+from holdfast.service.policy.breach import Breach, Rule
+from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.model import SitePolicy
 
 
@@ -30,9 +32,9 @@ def forbidden_restore(ledger: Ledger, name: str) -> Breach | None:
     """Return why no backup is restored where the instance is, not even for a test."""
     pod, rails = ledger.pods.get(name), ledger.guardrails
     held = pod.reservation if pod is not None else None
-    if breach := forbidden_plain(rails, volumes_of(ledger, pod)):
-        return breach
-    return rails.region(held.region) if held is not None else rails.unknown
+    if held is None:
+        return forbidden_plain(rails, volumes_of(ledger, pod)) or rails.unknown
+    return forbidden_location(rails, held.region, volumes_of(ledger, pod))
 
 
 def forbidden_own(rails: Guardrails, backup_id: str, carried: Iterable[str]) -> Breach | None:
@@ -40,8 +42,7 @@ def forbidden_own(rails: Guardrails, backup_id: str, carried: Iterable[str]) -> 
 
     One without a class is from before the service had one, and has the class that it has now.
     """
-    known = () if rails.policy.assigned(rails.service) else carried
-    return rails.takes(f"backup {backup_id}", known)
+    return rails.reads(f"backup {backup_id}", rails.service, [*carried, rails.class_name])
 
 
 def require_class(
@@ -55,9 +56,46 @@ def require_class(
         if name == rails.service.strip("/"):
             breach = forbidden_own(rails, backup.id, known)
         else:
-            breach = rails.takes(f"backup {backup.id}", classes_of(rails.policy, maker, known))
+            breach = rails.reads(f"backup {backup.id}", maker, known)
         if breach:
             raise CannotRestore(str(breach))
+
+
+def forbidden_folder(
+    rails: Guardrails, folder: ToolFolder, found: Found, others: Iterable[ServiceSpec]
+) -> Breach | None:
+    """Return why the service must not get the tool folder.
+
+    `found` are the backups of the folder's owner, and `others` the framework's other services. A
+    name can belong to different services in different repositories. So only a backup in the
+    folder's repository shows the class of its data, or a service that writes to the folder.
+    """
+    there = Found(tuple(each for each in found.backups if each.repository == folder.repository))
+    if not folder.service:  # a service of the same name on another cluster may have filled it
+        own = (forbidden_own(rails, b.id, b.stored.data_classes) for b in last_class(there))
+        return next(filter(None, own), None)
+    source = owner_of(folder)
+    data = f"the data of {source} in the repository {folder.repository}"
+    unread = found.unreadable.get(folder.repository)
+    if unread and not rails.policy.assigned(source):
+        return Breach(Rule.DATA_CLASS, f"the class of {data} cannot be read: {unread}")
+    hosted = [each for each in others if each.name.strip("/") == source]
+    evidence = []
+    if there.backups or any(_writes_to(each, folder.repository) for each in hosted):
+        backups = (*last_class(there), *last_class(found))
+        evidence = ["", *(name for each in backups for name in each.stored.data_classes)]
+        evidence += (Guardrails.of(each, rails.policy).class_name for each in hosted)
+    return rails.reads(data, source, evidence)
+
+
+def owner_of(folder: ToolFolder) -> str:
+    """Return the service that the folder names. `team__db` leads to the folder of team/db."""
+    return folder.service.replace("__", "/").strip("/")
+
+
+def _writes_to(spec: ServiceSpec, repository: str) -> bool:
+    folders = (each for pod in spec.pods for each in pod.tool_folders)
+    return any(each.repository == repository and not each.service for each in folders)
 
 
 def last_class(found: Found) -> list[Backup]:

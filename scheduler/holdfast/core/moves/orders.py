@@ -13,7 +13,7 @@ from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.moves import conversion
 from holdfast.core.moves.obstacles import lacks_key, source_full, source_lost, why_not_copied
 from holdfast.core.moves.target import forbidden_target
-from holdfast.core.placement.guardrails import forbidden_anywhere
+from holdfast.core.placement.guardrails import forbidden_anywhere, forbidden_location
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.kept_kind import has_other_kind, with_kept_kind
 from holdfast.core.records.ledger import Ledger
@@ -179,7 +179,7 @@ def _forbidden_host(ledger: Ledger, pod: Pod, order: od.MovePod) -> str:
     """Return why the policy forbids the named host. Other moves may yet make room in its zone."""
     if order.agent is None:
         return ""
-    if breach := ledger.guardrails.region(order.agent.region):
+    if breach := forbidden_location(ledger.guardrails, order.agent.region):
         return str(breach)
     moving = (name for name, move in ledger.moves.items() if move.phase in BEFORE_SWITCH)
     if any(type_of(name) == pod.type for name in moving):

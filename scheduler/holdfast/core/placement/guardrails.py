@@ -12,12 +12,23 @@ from holdfast.service.policy.definition import of_stores
 from holdfast.service.policy.guardrails import Guardrails
 
 
+def forbidden_location(
+    rails: Guardrails, region: str | None, volumes: Iterable[Volume | ReplicatedVolume] = ()
+) -> Breach | None:
+    """Return why no data may come to an agent of that region, or to the `volumes` that exist there.
+
+    Every place that an instance gets is judged here. An agent without a region is refused if the
+    class has `regions`, and every agent is refused while the class is unknown.
+    """
+    return forbidden_plain(rails, volumes) or rails.region(region)
+
+
 def forbidden_place(rails: Guardrails, spec: PodSpec, at: Place, peers: Peers) -> Refusal | None:
     """Return why the instance must not begin to keep data there; `peers` are the others."""
     if not rails.applies:
         return None
     breach = (
-        rails.region(at.region)
+        forbidden_location(rails, at.region)
         or forbidden_anywhere(rails, spec)
         or _crowds(rails, spec, at, peers)
     )
@@ -26,7 +37,7 @@ def forbidden_place(rails: Guardrails, spec: PodSpec, at: Place, peers: Peers) -
 
 def forbidden_reservation(rails: Guardrails, held: Reservation) -> Breach | None:
     """Return why no data may come to these volumes, which exist already."""
-    return forbidden_plain(rails, held.volumes) or rails.region(held.region)
+    return forbidden_location(rails, held.region, held.volumes)
 
 
 def forbidden_plain(

@@ -8,7 +8,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.breach import Breach, Rule
-from holdfast.service.policy.guardrails import Guardrails, classes_of
+from holdfast.service.policy.guardrails import Guardrails
 
 _WITHIN_A_ZONE = ("osd", "host", "chassis")
 """The failure domains with which all copies of a block may be in one zone."""
@@ -66,13 +66,14 @@ def forbidden_clone(
     each class that may use its storage."""
     policy, name = rails.policy, source.strip("/")
     if name in classes or policy.assigned(name):
-        return rails.takes(f"the data of {name}", classes_of(policy, name, [classes.get(name, "")]))
-    possible = (
+        return rails.reads(f"the data of {name}", name, [classes.get(name, "")])
+    possible = [
         each.name
         for each in policy.classes.values()
         if each.storage_classes is None or storage in each.storage_classes
-    )
-    return rails.takes(f"until `services` of the policy lists {name}, its data", possible)
+    ]
+    data = f"until `services` of the policy lists {name}, its data"
+    return rails.reads(data, name, possible or [rails.class_name])
 
 
 def of_pool(rails: Guardrails, known: Replicas, storage: str) -> Iterator[Breach]:

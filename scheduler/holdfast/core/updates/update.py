@@ -220,7 +220,7 @@ def _ordered(
     ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...], policy: Policy
 ) -> StartResult:
     definition, of_images = as_started(ledger, start)
-    refusals = refusals or _listed(of_images)
+    refusals = refusals or start.refused or _listed(of_images)
     name, changed = ledger.service.name, named(ledger.service, definition)
     warnings = update_warnings(ledger.service, definition, ledger.deployed is not None)
     refused = refusals or update(ledger, definition, Source.FILE, policy)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.core.errors import Conflict
 from holdfast.core.orders import DestroyVolume, RestoreVolume
 from holdfast.core.placement.constraints import first_refusal
+from holdfast.core.placement.guardrails import forbidden_location
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH
@@ -66,7 +67,7 @@ def use_duplicate(
     assert held is not None
     _require_complete(ledger, duplicate, held)
     _require_stopped(ledger, duplicate, pod, unreachable)
-    if breach := ledger.guardrails.region(offer.region):
+    if breach := forbidden_location(ledger.guardrails, offer.region):
         raise Conflict(f"{pod.name} cannot use {duplicate.where}: {breach}. {UNCHANGED}")
     if isinstance(record, Pod):
         _require_movable(ledger, pod, offer, order.force)

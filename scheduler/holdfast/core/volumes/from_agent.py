@@ -25,7 +25,7 @@ from holdfast.core.instances.replace import (
 from holdfast.core.orders import RestoreVolume
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import has_volumes, lacking
-from holdfast.core.placement.guardrails import forbidden_reservation
+from holdfast.core.placement.guardrails import forbidden_location, forbidden_reservation
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.causes import STARTS_EMPTY, VACANT, Cause, CauseCode
@@ -174,7 +174,7 @@ class FromAgent:
         look = self._looks.setdefault(left.id, _Look(now))
         for pool in agents:
             if has_volumes(left.reservation, pool.seen(left.reservation)):
-                if breach := self._ledger.guardrails.region(pool.region):
+                if breach := forbidden_location(self._ledger.guardrails, pool.region):
                     raise self._former(left).refusal(breach)
                 look.seen, look.agent, look.lacks = now, pool, self._lacking(left, places, pool)
         if look.seen is not None and now - look.seen > VALID_SECONDS:

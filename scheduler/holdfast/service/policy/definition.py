@@ -10,7 +10,7 @@ from holdfast.service.external_volumes import external_volume_name
 from holdfast.service.model import AccessMode, Goal, Operator, PodSpec, ServiceSpec
 from holdfast.service.patterns import PatternError, matches
 from holdfast.service.policy.breach import Breach, Rule
-from holdfast.service.policy.guardrails import Guardrails, classes_of
+from holdfast.service.policy.guardrails import Guardrails
 from holdfast.service.policy.hosts import image_host, is_allowed, uri_host
 from holdfast.service.policy.limits import Taken, over_limits
 from holdfast.service.policy.model import SitePolicy
@@ -75,8 +75,9 @@ def of_backups(rails: Guardrails, pod: PodSpec) -> Iterator[Breach]:
             path = ("backups", backup.name, "to")
             yield replace(breach, path=path, pod=pod.type, amount=(pod.count,))
     for folder in pod.tool_folders:  # the credentials of another service's folder can write, too
-        classes = classes_of(rails.policy, folder.service, ()) if folder.service else ()
-        read = rails.takes(f"the data of {folder.service}", classes)
+        # A definition shows only what the policy says of the source. See also `forbidden_folder`.
+        source = folder.service
+        read = rails.reads(f"the data of {source}", source, [""]) if source else None
         if breach := rails.repository(folder.repository) or read:
             at = ("pods", pod.type, "tool-folders", folder.variable)
             yield replace(breach, path=at, pod=pod.type, amount=(pod.count,))

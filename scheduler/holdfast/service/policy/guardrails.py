@@ -1,6 +1,6 @@
 """Where the data of one service may go. The admission, the core and the reports all ask here."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -97,6 +97,23 @@ class Guardrails:
         text = f"data of class {self.class_name} may not go to {kind} {name}: the policy allows"
         return Breach(rule, f"{text} {only}", what=name)
 
+    def reads(self, data: str, source: str, evidence: Collection[str]) -> Breach | None:
+        """May the service read `data`, which comes from the service `source`?
+
+        Every restore, clone and tool folder is judged here. `evidence` has the class of each thing
+        that shows one, such as a backup; "" shows that the source had no class. Without any
+        evidence the read is refused. `services` in the policy overrules the evidence.
+        """
+        if assigned := self.policy.assigned(source):
+            return self.takes(data, [assigned])
+        if not evidence:
+            text = (
+                f"nothing shows the class of {data}. Make a backup of {source} to that repository"
+                f" first, or list {source} under `services` of its class in the policy"
+            )
+            return Breach(Rule.DATA_CLASS, text, ("data-class",))
+        return self.takes(data, set(filter(None, evidence)) or {self.policy.default_class})
+
     def takes(self, data: str, classes: Iterable[str]) -> Breach | None:
         """May the service get `data` that has all these `classes`? Only if its own has all their
         rules. "" is no class."""
@@ -141,14 +158,6 @@ def weaker_in(new: DataClass, old: DataClass) -> Iterator[Rule]:
     yield from (rule for rule, (asks, asked) in least.items() if asks < asked)
     if old.max_backup_age and not 0 < new.max_backup_age <= old.max_backup_age:
         yield Rule.MAX_BACKUP_AGE
-
-
-def classes_of(policy: SitePolicy, service: str, known: Iterable[str]) -> set[str]:
-    """Return the classes of data that comes from a service. `known` are those that its backup
-    carries and that it has now. `services` in the policy overrules them."""
-    if assigned := policy.assigned(service):
-        return {assigned}
-    return set(filter(None, known)) or {policy.default_class}
 
 
 def _any(names: tuple[str, ...]) -> str:

@@ -161,6 +161,7 @@ def goes_far_from_the_copies(patch):
 
 def adopts_anywhere(patch):
     patch.setattr(compare, "forbidden_place", nothing)
+    patch.setattr("holdfast.core.adoption.orders.forbidden_reservation", nothing)
 
 
 REPLACE = "40:pod_replace_named:0"

@@ -1,0 +1,39 @@
+"""Judges the new tool folders of the svc.yml that a scheduler is started with."""
+
+import math
+from dataclasses import replace
+
+from holdfast.backup.tool_folders import FindBackups, folder_refusals
+from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning
+from holdfast.daemon.own_definition import Peek
+from holdfast.daemon.starting import stored_service
+from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
+from holdfast.service.model import ServiceSpec
+from holdfast.service.policy.model import SitePolicy
+
+
+def require_folders(service: ServiceSpec, find: FindBackups, policy: SitePolicy) -> None:
+    """Raise Fatal if a new service must not get the data in one of its tool folders."""
+    if listed := "".join(f"\n  {each}" for each in folder_refusals(service, (), policy, find)):
+        raise Fatal(
+            f"{service.name} is not installed; nothing was started:{listed}", EXIT_BAD_INPUT
+        )
+
+
+def with_judged_folders(
+    start: SchedulerStart, peek: Peek, find: FindBackups, policy: SitePolicy
+) -> SchedulerStart:
+    """Return the start with the refusals of its new folders, if it orders an update.
+
+    A refused folder refuses the update, not the start. Raises StoreError.
+    """
+    if not any(pod.tool_folders for pod in start.definition.pods):
+        return start
+    stored = stored_service(peek, start.definition.name, start.scheduler)
+    if stored is None:
+        return start
+    service, last = stored
+    if meaning(replace(start, since=math.inf), last, service) is not StartMeaning.UPDATE:
+        return start
+    refused = folder_refusals(start.definition, [service], policy, find)
+    return replace(start, refused=tuple(refused))
