@@ -19,13 +19,16 @@ def test_stock_agents(cluster_factory):
     (cluster.layout.agent_root(2) / "var/tmp").chmod(0o755)
 
     code, checks, (first, second) = doctor(cluster, served, "--require=encrypt")
-    able = {"run": "yes", "move": "yes", "encrypt": "yes", "replicate": "no"}
+    able = {"run": "yes", "move": "yes", "encrypt": "yes", "replicate": "no", "images": "not checked"}
     assert results(first["checks"]) == able, first
     assert results(second["checks"]) == able | {"cache": "warning"}, second
     assert first["facts"]["is_runtime"]
     assert (first["facts"]["memory_limit"], first["facts"]["cpu_quota"]) == (128 << 20, 100_000)
     assert (code, checks["zones"]["result"]) == (11, "warning")
     assert leftovers(cluster) == []
+
+    _, _, (first, _) = doctor(cluster, served, "--user=root")
+    assert first["checks"]["images"]["result"] == "yes", first
 
     for options, remedy in (((), "--runtimes"), (("--user=nosuch",), "Create that user")):
         code, _, (first, _) = doctor(cluster, *options)
