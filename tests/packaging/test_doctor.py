@@ -19,7 +19,13 @@ def test_stock_agents(cluster_factory):
     (cluster.layout.agent_root(2) / "var/tmp").chmod(0o755)
 
     code, checks, (first, second) = doctor(cluster, served, "--require=encrypt")
-    able = {"run": "yes", "move": "yes", "encrypt": "yes", "replicate": "no", "images": "not checked"}
+    able = {
+        "run": "yes",
+        "move": "yes",
+        "encrypt": "yes",
+        "replicate": "no",
+        "images": "not checked",
+    }
     assert results(first["checks"]) == able, first
     assert results(second["checks"]) == able | {"cache": "warning"}, second
     assert first["facts"]["is_runtime"]
