@@ -1,4 +1,4 @@
-"""The step that adds the mounts at absolute paths to a task's container."""
+"""The step that checks a task's image, and adds the mounts at absolute paths to its container."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Mounts(Step):
         plan = task.plan
         for volume in plan.persistent if plan.launch.mounts or plan.launch.entry else ():
             drop_lost_and_found(os.path.join(plan.sandbox, volume.path))
-        if plan.launch.mounts is None:
+        if plan.launch.container is None or plan.launch.transfer is not None:
             task.proceed()
             return
         self.waiting.append(task)

@@ -2,7 +2,7 @@
 
 The executor of a service of root is root, while its server may run as another user. That user can
 leave links, hard links and pipes wherever it may write, and on a volume they outlast the task. So
-each part of a path is opened on its own, and checked.
+each part of a path is opened on its own, and checked. The backup program has this module too.
 """
 
 from __future__ import annotations
@@ -11,8 +11,10 @@ import contextlib
 import errno
 import os
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
+from holdfast_executor.contract.mounts import behind, is_within
+from holdfast_executor.linux.descriptors import closing_fd
 from holdfast_executor.volumes.paths import Volumes
 
 MOST_LINKS = 40
@@ -61,13 +63,120 @@ def located(path: str, volumes: Volumes, *, create: bool = True) -> Iterator[tup
             former, folder, here = folder, os.open(name, _PART, dir_fd=folder), there
             os.close(former)
             if stat.S_ISLNK(os.fstat(folder).st_mode):
-                raise LinkRefused(
-                    f"{volumes.shortened(there)} is a link that a task could have made, so it is"
-                    " not followed. Replace it by a folder, or name its target instead"
-                )
+                raise _refusal(volumes.shortened(there))
         yield folder, name
     finally:
         os.close(folder)
+
+
+def _refusal(link: str) -> LinkRefused:
+    return LinkRefused(
+        f"{link} is a link that a task could have made, so it is not followed. Replace it by a"
+        " folder, or name its target instead"
+    )
+
+
+@contextlib.contextmanager
+def pinned(top: str, path: str, create: int = 0) -> Iterator[str]:
+    """Yield a name for a path below the folder `top`, which no task can lead elsewhere.
+
+    No link below `top` is followed, whoever owns it. With S_IFDIR or S_IFREG as `create`, a missing
+    path becomes an empty folder or file. Raises OSError.
+    """
+    names = [name for name in path.split("/") if name not in ("", ".")]
+    if ".." in names:
+        raise OSError(f"{path} may lead out of {top}")
+    opened = os.open(top, os.O_PATH | os.O_DIRECTORY)
+    try:
+        for depth, name in enumerate(names, 1):
+            with contextlib.suppress(FileExistsError):
+                if create == stat.S_IFREG and depth == len(names):
+                    os.close(os.open(name, os.O_CREAT | os.O_EXCL, 0o666, dir_fd=opened))
+                elif create:
+                    os.mkdir(name, dir_fd=opened)
+            former, opened = opened, os.open(name, _PART, dir_fd=opened)
+            os.close(former)
+            if stat.S_ISLNK(os.fstat(opened).st_mode):
+                raise _refusal("/".join(names[:depth]))
+        yield f"/proc/self/fd/{opened}"
+    finally:
+        os.close(opened)
+
+
+def resolve(path: str, folders: Mapping[str, str]) -> str:
+    """Return the path without links, in a container that has `folders` at these mount points.
+
+    The links of the image, which is at "/", are followed. In a mounted folder, a link of another
+    user is refused: a server could make its files cover those that root runs. Raises OSError.
+    """
+    here, todo, links = "/", path.split("/"), 0
+    while todo:
+        there = os.path.normpath(os.path.join(here, todo.pop(0)))
+        file = behind(there, folders)
+        if not os.path.islink(file):
+            here = there
+            continue
+        links += 1
+        if links > MOST_LINKS:
+            raise OSError(f"the links on the path {path} form a loop")
+        with closing_fd(os.open(file, _PART)) as link:
+            is_mounted = any(is_within(there, point) for point in folders if point != "/")
+            if is_mounted and os.fstat(link).st_uid not in (0, os.geteuid()):
+                raise _refusal(there)
+            target = os.readlink("", dir_fd=link)
+        here, todo = "/" if os.path.isabs(target) else here, target.split("/") + todo
+    return here
+
+
+def leads_out(top: str, path: str) -> bool:
+    """Return whether a process outside the root folder `top` would leave it on this path in it."""
+    here: list[str] = []
+    todo, links = path.split("/"), 0
+    while todo:
+        name = todo.pop(0)
+        if name == "..":
+            if not here:
+                return True
+            here.pop()
+        elif os.path.islink(file := os.path.join(top, *here, name)):
+            links += 1
+            target = os.readlink(file)
+            if os.path.isabs(target) or links > MOST_LINKS:
+                return True
+            todo[:0] = target.split("/")
+        elif name not in ("", "."):
+            here.append(name)
+    return False
+
+
+def copy(source: str, target: str, above: int | None = None) -> None:
+    """Copy a file, link or folder into a folder that no task can change. Raises OSError.
+
+    Modes and times are kept, and root also keeps the owners. Links are copied as links. Pipes,
+    sockets and devices are left out, and so is what a task removes meanwhile.
+    """
+    try:
+        opened = os.open(source, _PART, dir_fd=above)
+    except FileNotFoundError:
+        return
+    with closing_fd(opened):
+        found, original = os.fstat(opened), f"/proc/self/fd/{opened}"
+        if stat.S_ISLNK(found.st_mode):
+            os.symlink(os.readlink("", dir_fd=opened), target)
+        elif stat.S_ISDIR(found.st_mode):
+            os.mkdir(target, 0o700)
+            for name in os.listdir(original):
+                copy(name, os.path.join(target, name), opened)
+        elif stat.S_ISREG(found.st_mode):
+            with open(original, "rb") as content, open(target, "xb") as file:
+                file.write(content.read(found.st_size))
+        else:
+            return
+    if os.geteuid() == 0:
+        os.lchown(target, found.st_uid, found.st_gid)
+    if not stat.S_ISLNK(found.st_mode):
+        os.chmod(target, stat.S_IMODE(found.st_mode))
+        os.utime(target, ns=(found.st_atime_ns, found.st_mtime_ns))
 
 
 def _target(folder: int, name: str, path: str, volumes: Volumes) -> str:

@@ -110,7 +110,8 @@ def storage() -> Program:
 @cache
 def backup() -> Program:
     """Return the program that backs up and restores."""
-    return pack(_agent_sources("backup") | _read(_HOLDFAST, "releases.py"))
+    safe_files = _read(_EXECUTOR, "safe_files.py", "volumes/__init__.py", "volumes/paths.py")
+    return pack(_agent_sources("backup") | _read(_HOLDFAST, "releases.py") | safe_files)
 
 
 def backup_starter() -> str:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pkgutil
 import re
+import shutil
 import signal
 from collections.abc import Mapping, Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from holdfast_executor.containers import lent_python, stored_config
 from holdfast_executor.containers.name_files import name_mounts
@@ -22,12 +24,25 @@ from holdfast_executor.preparation import TaskPlan
 
 STARTER = (pkgutil.get_data("holdfast_executor", "linux/starter.py") or b"").decode()
 """Only the top package is sure to be beside the sources: the others may be byte code alone."""
+LOADING_VARIABLES = (
+    *("LD_PRELOAD", "LD_AUDIT", "LD_DEBUG", "LD_PROFILE", "LD_ORIGIN_PATH", "LD_ASSUME_KERNEL"),
+    *("PYTHONEXECUTABLE", "__PYVENV_LAUNCHER__"),
+)
+"""With these, the loader or an isolated Python would run or write files of the image. The agent
+adds the image's variables to those of a launch, so a launch can only make them empty."""
 _learned: dict[str, Mapping[str, Any]] = {}
 """The configs that were read on this agent. A later launch may not say where they are."""
 
 
+class Start(NamedTuple):
+    """The arguments and the variables with which the agent starts a program in an image."""
+
+    arguments: tuple[str, ...]
+    environment: Mapping[str, str]
+
+
 class ImageEntry:
-    """The way into the image of one task. Its containers need `volumes` and `variables`."""
+    """The way into the image of one task. Its containers need `volumes`."""
 
     def __init__(self, plan: TaskPlan, entry: Entry, no_cores: bool = False) -> None:
         self._plan = plan
@@ -35,28 +50,32 @@ class ImageEntry:
         self._no_cores = no_cores
         self._config = entry.config or {}
         self._volumes: list[Message] = []
-        self.variables = {"LD_PRELOAD": ""}  # a library of the image does not fit the lent Python
+        self._folder = os.path.join(os.path.realpath(plan.sandbox), f".{plan.mark}.lent")
+        self._image_variables = _variables_of(self._config)
+        self.variables: dict[str, str] = {}
         if hostname := plan.launch.hostname:
             self.variables[ENV_HOSTNAME] = hostname
             self.variables["HOSTNAME"] = plan.environment.get("HOSTNAME", hostname)
         if plan.environment.get("TMPDIR") == f"{SANDBOX_IN_CONTAINER}/{TEMPORARY}":
             # An entry point that drops root can no longer pass through the sandbox.
-            path = self.variables["TMPDIR"] = f"{LENT}/tmp"
-            source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": TEMPORARY}}
-            self._volumes.append({"mode": "RW", "container_path": path, "source": source})
+            self.variables["TMPDIR"] = f"{LENT}/{lent_python.TEMPORARY}"
+            source = os.path.join(os.path.realpath(plan.sandbox), TEMPORARY)
+            self._volumes.append(lent_python.volume_of(lent_python.TEMPORARY, source, "RW"))
 
     def learn(self) -> str:
         """Read the image's config if the launch lacks it. Return why the task cannot do without."""
         entry = self._entry
         image = (self._plan.launch.container or {})["mesos"]["image"]["docker"]["name"]
         try:
-            if entry.config is None:
+            if entry.config is None or self._drops_root:  # a launch has only some of the variables
                 if image not in _learned:
                     _learned[image] = stored_config.read_config(image, entry.store, entry.archives)
+                self._image_variables = _variables_of(_learned[image])
+            if entry.config is None:
                 self._config = _learned[image]
         except stored_config.ERRORS as error:
             has_command = self._plan.launch.command or entry.entrypoint is not None
-            if not (has_command and (entry.user or os.geteuid() != 0)):
+            if entry.config is None and not (has_command and (entry.user or os.geteuid() != 0)):
                 return (
                     f"cannot read the ENTRYPOINT and USER of {image} on the agent: {error}. Let the"
                     " scheduler reach the registry, or set the task's `entrypoint` and `user`"
@@ -65,7 +84,7 @@ class ImageEntry:
 
     @cached_property
     def _lent(self) -> tuple[list[Message], list[str]]:
-        return lent_python.lend()
+        return lent_python.lend(self._folder)
 
     @property
     def volumes(self) -> list[Message]:
@@ -76,12 +95,27 @@ class ImageEntry:
         return self._entry.user or str(self._config.get("User") or "")
 
     @property
+    def has_other_user(self) -> bool:
+        """Return whether the task's user is another than root."""
+        return self.user.partition(":")[0] not in ("", "0", "root")
+
+    @property
+    def _drops_root(self) -> bool:
+        return os.geteuid() == 0 and self.has_other_user
+
+    def close(self) -> None:
+        with contextlib.suppress(FileNotFoundError):  # nothing was started, or not by root
+            shutil.rmtree(self._folder)
+
+    @property
     def stop_signal(self) -> int:
         return signal_number(self._entry.stop_signal or str(self._config.get("StopSignal")))
 
-    def first(self, command: str, wait_for: str, pipes: Sequence[str]) -> tuple[str, ...]:
-        """Return the arguments of a container, which runs the image's own command if `command` is
-        empty. Raises ValueError."""
+    def first(
+        self, command: str, wait_for: str, environment: Mapping[str, str], pipes: Sequence[str]
+    ) -> Start:
+        """Return the start of a container, which runs the image's own command if `command` is
+        empty. Raises ValueError and OSError."""
         words = ["/bin/sh", "-c", command] if command else command_of(self._entry, self._config)
         if wait_for or self._entry.paused:
             words = []
@@ -91,6 +125,7 @@ class ImageEntry:
         mounts = (*(plan.launch.mounts or ()), *name_mounts(plan))
         return self.command(
             words,
+            environment,
             pipes=pipes,
             mounts=[(real_source(plan, m.source), m.target) for m in mounts],
             external=_external_paths(plan),
@@ -99,18 +134,33 @@ class ImageEntry:
             paused=self._entry.paused,
         )
 
-    def command(self, words: Sequence[str], **order: object) -> tuple[str, ...]:
-        """Return the arguments that run a program of the image as the task's user."""
-        variables = dict(each.partition("=")[::2] for each in self._config.get("Env") or ())
+    def command(
+        self, words: Sequence[str], environment: Mapping[str, str], **order: object
+    ) -> Start:
+        """Return what runs a program of the image as the task's user, with these variables.
+
+        The starter runs without the variables that would load a file of the image. It gives them
+        back to the program.
+        """
+        wanted = {**self._image_variables, **environment}
+        harmless = dict.fromkeys(LOADING_VARIABLES, "")
+        if self._drops_root:
+            harmless.update((name, "") for name in wanted if name.startswith("LD_"))
+            harmless["LC_ALL"] = "C"  # any other locale can name a library for its character set
         folder = os.path.join("/", self._config.get("WorkingDir") or "") if self._config else ""
         order.update(
             user=self.user,
             folder="." if self._plan.launch.command else folder,
-            preload={**variables, **self._plan.environment}.get("LD_PRELOAD", ""),
+            withheld={name: wanted.get(name, "") for name in harmless},
             no_cores=self._no_cores,
             hostname=self._plan.launch.hostname,
         )
-        return (*self._lent[1], "-c", f"{STARTER}\nmain(**{order!a})", *words)
+        arguments = (*self._lent[1], "-c", f"{STARTER}\nmain(**{order!a})", *words)
+        return Start(arguments, {**environment, **harmless})
+
+
+def _variables_of(config: Mapping[str, Any]) -> dict[str, str]:
+    return dict(each.partition("=")[::2] for each in config.get("Env") or ())
 
 
 def command_of(entry: Entry, config: Mapping[str, Any]) -> list[str]:

@@ -19,12 +19,13 @@ from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
 
 START_SECONDS = 60.0
+WAIT = "exec sleep 86400"
 
 
 def launch_of(container: Message, mark: str) -> Message:
     """Return the launch of a container that shows the image of that ContainerInfo."""
     image = {"container_path": "image", "mode": "RO", "image": container["mesos"]["image"]}
-    return small_launch(command_info("exec sleep 86400", {ENV_LAUNCH: mark}), volumes=[image])
+    return small_launch(command_info(WAIT, {ENV_LAUNCH: mark}), volumes=[image])
 
 
 def volumes_or_problem(plan: TaskPlan, mark: str) -> list[Message] | str:
@@ -39,5 +40,5 @@ def volumes_or_problem(plan: TaskPlan, mark: str) -> list[Message] | str:
         volumes = prepared_volumes(plan, image)
         os.stat(image)  # if that container has ended meanwhile, links were overlooked
     except OSError as error:
-        return f"cannot mount its volumes and files: {error}"
+        return f"cannot prepare the mounts in its image: {error}"
     return volumes

@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import os
 import shutil
+import stat
 import subprocess
-from collections.abc import Mapping
 
 from holdfast_executor import safe_files
+from holdfast_executor.containers import image_links
 from holdfast_executor.containers.entry import ImageEntry, real_source
-from holdfast_executor.contract.mounts import FILES, Mount, behind, clean, is_within, why_no_target
+from holdfast_executor.contract.mounts import FILES, Mount, clean, is_within, why_no_target
+from holdfast_executor.linux.descriptors import folder_fd
 from holdfast_executor.linux.mounted_folder import give_to_image, open_to_all
 from holdfast_executor.linux.mounts import read_mounts
 from holdfast_executor.operator_api import Message
 from holdfast_executor.preparation import TaskPlan
+from holdfast_executor.safe_files import resolve
 from holdfast_executor.transfer.file_systems import flush
 
 COPYING, COPIED = ".holdfast-copying", ".holdfast-copied"
@@ -27,6 +30,7 @@ COPYING, COPIED = ".holdfast-copying", ".holdfast-copied"
 def prepared_volumes(plan: TaskPlan, image: str) -> list[Message]:
     """Return all volumes of the task's container; its files are in `image`. Raises OSError."""
     assert plan.launch.container is not None
+    image_links.check_image(plan, image)
     volumes = list(plan.launch.container.get("volumes", ()))
     for mount in sorted(plan.launch.mounts or ()):  # a volume is filled before it gets subfolders
         target = resolve(mount.target, {"/": image})
@@ -48,24 +52,8 @@ def prepared_volumes(plan: TaskPlan, image: str) -> list[Message]:
             raise OSError(f"{written} would hide another mount, because links lead to {target}")
         folders[target] = volume["source"].get("host_path", {}).get("path", os.devnull)
         ordered.append({**volume, "container_path": target})
+    image_links.check_targets([each["container_path"] for each in ordered], image)
     return ordered
-
-
-def resolve(path: str, folders: Mapping[str, str]) -> str:
-    """Return the path without links, in a container that has `folders` at these mount points."""
-    here, todo, links = "/", path.split("/"), 0
-    while todo:
-        there = os.path.normpath(os.path.join(here, todo.pop(0)))
-        file = behind(there, folders)
-        if not os.path.islink(file):
-            here = there
-            continue
-        links += 1
-        if links > safe_files.MOST_LINKS:
-            raise OSError(f"the links on the path {path} form a loop")
-        target = os.readlink(file)
-        here, todo = "/" if os.path.isabs(target) else here, target.split("/") + todo
-    return here
 
 
 def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
@@ -73,17 +61,17 @@ def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
     name = mount.source.partition("/")[0]
     first, *rest = real_source(plan, mount.source).split("/")
     top = os.path.join(os.path.realpath(plan.sandbox), first)
-    path = os.path.join(top, *rest)
-    if os.path.realpath(path) != path:
-        raise OSError(f"{mount.source} leads through a link; mount the target of that link instead")
-    with safe_files.located(path, plan.volumes) as (above, last):
-        if not os.path.exists(path):
-            os.mkdir(last, dir_fd=above)
-        opened = os.open(last, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=above)
+    try:
+        with safe_files.pinned(plan.sandbox, os.path.join(first, *rest), stat.S_IFDIR) as pinned:
+            opened = os.open(pinned, os.O_RDONLY | os.O_NONBLOCK)
+    except safe_files.LinkRefused:
+        raise OSError(
+            f"{mount.source} leads through a link; mount the target of that link instead"
+        ) from None
     try:
         if name == FILES:
             open_to_all(opened, mount.writable)
-        elif mount.writable and os.path.isdir(path):
+        elif mount.writable and stat.S_ISDIR(os.fstat(opened).st_mode):
             _fill(opened, covered)
             if not _drops_root(plan):
                 give_to_image(opened, covered)
@@ -98,7 +86,7 @@ def _drops_root(plan: TaskPlan) -> bool:
         return False
     entry = ImageEntry(plan, plan.launch.entry)
     entry.learn()
-    return entry.user.partition(":")[0] not in ("", "0", "root")
+    return entry.has_other_user
 
 
 def _fill(folder: int, covered: str) -> None:
@@ -108,8 +96,13 @@ def _fill(folder: int, covered: str) -> None:
     if os.path.lexists(copying):
         shutil.rmtree(copying)
     if not os.listdir(place) and os.access(f"{covered}/", os.R_OK) and os.listdir(covered):
-        command = ("cp", "-aT", covered, copying)
-        done = subprocess.run(command, capture_output=True, pass_fds=(folder,), check=False)
+        os.mkdir(COPYING, 0o700, dir_fd=folder)
+        with folder_fd(COPYING, os.O_NOFOLLOW, folder) as private:  # another task may run already
+            found = os.fstat(private)
+            if found.st_uid != os.geteuid() or found.st_mode & 0o077 or os.listdir(private):
+                raise OSError(f"another process has replaced {COPYING} on the new volume")
+            command = ("cp", "-aT", covered, f"/proc/self/fd/{private}/.")
+            done = subprocess.run(command, capture_output=True, pass_fds=(private,), check=False)
         if done.returncode:
             why = done.stderr.decode(errors="replace").partition("\n")[0]
             raise OSError(f"the image's files cannot be copied to the new volume: {why}")

@@ -18,7 +18,7 @@ from holdfast_executor import proctree, safe_files
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.containers.attached import AttachedContainer
 from holdfast_executor.containers.check import ContainerCheck, command_info
-from holdfast_executor.containers.entry import ImageEntry, with_remedy
+from holdfast_executor.containers.entry import ImageEntry, Start, with_remedy
 from holdfast_executor.containers.name_files import remove_name_files, write_name_files
 from holdfast_executor.containers.nested import NestedContainer
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
@@ -103,19 +103,20 @@ class ContainerRunner:
             on_failure(why)
         else:
             self._runs_image = not command
-            self._run(partial(entry.first, command, wait_for), on_started, on_exit, on_failure)
+            first = partial(entry.first, command, wait_for, self._environment)
+            self._run(first, on_started, on_exit, on_failure)
 
     def _in_shell(self, command: str, pipes: list[str]) -> str:
         return f"{self._no_cores}exec 1>{pipes[0]} 2>{pipes[1]}\n{command}"
 
     def _run(
         self,
-        command_for: Callable[[list[str]], str | tuple[str, ...]],
+        command_for: Callable[[list[str]], str | Start],
         on_started: Callable[[], None],
         on_exit: Callable[[Exit], None],
         on_failure: Callable[[str], None],
     ) -> None:
-        """`command_for` takes the pipes for the output, and returns a script or arguments."""
+        """`command_for` takes the pipes for the output, and returns a script or a start."""
         self._close_output()
         self._count += 1
         name = f"{self._mark}-{self._count}"
@@ -130,15 +131,14 @@ class ContainerRunner:
         except ValueError as error:
             on_failure(str(error))
             return
-        script, arguments = (command, ()) if isinstance(command, str) else ("", command)
+        if isinstance(command, str):
+            info = command_info(command, self._environment)
+        else:
+            info = command_info("", command.environment, command.arguments)
         container = with_sandbox(self._container)
         container["volumes"] += self._entry.volumes if self._entry else ()
         container["volumes"] += name_files
-        launch = {
-            **self._cgroup,
-            "container": container,
-            "command": command_info(script, self._environment, arguments),
-        }
+        launch = {**self._cgroup, "container": container, "command": info}
 
         def ended(exited: Exit) -> None:
             self._complaint = self._complaint_of(name)
@@ -246,10 +246,12 @@ class ContainerRunner:
 
     def check_run(self, check: CommandCheck) -> CheckRun:
         assert self._current is not None
+        environment: Mapping[str, str]
         environment = {**self._environment, **check.environment, ENV_ATTACHED: "check"}
         if self._entry is not None:
             words = check.arguments or ("/bin/sh", "-c", check.command)
-            check = check._replace(arguments=self._entry.command(words))
+            arguments, environment = self._entry.command(words, environment)
+            check = check._replace(arguments=arguments)
         return ContainerCheck(self._api, self._current.id, check, environment)
 
     def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
@@ -257,11 +259,11 @@ class ContainerRunner:
             raise CannotAttach("its container does not run")
         # So marked, they are not taken for processes of the task that are to be asked to end.
         variables = {**self._environment, **command.environment, ENV_ATTACHED: os.urandom(8).hex()}
+        command = command._replace(environment=variables)
         if self._entry is not None:
-            command = command._replace(arguments=self._entry.command(command.arguments))
-        return AttachedContainer(
-            self._api, self._current.id, command._replace(environment=variables), operator
-        )
+            start = self._entry.command(command.arguments, variables)
+            command = command._replace(arguments=start.arguments, environment=start.environment)
+        return AttachedContainer(self._api, self._current.id, command, operator)
 
     def detach(self) -> None:
         """The agent ends them with the task's container."""
@@ -275,6 +277,8 @@ class ContainerRunner:
     def close(self) -> None:
         self._close_output()
         remove_name_files(self._plan)
+        if self._entry is not None:
+            self._entry.close()
 
     def _processes(self) -> list[Process]:
         """Return the container's living processes that have the mark, or descend from one

@@ -13,6 +13,7 @@ class Entry(NamedTuple):
 
     `config` is what the image says, in the form of the OCI image specification. If it is None, the
     executor looks into the agent's `store` and `archives` (--docker_store_dir, --docker_registry).
+    There it also finds the image's variables, of which `config` has only LD_PRELOAD.
     A `paused` task only waits.
     """
 

@@ -10,7 +10,7 @@ import os
 import signal
 import stat
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 SANDBOX_GROUP = 60999
 """A group that distributions leave unused. Through it a task's user reads the sandbox of root."""
@@ -28,7 +28,7 @@ NO_SHELL = (
 def main(
     user: str,
     folder: str,
-    preload: str,
+    withheld: Mapping[str, str],
     no_cores: bool,
     pipes: Sequence[str] = (),
     mounts: Sequence[tuple[str, str]] = (),
@@ -42,6 +42,7 @@ def main(
 
     `pipes` take stdout and stderr. `given` are the paths in the sandbox that the user must own.
     `mounts` pairs paths in the sandbox with their targets. `external` has the external volumes.
+    `withheld` has the variables that only the program may get; it gets none of the empty ones.
     """
     for number in (signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ):  # Python has changed these
         signal.signal(number, signal.SIG_DFL)
@@ -61,11 +62,12 @@ def main(
     # Mesos starts in the WORKDIR, or else in the sandbox, where `chown -R .` would do harm.
     os.chdir(folder or ("/" if os.path.samefile(".", os.environ["MESOS_SANDBOX"]) else "."))
     os.umask(0o022)
-    variables.setdefault(b"HOME", os.fsencode(become(user, given)))
+    variables.setdefault(b"HOME", os.fsencode(become(user, given, bool(pipes))))
     variables.setdefault(b"HOSTNAME", os.fsencode(os.uname().nodename))
-    del variables[b"LD_PRELOAD"]
-    if preload:
-        variables[b"LD_PRELOAD"] = os.fsencode(preload)
+    for name, value in withheld.items():
+        variables.pop(os.fsencode(name), None)
+        if value:
+            variables[os.fsencode(name)] = os.fsencode(value)
     if paused:
         os.write(1, b"This task is PAUSED until it is resumed\n")
         signal.pause()
@@ -165,8 +167,12 @@ def open_if_new(volume: str) -> bool:
     return True
 
 
-def become(user: str, given: Sequence[str]) -> str:
-    """Change to the user if this process is root, and return the home folder."""
+def become(user: str, given: Sequence[str], is_first: bool) -> str:
+    """Change to the user if this process is root, and return the home folder.
+
+    Only the first process of a container changes the sandbox. Later, a user who owns /mnt in the
+    image may have put a link on the way there.
+    """
     users, groups = table("/etc/passwd", 6), table("/etc/group", 4)
     if os.geteuid() != 0:
         import ctypes
@@ -177,7 +183,8 @@ def become(user: str, given: Sequence[str]) -> str:
     uid, gids, home = resolve(user, users, groups)
     if uid != 0:
         sandbox = os.environ["MESOS_SANDBOX"]
-        os.chown(sandbox, -1, SANDBOX_GROUP)
+        if is_first:
+            os.chown(sandbox, -1, SANDBOX_GROUP)
         for path in given:
             give(os.path.join(os.path.realpath(sandbox), path), uid, gids[0])
         for number in range(3):

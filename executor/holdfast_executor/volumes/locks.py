@@ -17,7 +17,7 @@ from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.mounts import ENV_MOUNTS
 from holdfast_executor.preparation import Failure, StartingTask, Step
 from holdfast_executor.reactor import Reactor, Timer
-from holdfast_executor.volumes.access import close_to_others
+from holdfast_executor.volumes.access import PASS_THROUGH, close_to_others, close_way_to
 from holdfast_executor.volumes.lock_holders import holders
 from holdfast_executor.volumes.probe import has_files
 
@@ -95,11 +95,18 @@ class VolumeLocks(Step):
         """Make the volumes private before locking them, so that no other user can lock them.
 
         An image may have opened a mounted volume to its users. Backups and moves keep that, too.
+        Then the folder above the volume keeps other users out.
         """
         keeps_modes = launch.mounts or ENV_MOUNTS in launch.environment or launch.transfer
         for name, folder in self._wanted.items():
             try:
                 close_to_others(folder, bool(keeps_modes) and has_files(folder))
+                may_be_open = launch.container or os.stat(folder).st_mode & PASS_THROUGH
+                if os.geteuid() == 0 and may_be_open and not close_way_to(folder):
+                    self._log(
+                        f"volume {name} may be open to other users of this machine. Keep its disk"
+                        " below a folder that only root can enter"
+                    )
             except OSError as error:
                 self._log(
                     f"volume {name} remains accessible to other users of this machine: "

@@ -11,10 +11,13 @@ import os
 import select
 import signal
 import subprocess
+import tempfile
 import threading
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
+
+from holdfast_executor.containers import image_view
 
 Message = dict[str, Any]
 EXECUTOR_CONTAINER: Message = {"value": "executor-container"}
@@ -22,7 +25,10 @@ INSIDE = "/mnt/mesos/sandbox"
 
 
 class FakeContainers:
-    """`refusals` answers the next launches, each with a status and a text."""
+    """`refusals` answers the next launches, each with a status and a text.
+
+    The containers that only show an image are not among the `calls`. Their image has `links`.
+    """
 
     def __init__(self) -> None:
         self.sandbox = Path("/")
@@ -34,6 +40,8 @@ class FakeContainers:
         self.hold = threading.Event()
         self.hold.set()
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.links: dict[str, str] = {}
+        self._viewers: dict[str, subprocess.Popen[bytes]] = {}
         self._lock = threading.Lock()
 
     def of(self, kind: str) -> list[Message]:
@@ -41,11 +49,14 @@ class FakeContainers:
         return [call[kind.lower()] for call in self.calls if call["type"] == kind]
 
     def on_call(self, handler: BaseHTTPRequestHandler, call: Message) -> None:
-        self.calls.append(call)
-        self.headers.append(dict(handler.headers))
         kind = call["type"]
         body = call[kind.lower()]
         name = body["container_id"]["value"]
+        if name in self._viewers or body.get("command", {}).get("value") == image_view.WAIT:
+            self._on_call_for_viewer(handler, kind, name, body)
+            return
+        self.calls.append(call)
+        self.headers.append(dict(handler.headers))
         if kind == "LAUNCH_CONTAINER":
             self._launch(handler, name, body)
         elif kind == "LAUNCH_NESTED_CONTAINER_SESSION":
@@ -58,6 +69,24 @@ class FakeContainers:
             answer(handler, 200, "")
         else:
             raise AssertionError(f"call {kind}")
+
+    def _on_call_for_viewer(
+        self, handler: BaseHTTPRequestHandler, kind: str, name: str, body: Message
+    ) -> None:
+        if kind == "LAUNCH_CONTAINER" and name not in self._viewers:
+            folder = Path(tempfile.mkdtemp(prefix="viewer-", dir=self.sandbox.parent))
+            (folder / "image").mkdir()
+            for link, target in self.links.items():
+                (folder / "image" / link).symlink_to(target)
+            variables = {v["name"]: v["value"] for v in body["command"]["environment"]["variables"]}
+            self._viewers[name] = subprocess.Popen(
+                image_view.WAIT, shell=True, env=variables, cwd=folder, start_new_session=True
+            )
+        elif kind == "KILL_CONTAINER":
+            self._viewers[name].kill()
+        elif kind == "WAIT_CONTAINER":
+            self._viewers[name].wait(60)
+        answer(handler, 200, "{}")
 
     def _launch(self, handler: BaseHTTPRequestHandler, name: str, body: Message) -> None:
         self.hold.wait(20)
@@ -133,7 +162,7 @@ class FakeContainers:
     def close(self) -> None:
         """End what is left."""
         self.hold.set()
-        for process in self.processes.values():
+        for process in (*self.processes.values(), *self._viewers.values()):
             try:
                 os.killpg(process.pid, signal.SIGKILL)
             except ProcessLookupError:

@@ -85,7 +85,7 @@ def test_the_stop_signal_is_for_the_server_behind_a_wrapper(wrapper, number):
 
 
 def test_the_command_inherits_nothing_of_python_and_dumps_no_core():
-    program = f"{STARTER}\nmain('', '/', '', True)"
+    program = f"{STARTER}\nmain('', '/', {{'LD_PRELOAD': ''}}, True)"
     look = "ulimit -c; env; kill -PIPE $$"
     allow = "sh", "-c", 'ulimit -c "$(ulimit -Hc)"; exec "$@"', "sh"
     words = [*allow, sys.executable, "-ISc", program, "sh", "-c", look]
@@ -96,7 +96,7 @@ def test_the_command_inherits_nothing_of_python_and_dumps_no_core():
 
 @pytest.mark.parametrize(("sandbox", "folder"), [("/usr", "/"), ("/etc", "/usr")])
 def test_without_a_config_the_command_stays_in_the_workdir_that_mesos_chose(sandbox, folder):
-    words = [sys.executable, "-ISc", f"{STARTER}\nmain('', '', '', False)", "pwd"]
+    words = [sys.executable, "-ISc", f"{STARTER}\nmain('', '', {{}}, False)", "pwd"]
     variables = {"LD_PRELOAD": "", "MESOS_SANDBOX": sandbox}
     assert subprocess.check_output(words, env=variables, cwd="/usr", text=True) == f"{folder}\n"
 

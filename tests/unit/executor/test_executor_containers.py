@@ -111,6 +111,13 @@ def test_a_failed_container_tells_exit_code_and_last_line(
     assert agent.status("TASK_FAILED")["message"] == "exit code 3: cannot open data"
 
 
+def test_an_image_whose_link_leads_to_the_agent_is_never_launched(agent, executor, containers):
+    containers.links["mnt"] = "/root"
+    executor.launch(launch_of("true"))
+    assert agent.status("TASK_FAILED")["message"] == containing("to the agent's own files")
+    assert containers.of("LAUNCH_CONTAINER") == []
+
+
 def test_a_refused_launch_fails_the_task(
     agent: FakeAgent, executor: RunningExecutor, containers: FakeContainers
 ) -> None:

@@ -23,6 +23,7 @@ def site(tmp_path):
     def volumes(*mounts, replicated=()):
         launch = TaskLaunch("", {}, container={}, mounts=tuple(Mount(*each) for each in mounts))
         plan = SimpleNamespace(
+            mark="mark",
             launch=TaskLaunch.decode(launch.encode()),
             sandbox=str(sandbox),
             volumes=Volumes(str(sandbox), ["data"]),
@@ -58,6 +59,39 @@ def test_a_child_of_the_executor_fills_a_volume(site, tmp_path, source):
     with (tmp_path / "result").open("w") as result:
         os.waitpid(fork_call(lambda: str(site.targets((source, "/db"))), result.fileno()), 0)
     assert os.listdir(site.data.parent / source) == ["seed"]
+
+
+@pytest.mark.parametrize(
+    ("link", "target", "why"),
+    [
+        (".holdfast", "/root", "place of /.holdfast,"),
+        (".holdfast/lib", "/root", "place of /.holdfast,"),
+        (".holdfast-volumes", "db", "place of /.holdfast-volumes,"),
+        ("mnt", "/root", "from /mnt/mesos/sandbox to the agent's own files"),
+        ("mnt", "db/../../root", "to the agent's own files"),
+        ("etc", "/root", "from /etc to the agent's own files"),
+        ("db/logs", "/root", "from /db/logs to the agent's own files"),
+    ],
+)
+def test_an_image_that_leads_the_agent_astray_is_refused(site, link, target, why):
+    (site.image / link).parent.mkdir(exist_ok=True)
+    (site.image / link).symlink_to(target)
+    (site.data / "rows").touch()
+    with pytest.raises(OSError, match=why):
+        site.targets(("data", "/db"), ("logs", "/db/logs"))
+
+
+def test_a_relative_link_that_stays_in_the_image_is_accepted(site):
+    (site.image / "mnt").symlink_to("db/../db")
+    assert site.targets(("data", "/db")) == ["/db"]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root changes owners")
+def test_a_link_of_a_server_does_not_choose_a_target(site):
+    (site.data / "logs").symlink_to("/bin")
+    os.lchown(site.data / "logs", 999, 999)
+    with pytest.raises(OSError, match="/db/logs is a link that a task could have made"):
+        site.targets(("data", "/db"), ("logs", "/db/logs"))
 
 
 def test_a_source_stays_in_the_sandbox(site):

@@ -1,10 +1,11 @@
 """Root follows no link that a task could have made."""
 
 import os
+import stat
 
 import pytest
 
-from holdfast_executor import interpreter, secret_files, templates
+from holdfast_executor import interpreter, safe_files, secret_files, templates
 from holdfast_executor.containers.runner import make_mount_point
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import ConfigTemplate
@@ -106,3 +107,25 @@ def test_a_file_that_output_names_is_read_only_if_it_is_plain(pod, kind):
     (pod.outside / "file").write_text("#!/private\n")
     PLANTED[kind](pod.outside / "file", pod.volume / "run")
     assert interpreter.missing("data/run: not found", str(pod.sandbox), pod.volumes) == ""
+
+
+def test_a_pinned_path_stays_when_a_link_takes_its_place(tmp_path):
+    (tmp_path / "other").mkdir()
+    with safe_files.pinned(str(tmp_path), "data/logs", stat.S_IFDIR) as pinned:
+        (tmp_path / "data").rename(tmp_path / "former")
+        (tmp_path / "data").symlink_to("other")
+        assert os.path.samefile(pinned, tmp_path / "former/logs")
+    refused = pytest.raises(safe_files.LinkRefused, match="data is a link")
+    with refused, safe_files.pinned(str(tmp_path), "data/logs", stat.S_IFDIR):
+        pass
+    assert os.listdir(tmp_path / "other") == []
+
+
+def test_a_copy_has_links_as_links_and_no_pipes(tmp_path):
+    (tmp_path / "conf").mkdir(0o750)
+    (tmp_path / "conf/file").write_text("text")
+    (tmp_path / "conf/link").symlink_to("/etc")
+    os.mkfifo(tmp_path / "conf/pipe")
+    safe_files.copy(str(tmp_path / "conf"), str(copy := tmp_path / "copy"))
+    assert (sorted(os.listdir(copy)), copy.stat().st_mode & 0o777) == (["file", "link"], 0o750)
+    assert ((copy / "file").read_text(), os.readlink(copy / "link")) == ("text", "/etc")

@@ -2,6 +2,9 @@
 
 import os
 import stat
+import subprocess
+import sys
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -57,3 +60,26 @@ def test_what_another_left_in_the_folder_of_a_user_changes_nothing(volume: Path)
     os.chown(volume / "of-root", 998, 998)
     close_to_others(str(volume))
     assert access(volume) == (999, "2700")
+
+
+@needs_root
+@pytest.mark.parametrize(
+    ("place", "is_mounted", "closed", "mode"),
+    [
+        ("volumes/roles/db/id", True, "True", "700"),
+        ("volumes/roles/db/id", False, "False", "755"),
+        ("disks/disk0", True, "False", "755"),
+    ],
+)
+def test_the_folder_of_the_role_closes_a_mounted_volume(
+    place: str, is_mounted: bool, closed: str, mode: str
+) -> None:
+    show = "import sys, holdfast_executor.volumes.access as a; print(a.close_way_to(sys.argv[1]))"
+    provide = 'mkdir "$2"; mount --bind "$1" "$2"' if is_mounted else 'ln -s "$1" "$2"'
+    with tempfile.TemporaryDirectory(dir="/tmp") as top:  # pytest's folders are closed
+        os.chmod(top, 0o755)
+        on_agent = Path(top, place)
+        on_agent.mkdir(parents=True)
+        words = ["unshare", "--mount", "sh", "-ec", f'{provide}; "$0" -c "$3" "$2"', sys.executable]
+        said = subprocess.check_output([*words, on_agent, f"{top}/data", show], text=True)
+        assert (said.strip(), access(on_agent.parent)) == (closed, (0, mode))

@@ -23,6 +23,7 @@ from holdfast.agent.backup import ending
 from holdfast.agent.backup.commands import dismiss, guarded_by, remove
 from holdfast.agent.backup.container import libc
 from holdfast.agent.backup.rules.trouble import Failed
+from holdfast_executor import safe_files
 from holdfast_executor.contract.restore_mark import OF_THE_DISK
 from holdfast_executor.linux.descriptors import closing_fd, folder_fd
 from holdfast_executor.linux.processes import AT_REST, Process, read_processes, thread_states
@@ -197,30 +198,31 @@ def _copy(
     os.makedirs(target)
     top = os.path.realpath(volume)
     made = [Copy(target, os.stat(top), _attributes(top))]
-    todo = [(top, target)]
+    todo = [("", target)]
     while todo:
         folder, copy = todo.pop()
-        for entry in os.scandir(folder):
-            if time.monotonic() > deadline:
-                raise Failed(
-                    f"the service would have paused for more than {LONGEST_PAUSE:g} s."
-                    " It goes on. Use a `command` instead of `snapshot: clone`"
-                )
-            path, former = os.path.join(copy, entry.name), entry.stat(follow_symlinks=False)
-            inode = (former.st_dev, former.st_ino)
-            if stat.S_ISDIR(former.st_mode):
-                if folder == top and entry.name in (COPIES, OF_THE_DISK):
+        with safe_files.pinned(top, folder) as pinned:  # a stray process has not paused
+            for entry in os.scandir(pinned):
+                if time.monotonic() > deadline:
+                    raise Failed(
+                        f"the service would have paused for more than {LONGEST_PAUSE:g} s."
+                        " It goes on. Use a `command` instead of `snapshot: clone`"
+                    )
+                path, former = os.path.join(copy, entry.name), entry.stat(follow_symlinks=False)
+                inode = (former.st_dev, former.st_ino)
+                if stat.S_ISDIR(former.st_mode):
+                    if not folder and entry.name in (COPIES, OF_THE_DISK):
+                        continue
+                    os.mkdir(path, 0o700)
+                    todo.append((os.path.join(folder, entry.name), path))
+                elif inode in linked:
+                    os.link(linked[inode], path, follow_symlinks=False)
                     continue
-                os.mkdir(path, 0o700)
-                todo.append((entry.path, path))
-            elif inode in linked:
-                os.link(linked[inode], path, follow_symlinks=False)
-                continue
-            elif not _make_like(entry.path, former, path):
-                continue
-            elif former.st_nlink > 1:
-                linked[inode] = path
-            made.append(Copy(path, former, _attributes(entry.path)))
+                elif not _make_like(entry.path, former, path):
+                    continue
+                elif former.st_nlink > 1:
+                    linked[inode] = path
+                made.append(Copy(path, former, _attributes(entry.path)))
     return made
 
 

@@ -94,6 +94,11 @@ def mount(source: str, target: str, flags: int, kind: str = "", options: str = "
 def show(source: str, target: str) -> None:
     """Show a file or folder in another place, where it cannot be changed."""
     mount(source, target, MS_BIND)
+    make_read_only(target)
+
+
+def make_read_only(target: str) -> None:
+    """Forbid changes through this bind mount."""
     known = os.statvfs(target).f_flag  # these must stay as they are
     flags = known & (os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC | os.ST_NOATIME | os.ST_NODIRATIME)
     flags |= MS_RELATIME if known & os.ST_RELATIME else 0

@@ -14,6 +14,7 @@ from typing import Any, Sequence
 from holdfast.agent.backup.commands import remove
 from holdfast.agent.backup.container import done, libc
 from holdfast.agent.backup.rules.trouble import Failed
+from holdfast_executor import safe_files
 from holdfast_executor.contract.restore_mark import (
     ATTRIBUTE,
     FILE,
@@ -122,8 +123,8 @@ def _write(volume: str, mark: bytes) -> None:
         if error.errno not in (errno.ENOTSUP, errno.EPERM):
             raise
         # Over the former mark, so that the volume is never without one.
-        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
-        with open(os.open(os.path.join(volume, FILE), flags, 0o644), "wb") as file:
+        opened = safe_files.open_own(os.path.join(volume, FILE), os.O_WRONLY | os.O_TRUNC, 0o644)
+        with open(opened, "wb") as file:
             file.write(mark)
             file.flush()
             os.fsync(file.fileno())

@@ -6,12 +6,10 @@ from __future__ import annotations
 
 import fcntl
 import os
-import shutil
 import socket
 import stat
 import struct
 import tempfile
-from contextlib import suppress
 from typing import Callable, Sequence
 
 from holdfast.agent.backup.commands import die_with_parent
@@ -25,6 +23,7 @@ from holdfast.agent.backup.container import (
     unshare,
 )
 from holdfast.agent.backup.download import FOLDER
+from holdfast_executor import safe_files
 from holdfast_executor.contract.encryption import TEMPORARY, disk_path
 from holdfast_executor.contract.hostname import HOSTS_FILE, hosts_with
 
@@ -59,25 +58,12 @@ def stand_in(place: str, volumes: Sequence[str]) -> None:
         os.makedirs(os.path.join(place, volume))
     for entry in os.scandir():
         copy = os.path.join(place, entry.name)
-        if entry.is_symlink() and not os.path.lexists(copy):
-            os.symlink(os.readlink(entry.path), copy)
-        elif entry.name in _own(volumes) or not _is_copied(entry):
-            continue
-        elif entry.is_dir():
-            shutil.copytree(entry.path, copy, symlinks=True)
+        if entry.is_symlink():
+            is_copied = not os.path.lexists(copy)
         else:
-            shutil.copy2(entry.path, copy)
-        if os.geteuid() == 0:  # a command may give up root, and must still reach its own files
-            _copy_owners(entry, copy)
-
-
-def _copy_owners(entry: os.DirEntry[str], copy: str) -> None:
-    with suppress(FileNotFoundError):  # the service has made or removed it meanwhile
-        found = entry.stat(follow_symlinks=False)
-        os.lchown(copy, found.st_uid, found.st_gid)
-        if stat.S_ISDIR(found.st_mode) and not os.path.islink(copy):
-            for inner in list(os.scandir(entry.path)):
-                _copy_owners(inner, os.path.join(copy, inner.name))
+            is_copied = entry.name not in _own(volumes) and _is_copied(entry)
+        if is_copied:  # with its owner: a command may give up root, and must reach its own files
+            safe_files.copy(entry.path, copy)
 
 
 def _own(volumes: Sequence[str]) -> set[str]:

@@ -7,8 +7,10 @@ import re
 from contextlib import suppress
 from typing import Callable, Mapping
 
-from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES
+from holdfast_executor import safe_files
+from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES, ENV_VOLUMES
 from holdfast_executor.contract.masking import Mask
+from holdfast_executor.volumes.paths import Volumes
 
 VARIABLE = "BACKUP_NOTES"
 
@@ -50,7 +52,8 @@ def masker(variables: Mapping[str, str], repository: Mapping[str, str]) -> Calla
     mask.add_variables(variables)
     for name in variables.get(ENV_SECRET_VARIABLES, "").split(","):
         mask.add(os.fsencode(variables.get(name, "")))
+    volumes = Volumes(os.getcwd(), filter(None, os.environ.get(ENV_VOLUMES, "").split(",")))
     for path in filter(None, variables.get(ENV_SECRET_FILES, "").split(",")):
-        with suppress(OSError), open(path, "rb") as file:  # then no command could read it either
-            mask.add(file.read(MOST_READ))
+        with suppress(OSError):  # the file is missing, or a task has replaced it
+            mask.add(safe_files.read(os.path.abspath(path), volumes, MOST_READ))
     return mask.output

@@ -115,8 +115,8 @@ def _called(volume: str) -> socket.socket:
         path = f"/proc/self/fd/{folder}/{BACKUP_SOCKET}"  # a socket's path must be short
         remove(path)
         try:
+            os.fchmod(own.fileno(), 0o600)  # its file gets this mode; a task can replace the name
             own.bind(path)
-            os.chmod(path, 0o600)
             own.listen(1)
             own.settimeout(CALL_SECONDS)
             return own.accept()[0]

@@ -16,8 +16,10 @@ def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -
     signal = str(task.kill_signal or "")
     user = task.user or ("" if task.runs_image else "root")  # any other `scheduler.user` stays
     entry = Entry(task.entrypoint, task.args, user, signal, paused=task.cmd == SLEEP)
+    if agent is not None:
+        entry = entry._replace(store=agent.image_store, archives=agent.registry)
     if pod.pin is None or (known := pod.pin.config) is None:
-        return entry._replace(store=agent.image_store, archives=agent.registry) if agent else entry
+        return entry
     config = {
         "Entrypoint": known.entrypoint,
         "Cmd": known.cmd,
