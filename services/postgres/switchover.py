@@ -79,9 +79,9 @@ def patroni(
     request = urllib.request.Request(
         f"https://{host}:{os.environ['PATRONI_PORT']}/{page}",
         None if body is None else json.dumps(body).encode(),
-        {"Authorization": f"Basic {login.decode()}"},
         method=method,
     )
+    request.add_unredirected_header("Authorization", f"Basic {login.decode()}")
     try:
         with opener().open(request, timeout=SECONDS if method == "POST" else 10) as answer:
             return str(answer.read().decode())

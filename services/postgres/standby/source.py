@@ -129,7 +129,7 @@ def settings(host: str, change: Optional[Settings] = None) -> Settings:
     request = urllib.request.Request(f"https://{host}:{os.environ['SOURCE_PATRONI_PORT']}/config")
     if change is not None:
         login = base64.b64encode(f"patroni:{os.environ['PATRONI_RESTAPI_PASSWORD']}".encode())
-        request.add_header("Authorization", f"Basic {login.decode()}")
+        request.add_unredirected_header("Authorization", f"Basic {login.decode()}")
         request.method, request.data = "PATCH", json.dumps({rules.SITE: change}).encode()
     try:
         with opener.open(request, timeout=SECONDS) as answer:
