@@ -5,7 +5,7 @@ import pytest
 from holdfast.core.offers.unexpected_resources import HALF_COPY_SECONDS
 from tests.simulation.fixed_sets import guardrails
 from tests.simulation.parts.guardrails.faults import move_out
-from tests.simulation.parts.guardrails.stories import sound
+from tests.simulation.parts.guardrails.stories import ADOPTION, sound
 from tests.simulation.run import briefly
 from tests.simulation.world import quiet
 
@@ -29,6 +29,12 @@ def test_without_its_class_a_service_restarts_and_is_not_replaced():
     assert "reply 409: db-0 was left as it is: the policy has no class personal" in trace
     assert "reply 409: db-0 cannot move: the policy has no class personal" in trace
     assert "RESERVE on" not in trace.replace("UNRESERVE", "")
+
+
+def test_a_paused_adoption_does_not_continue_in_a_region_that_is_forbidden_by_now():
+    trace = until_healed(sound("6:adopt_first:0,8:policy_abroad:0,40:adopt:0", "home", ADOPTION))
+    assert "reply 409: db-1 cannot be adopted on host-2: the agent is in region here" in trace
+    assert "db-1 is adopted" not in trace
 
 
 def test_a_backup_that_is_under_way_ends_when_its_repository_is_forbidden():
