@@ -24,8 +24,7 @@ WAIT = "exec sleep 86400"
 
 def launch_of(container: Message, mark: str) -> Message:
     """Return the launch of a container that shows the image of that ContainerInfo."""
-    image = {"container_path": "image", "mode": "RO", "image": container["mesos"]["image"]}
-    return small_launch(command_info(WAIT, {ENV_LAUNCH: mark}), volumes=[image])
+    return small_launch(command_info(WAIT, {ENV_LAUNCH: mark}), container["mesos"])
 
 
 def volumes_or_problem(plan: TaskPlan, mark: str) -> list[Message] | str:

@@ -19,11 +19,16 @@ class Surroundings(NamedTuple):
     log: Callable[[str], None]
 
 
-def small_launch(command: Message, **container: object) -> Message:
-    """Return the launch of a small container that only makes the agent provide an image."""
+def small_launch(command: Message, mesos: Message) -> Message:
+    """Return the launch of a small container that only makes the agent provide an image.
+
+    The image of that MesosInfo is the folder `image` in its sandbox. It is not checked yet, and in
+    the root folder of a container the agent would follow its links.
+    """
+    volumes = [{"container_path": "image", "mode": "RO", "image": mesos["image"]}]
     return {
         "command": command,
-        "container": {"type": "MESOS", "linux_info": {"share_cgroups": False}, **container},
+        "container": {"type": "MESOS", "linux_info": {"share_cgroups": False}, "volumes": volumes},
         "resources": [
             {"name": name, "type": "SCALAR", "scalar": {"value": amount}}
             for name, amount in (("cpus", 1), ("mem", 128))

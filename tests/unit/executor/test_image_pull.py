@@ -13,6 +13,13 @@ DIGEST = digest_of(b"")
 OVERTAKEN = 500, "Failed to remove 'sha256:1-archive' after extraction: No such file or directory"
 
 
+def image_of(launch):
+    """A pull has the image only as a volume, because nothing has checked its links yet."""
+    container, is_pull = launch["container"], launch["container_id"]["value"].startswith("pull-")
+    assert ("mesos" in container) != is_pull
+    return (container["volumes"][0] if is_pull else container["mesos"])["image"]["docker"]
+
+
 @pytest.fixture
 def run(agent, executor, tmp_path, monkeypatch):
     """Return a function that runs a task to its end, and returns the images of all containers."""
@@ -34,8 +41,7 @@ def run(agent, executor, tmp_path, monkeypatch):
         )
         executor.launch(launch)
         executor.wait()
-        launches = containers.of("LAUNCH_CONTAINER")
-        return [each["container"]["mesos"]["image"]["docker"] for each in launches]
+        return [image_of(each) for each in containers.of("LAUNCH_CONTAINER")]
 
     yield run_task
     containers.close()
