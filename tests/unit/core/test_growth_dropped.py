@@ -69,6 +69,7 @@ def lost(spec: ServiceSpec, to_be: ServiceSpec, fate: Fate) -> World:
 def renamed(world: World) -> None:
     """The agent is back under a new id, with what is reserved, and without what ran."""
     world.agents["agent-2"] = Agent(2, world.agents.pop("agent-1").reserved)
+    world.agents["agent-2"].hostname = "host-1"
 
 
 def runs_again(world: World) -> bool:

@@ -113,7 +113,7 @@ def test_instances_return_to_their_volumes_without_being_tried_for_each_group():
         task.to_report for agent in world.agents.values() for task in agent.tasks.values()
     ):
         world.round()
-    before = {pod.name: pod.reservation.volumes for pod in world.core.ledger.pods.values()}
+    before = {name: world.volumes(name) for name in world.core.ledger.pods}
     for name in sorted(world.running()):
         world.end(name, TaskState.FAILED)
     use(world, [])
@@ -124,7 +124,7 @@ def test_instances_return_to_their_volumes_without_being_tried_for_each_group():
         use(world, offers_of(world))
     assert len(world.launched) == 2 * AGENTS
     assert tried.call_count <= 2 * AGENTS
-    assert before == {pod.name: pod.reservation.volumes for pod in world.core.ledger.pods.values()}
+    assert before == {name: world.volumes(name) for name in world.core.ledger.pods}
 
 
 def test_all_that_find_no_place_are_told_what_every_agent_has_said():
