@@ -111,7 +111,9 @@ def get(
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
     )
-    request = urllib.request.Request(url, headers=headers)
+    request = urllib.request.Request(url)
+    for name, value in headers.items():  # a login must not follow a redirect
+        request.add_unredirected_header(name, value)
     with opener.open(request, timeout=SECONDS) as answer:
         return str(answer.read().decode())
 
