@@ -42,6 +42,11 @@ def hidden(text: str) -> str:
     return replaced(text, spans(text))
 
 
+def names_secrets(value: str) -> bool:
+    """Return whether a secret is a word such as `password`, by which other secrets are found."""
+    return value.isalpha() and SECRET_NAME.search(value) is not None
+
+
 def replaced(text: str, found: Iterable[tuple[int, int]]) -> str:
     """Return the text with NOT_SHOWN from each start to its end; they may overlap."""
     parts: list[str] = []

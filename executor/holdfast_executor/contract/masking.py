@@ -87,7 +87,7 @@ class Mask:
         found = list(self._found(text))
         for plain, origins in escapes.unescaped(text) if self._by_start else ():
             found += [(origins[start][0], origins[end - 1][1]) for start, end in self._found(plain)]
-        return credentials.hidden(credentials.replaced(text, found))
+        return credentials.replaced(text, [*found, *credentials.spans(text)])
 
     def _found(self, text: str) -> Iterator[tuple[int, int]]:
         """Yield the start and end of each value, and of what a cut has left of one."""

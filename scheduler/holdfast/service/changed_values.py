@@ -6,6 +6,7 @@ Values are compared before they are hidden, so a changed password is listed as a
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass, replace
+from itertools import filterfalse
 from typing import Any
 
 from typing_extensions import TypedDict
@@ -13,6 +14,7 @@ from typing_extensions import TypedDict
 from holdfast.service.backup_section import backup_plans
 from holdfast.service.differences import field_name
 from holdfast.service.encode import with_all_keys
+from holdfast.service.file_secrets import without_secret_entries
 from holdfast.service.line_diff import Budget, OverBudget, unified_lines
 from holdfast.service.model import ImagePin, ServiceSpec
 from holdfast.service.recipe import Recipe
@@ -22,10 +24,10 @@ from holdfast.service.redact import (
     looks_secret,
     redacted,
     without_private_keys,
-    without_secret_entries,
 )
 from holdfast.service.settings.present import hiding_secrets
 from holdfast_executor.contract import mustache
+from holdfast_executor.contract.credentials import names_secrets
 from holdfast_executor.contract.masking import Mask
 
 STEPS = 20_000_000
@@ -54,7 +56,7 @@ def changed_values(old: Recipe, new: Recipe, *, steps: int = STEPS) -> list[Chan
     before.update(_flattened(_without_backup_plans(old.spec)))
     after.update(_flattened(_without_backup_plans(new.spec)))
     mask = Mask()
-    for secret in (*secrets_of(old), *secrets_of(new)):
+    for secret in filterfalse(names_secrets, (*secrets_of(old), *secrets_of(new))):
         for form in (secret, secret.translate(mustache.DEFINITION.escapes)):
             mask.add(form.encode(errors="replace"))
     # An earlier release has not kept the secret settings, so any text may contain one.
@@ -98,12 +100,20 @@ def _diff(was: str, now: str, mask: Mask, budget: Budget) -> list[str]:
     budget.spend(len(was) + len(now))
     lines = list(unified_lines(was.splitlines(), now.splitlines(), budget))
     budget.spend(_cost_of_masking(lines))
-    public = {line for text in (was, now) for line in without_private_keys(text).splitlines()}
+    budget.spend(STEPS_FOR_A_CHARACTER // 3 * (len(was) + len(now)))
+    secret_lines = _secret_lines(was) | _secret_lines(now)
 
     def shown(line: str) -> str:
-        return f"{line[0]}{_shown(line[1:], mask) if line[1:] in public else NOT_SHOWN}"
+        return f"{line[0]}{_shown(secret_lines.get(line[1:], line[1:]), mask)}"
 
     return [line if line[0] == "@" else shown(line) for line in lines]
+
+
+def _secret_lines(text: str) -> dict[str, str]:
+    """Return the lines that have a secret, each without it. The lines before may give it away."""
+    lines = text.splitlines()
+    shown = without_secret_entries(without_private_keys("\n".join(lines))).split("\n")
+    return {line: masked for line, masked in zip(lines, shown, strict=False) if line != masked}
 
 
 def _cost_of_masking(texts: list[str]) -> int:

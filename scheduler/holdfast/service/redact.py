@@ -16,8 +16,6 @@ ZOOKEEPER = "FRAMEWORK_ZOOKEEPER"
 
 _AFTER_HOST = re.compile(r"://[^\s/?]*([/?]\S*)")
 _PRIVATE_KEY = re.compile(r"(?<=PRIVATE KEY-----)(?:(?!-----)[\w\s+/=:,\\-])+(?=-----END)")
-_ENTRY = re.compile(r"""(?m)^([ \t#"'-]*+([\w.-]++)["']?[ \t:=]++)(\S.*)""")
-"""A line such as `password: x` or `requirepass x`."""
 _KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
 """The characters that HTTP clients do not encode in a URL."""
 _PAIRS = frozenset(
@@ -71,7 +69,8 @@ class SecretVariables:
 
     def add(self, variables: Mapping[str, str]) -> None:
         for value in masking.secret_values(variables):
-            self._forms |= forms_of(value)
+            if not credentials.names_secrets(value):
+                self._forms |= forms_of(value)
 
     def spans(self, text: str) -> Iterator[tuple[int, int]]:
         """Yield the start and end of each value in the text."""
@@ -106,22 +105,6 @@ def without_private_keys(text: str) -> str:
     return _PRIVATE_KEY.sub(lambda key: re.sub(r"\S.*", NOT_SHOWN, key[0]), text)
 
 
-def without_secret_entries(text: str) -> str:
-    """Return a configuration file without the values of lines such as `requirepass x`.
-
-    The address after `proxy_pass` and the path after `ssl-key` stay.
-    """
-
-    def shown(entry: re.Match[str]) -> str:
-        beginning, name, value = entry.groups()
-        is_address = name.endswith("_pass") and "://" in value
-        is_path = name.lower().endswith("key") and value.startswith("/")
-        is_secret = precedes_secret(f"--{name}") and not (is_address or is_path)
-        return beginning + NOT_SHOWN if is_secret else entry[0]
-
-    return _ENTRY.sub(shown, text)
-
-
 def without_logins(text: str, *, anywhere: bool = False) -> str:
     """Return the text without credentials: logins in URLs, `password=...` and the like, signatures
     of URLs, private keys, and the values of `rendered`.
@@ -133,7 +116,7 @@ def without_logins(text: str, *, anywhere: bool = False) -> str:
     if known and not anywhere:
         edges = [edge for url in _AFTER_HOST.finditer(text) for edge in url.span(1)]
         known = [span for span in known if bisect(edges, span[0]) % 2]
-    return credentials.hidden(without_private_keys(credentials.replaced(text, known)))
+    return without_private_keys(credentials.replaced(text, [*known, *credentials.spans(text)]))
 
 
 def _shown_value(value: str) -> str:

@@ -26,8 +26,11 @@ from holdfast.core.framework.config import framework_of
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.engine.timer import Timer
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.service import redact
+from holdfast.service.changed_values import changed_values
 from holdfast.service.encode import with_all_keys
 from holdfast.service.load import loads
+from holdfast.service.recipe import Recipe
 from holdfast.service.redact import NOT_SHOWN
 from holdfast.service.settings.present import present_settings
 from tests.unit.cli.test_cli_settings import MANY, OURS, Schedulers
@@ -64,6 +67,7 @@ TEMPLATE = """\
 port 5432
 password=MARK-setting-<n>
 requirepass MARK-entry-<n>
+<password>MARK-element-<n></password>
 login admin MARK-variable-<n>
 -----BEGIN PRIVATE KEY-----
 MARKkey<n>
@@ -229,6 +233,7 @@ def test_the_encodings_of_a_secret_are_masked(db):
 
 def test_a_configuration_for_clients_keeps_its_addresses_and_paths():
     body = b"proxy_pass http://db;\nssl-key /etc/db.key\nserver db-0 10.0.0.1:5432 check\n"
+    body += b"<name>dfs.block.access.token.enable</name>\n<value>true</value>\n"
     assert masked_text(body, ()) == body
 
 
@@ -242,3 +247,43 @@ def test_health_and_metrics_wait_for_no_other_work(db):
         assert context.reader.submit(int).done() is False, "the answers came before its release"
     finally:
         released.set()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "<users><default><password>MARK</password></default></users>",
+        "<name>javax.jdo.option.ConnectionPassword</name>\n  <value>MARK</value>",
+        'required username="admin" password="MARK" user_alice="MARK";',
+        '[{rabbit, [{default_pass, <<"MARK">>}]}].',
+        "CREATE USER a WITH PASSWORD 'MARK';\nCREATE USER b IDENTIFIED BY 'MARK';",
+        "user alice on >MARK ~* +@all\nsentinel auth-pass mymaster MARK",
+        "wsrep_sst_auth=sst:MARK",
+    ],
+)
+def test_a_password_in_a_file_is_masked_in_any_syntax_and_in_its_diff(text):
+    assert masked_text(text.encode(), ()).decode() == text.replace("sst:", "").replace(
+        "MARK", NOT_SHOWN
+    )
+    old, variables, _ = revision(1)
+
+    def recipe(content):
+        spec = loads(old, source="svc.yml", read_template=lambda _: content, environment=variables)
+        return Recipe(spec)
+
+    changes = changed_values(recipe(f"{text}\n"), recipe(text.replace("MARK", "MARK2") + "\n"))
+    assert NOT_SHOWN in str(changes)
+    assert "MARK" not in str(changes)
+
+
+@pytest.mark.parametrize("word", ["password", "service", "holdfast", "running"])
+def test_a_password_that_is_a_word_changes_only_the_lines_that_use_it(db, word, monkeypatch):
+    monkeypatch.setattr(redact, "rendered", redact.SecretVariables())
+    redact.rendered.add({"DB_PASSWORD": word})  # as the engine does
+    db.define(2, HARMLESS=word)
+    assert f"-d {word}" not in db.get("/v1/definitions/target").text
+    assert db.leaks(READER) == {}
+    assert NOT_SHOWN not in db.get("/v1/metrics/prometheus").text
+    assert db.get("/v1/plans/deploy").text.count(word) == db.get(
+        "/v1/plans/deploy", OPERATOR
+    ).text.count(word)

@@ -45,6 +45,7 @@ launches = st.builds(
     pull=st.none(),
     mounts=st.none(),
     port_checks=st.just(()),
+    stamps=st.none(),  # test_stamps.py has them
 )
 
 

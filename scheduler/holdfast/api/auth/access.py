@@ -151,9 +151,10 @@ class Access:
         address = _address(scope)
         who = await self._identify(headers.get(b"authorization"), known, address)
         if who.role is Role.READ_ONLY and needed is Role.OPERATOR:
+            what = f"this {method}" if method in READS else method
             raise Denied(
                 403,
-                f"{who.name} has the role {who.role}, but {method} needs {needed}. Nothing was "
+                f"{who.name} has the role {who.role}, but {what} needs {needed}. Nothing was "
                 "changed.",
                 who.name,
             )

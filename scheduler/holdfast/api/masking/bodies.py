@@ -6,11 +6,8 @@ from collections.abc import Collection
 import orjson
 
 from holdfast.api.answers import encoded
-from holdfast.service.redact import (
-    spans_of,
-    without_private_keys,
-    without_secret_entries,
-)
+from holdfast.service.file_secrets import without_secret_entries
+from holdfast.service.redact import spans_of, without_private_keys
 from holdfast_executor.contract import credentials
 
 _TEXT = rb'"[^"\\\n]*(?:\\.[^"\\\n]*)*"'
@@ -47,6 +44,6 @@ def masked_strings(lines: bytes, secrets: Collection[str]) -> bytes:
 
 
 def _masked(text: str, secrets: Collection[str], is_file: bool) -> str:
-    text = credentials.replaced(text, spans_of(secrets, text))
-    text = credentials.hidden(without_private_keys(text))
+    found = [*spans_of(secrets, text), *credentials.spans(text)]
+    text = without_private_keys(credentials.replaced(text, found))
     return without_secret_entries(text) if is_file else text

@@ -1,17 +1,23 @@
 """Collects the secret values of each service, from all of its revisions."""
 
+import re
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import View
+from holdfast.service.encode import to_json
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast.service.recipe import unpack_source
 from holdfast.service.recipe_secrets import secret_settings, secrets_of_tasks
 from holdfast.service.redact import forms_of
 from holdfast_executor.contract.masking import PART_AT_CUT
+
+_WORD = re.compile(r"[A-Za-z][a-z]{,14}|[A-Z]{,15}")
+"""A password such as `running` can also be a word of any response. So the lines of the definition
+that contain it are masked in its place."""
 
 
 @dataclass(slots=True)
@@ -61,12 +67,26 @@ def _update(known: _OfService, view: View, hosted: Hosted | None) -> None:
         known.values.update(secrets_of_tasks(specs[id_]))
     known.recipes, known.configurations, known.hosted = recipes, ids, hosted
     names = list(_public_names(specs.values()))
-    secret = (
+    secret = [
         value
         for value in known.values
         if len(value) >= PART_AT_CUT and not any(value in name for name in names)
-    )
-    known.forms = frozenset(form for value in secret for form in forms_of(value))
+    ]
+    forms = {form for value in secret if not _WORD.fullmatch(value) for form in forms_of(value)}
+    if words := [value for value in secret if _WORD.fullmatch(value)]:
+        lines = {line for spec in specs.values() for line in _commands_in(to_json(spec))}
+        forms.update(line for line in lines if any(word in line for word in words))
+    known.forms = frozenset(forms)
+
+
+def _commands_in(document: object) -> Iterator[str]:
+    """Yield each line of a definition's texts that is more than a name."""
+    if isinstance(document, str):
+        lines = (line.strip() for line in document.splitlines())
+        yield from (line for line in lines if " " in line or "=" in line)
+    elif isinstance(document, dict | list):
+        for each in document.values() if isinstance(document, dict) else document:
+            yield from _commands_in(each)
 
 
 def _public_names(specs: Iterable[ServiceSpec]) -> Iterator[str]:

@@ -1,7 +1,9 @@
 """Passes each response to a reader through the mask, whichever route has made it."""
 
 import asyncio
+import re
 from collections.abc import Callable
+from concurrent.futures import Executor, ThreadPoolExecutor
 
 from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
@@ -18,6 +20,7 @@ QUOTES_THE_REQUEST = (400, 404, 405)
 
 _WITH_STRINGS = ("application/json", "text/event-stream", "version=0.0.4")
 """The media types in which all texts are in double quotes, each within one line."""
+_FOR_MONITORS = re.compile(r"/(health|metrics|metrics/prometheus)$")
 
 
 class ReaderMask:
@@ -27,6 +30,7 @@ class ReaderMask:
         self._app = app
         self._context = context
         self._known = KnownSecrets()
+        self._thread = ThreadPoolExecutor(1, "mask")
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         # A caller who may not read gets only the status of the health, and must not wait for it.
@@ -38,16 +42,20 @@ class ReaderMask:
             context = scope.get("context", self._context)
             return self._known.forms(context.source.view, context.service if context.many else None)
 
-        await self._app(scope, receive, _MaskedResponse(scope, send, secrets).send)
+        thread = self._context.monitor if _FOR_MONITORS.search(scope["path"]) else self._thread
+        await self._app(scope, receive, _MaskedResponse(scope, send, secrets, thread).send)
 
 
 class _MaskedResponse:
     """Holds back what could be the beginning of a secret: a line, or all of a plain text."""
 
-    def __init__(self, scope: Scope, send: Send, secrets: Callable[[], set[str]]) -> None:
+    def __init__(
+        self, scope: Scope, send: Send, secrets: Callable[[], set[str]], thread: Executor
+    ) -> None:
         self._scope = scope
         self._send = send
         self._secrets = secrets
+        self._thread = thread
         self._start: Message | None = None
         self._is_masked = self._has_strings = False
         self._pending = b""
@@ -78,7 +86,7 @@ class _MaskedResponse:
             body, self._pending = body[:end], body[end:]
             if not body:
                 return
-        shown = await asyncio.to_thread(self._mask, body) if body else body
+        shown = await asyncio.wrap_future(self._thread.submit(self._mask, body)) if body else body
         if self._start is not None:
             if shown != body:
                 headers = MutableHeaders(scope=self._start)
