@@ -250,5 +250,6 @@ class Repository:
     def _unreachable(self, cause: str) -> Unreachable:
         return Unreachable(
             f"the scheduler cannot read from {self.name.registry} ({cause}). Try again when it"
-            " answers. If only agents reach it, list the image under `images.exempt` in the policy"
+            " answers. If the agents have the image already, or only they reach the registry, list"
+            " the image under `images.exempt` in the policy"
         )
