@@ -103,29 +103,43 @@ def pinned(top: str, path: str, create: int = 0) -> Iterator[str]:
         os.close(opened)
 
 
+def is_link(path: str) -> bool:
+    """Unlike `os.path.islink`, raise OSError if that is unknown, as behind a closed folder."""
+    try:
+        return stat.S_ISLNK(os.lstat(path).st_mode)
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+
+
 def resolve(path: str, folders: Mapping[str, str]) -> str:
     """Return the path without links, in a container that has `folders` at these mount points.
 
     The links of the image, which is at "/", are followed. In a mounted folder, a link of another
     user is refused: a server could make its files cover those that root runs. Raises OSError.
     """
-    here, todo, links = "/", path.split("/"), 0
+    return way(path, folders)[-1]
+
+
+def way(path: str, folders: Mapping[str, str], *, any_owner: bool = False) -> list[str]:
+    """Return each place that `resolve` passes. With `any_owner`, it refuses no link."""
+    places, todo, links = ["/"], path.split("/"), 0
     while todo:
-        there = os.path.normpath(os.path.join(here, todo.pop(0)))
-        file = behind(there, folders)
-        if not os.path.islink(file):
-            here = there
+        there = os.path.normpath(os.path.join(places[-1], todo.pop(0)))
+        if there in folders or not is_link(file := behind(there, folders)):
+            places.append(there)
             continue
         links += 1
         if links > MOST_LINKS:
             raise OSError(f"the links on the path {path} form a loop")
         with closing_fd(os.open(file, _PART)) as link:
             is_mounted = any(is_within(there, point) for point in folders if point != "/")
-            if is_mounted and os.fstat(link).st_uid not in (0, os.geteuid()):
+            if is_mounted and not any_owner and os.fstat(link).st_uid not in (0, os.geteuid()):
                 raise _refusal(there)
             target = os.readlink("", dir_fd=link)
-        here, todo = "/" if os.path.isabs(target) else here, target.split("/") + todo
-    return here
+        if os.path.isabs(target):
+            places.append("/")
+        todo[:0] = target.split("/")
+    return places
 
 
 def leads_out(top: str, path: str) -> bool:
@@ -138,13 +152,15 @@ def leads_out(top: str, path: str) -> bool:
             if not here:
                 return True
             here.pop()
-        elif os.path.islink(file := os.path.join(top, *here, name)):
+        elif name in ("", "."):
+            continue
+        elif is_link(file := os.path.join(top, *here, name)):
             links += 1
             target = os.readlink(file)
             if os.path.isabs(target) or links > MOST_LINKS:
                 return True
             todo[:0] = target.split("/")
-        elif name not in ("", "."):
+        else:
             here.append(name)
     return False
 

@@ -95,6 +95,11 @@ class ImageEntry:
         return self._entry.user or str(self._config.get("User") or "")
 
     @property
+    def workdir(self) -> str:
+        """Return the image's WORKDIR; "" if its config is unknown."""
+        return os.path.join("/", self._config.get("WorkingDir") or "") if self._config else ""
+
+    @property
     def has_other_user(self) -> bool:
         """Return whether the task's user is another than root."""
         return self.user.partition(":")[0] not in ("", "0", "root")
@@ -147,10 +152,9 @@ class ImageEntry:
         if self._drops_root:
             harmless.update((name, "") for name in wanted if name.startswith("LD_"))
             harmless["LC_ALL"] = "C"  # any other locale can name a library for its character set
-        folder = os.path.join("/", self._config.get("WorkingDir") or "") if self._config else ""
         order.update(
             user=self.user,
-            folder="." if self._plan.launch.command else folder,
+            folder="." if self._plan.launch.command else self.workdir,
             withheld={name: wanted.get(name, "") for name in harmless},
             no_cores=self._no_cores,
             hostname=self._plan.launch.hostname,

@@ -34,10 +34,15 @@ def volumes_or_problem(plan: TaskPlan, mark: str) -> list[Message] | str:
         if time.monotonic() > deadline:
             return "the container that shows its image has not started; see the agent's log"
         time.sleep(0.05)
+    image = f"/proc/{found[0].pid}/cwd/image"
     try:
-        image = f"/proc/{found[0].pid}/cwd/image"
         volumes = prepared_volumes(plan, image)
         os.stat(image)  # if that container has ended meanwhile, links were overlooked
+    except PermissionError as error:
+        return (
+            f"cannot prepare the mounts in its image: {str(error).replace(image, '')}."
+            " `scheduler.user` must be able to read each folder on the way to a mount point"
+        )
     except OSError as error:
         return f"cannot prepare the mounts in its image: {error}"
     return volumes

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator, Mapping
 
 from holdfast_executor import safe_files
-from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON, behind
+from holdfast_executor.contract.mounts import LENT, LENT_LOADER, LENT_PYTHON, behind, is_within
 from holdfast_executor.operator_api import Message
 
 AGENT_PATHS = "/etc/holdfast-agent-paths.json"
@@ -52,7 +52,7 @@ def lend(own_folder: str) -> tuple[list[Message], list[str]]:
     if os.path.exists(prepared := os.path.join(sys.base_prefix, LENT_PYTHON)):
         files["bin/python"] = prepared
     elif LENT_LOADER in files:
-        command[:0] = [f"{LENT}/{LENT_LOADER}", "--library-path", f"{LENT}/lib"]
+        command[:0] = [f"{LENT}/{LENT_LOADER}", "--library-path", f"{LENT}/lib", *_no_rpaths(files)]
     folders = {"/": "/"}
     if os.path.exists(AGENT_PATHS):
         with open(AGENT_PATHS) as file:
@@ -63,6 +63,18 @@ def lend(own_folder: str) -> tuple[list[Message], list[str]]:
         sources.pop(LENT_LOADER, None)
         sources = {"": own_folder, **sources}
     return [volume_of(name, path, "RO") for name, path in sources.items()], command
+
+
+def _no_rpaths(files: Mapping[str, str]) -> list[str]:
+    """Return the loader's option to ignore each RPATH, which would name a folder of the image and
+    come before the library path. The loader knows the program itself by the empty name."""
+    folders = {path: f"{LENT}/{name}" for name, path in files.items()}
+    loaded = [
+        os.path.normpath(behind(path, folders))
+        for path in _libraries()
+        if any(is_within(path, each) for each in folders)
+    ]
+    return ["--inhibit-rpath", ":".join(["", f"{LENT}/bin/python", *loaded])]
 
 
 def volume_of(name: str, path: str, mode: str) -> Message:

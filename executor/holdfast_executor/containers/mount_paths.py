@@ -32,10 +32,12 @@ def prepared_volumes(plan: TaskPlan, image: str) -> list[Message]:
     assert plan.launch.container is not None
     image_links.check_image(plan, image)
     volumes = list(plan.launch.container.get("volumes", ()))
+    in_sandbox = {}  # the agent's own path of a source may be closed to the executor
     for mount in sorted(plan.launch.mounts or ()):  # a volume is filled before it gets subfolders
         target = resolve(mount.target, {"/": image})
         covered = os.devnull if why_no_target(target) else image + target
         source = _prepare_source(plan, mount, covered)
+        in_sandbox[source] = os.path.join(plan.sandbox, real_source(plan, mount.source))
         # Only volumes of the same type are mounted in the order of this list.
         origin = {"type": "HOST_PATH", "host_path": {"path": source}}
         mode = "RW" if mount.writable else "RO"
@@ -46,14 +48,24 @@ def prepared_volumes(plan: TaskPlan, image: str) -> list[Message]:
     for volume in sorted(absolute, key=lambda each: resolve(each["container_path"], folders)):
         written = volume["container_path"]
         target = resolve(written, folders)
-        if target != clean(written) and (why := why_no_target(target)):
+        if target != clean(written) and (why := _why_no_link_to(target)):
             raise OSError(f"a link leads from {written} to {target}, but {why}")
         if any(is_within(other, target) for other in folders):
             raise OSError(f"{written} would hide another mount, because links lead to {target}")
-        folders[target] = volume["source"].get("host_path", {}).get("path", os.devnull)
+        source = volume["source"].get("host_path", {}).get("path", os.devnull)
+        folders[target] = in_sandbox.get(source, source)
         ordered.append({**volume, "container_path": target})
     image_links.check_targets([each["container_path"] for each in ordered], image)
+    image_links.check_crossings(plan, image, [each for each in folders if each != "/"])
+    if entry := _learned_entry(plan):
+        image_links.check_workdir(plan, entry.workdir, folders)
     return ordered
+
+
+def _why_no_link_to(target: str) -> str:
+    if image_links.is_of_kernel(target):
+        return "that path may lead out of the container; choose another path"
+    return why_no_target(target)
 
 
 def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
@@ -80,13 +92,18 @@ def _prepare_source(plan: TaskPlan, mount: Mount, covered: str) -> str:
     return os.path.join(_mount_of_driver(top) if name in plan.replicated else top, *rest)
 
 
+def _learned_entry(plan: TaskPlan) -> ImageEntry | None:
+    if plan.launch.entry is None:
+        return None
+    entry = ImageEntry(plan, plan.launch.entry)
+    entry.learn()  # the start reports a failure
+    return entry
+
+
 def _drops_root(plan: TaskPlan) -> bool:
     """Return whether the task starts as another user, who gets the folders then."""
-    if plan.launch.entry is None:
-        return False
-    entry = ImageEntry(plan, plan.launch.entry)
-    entry.learn()
-    return entry.has_other_user
+    entry = _learned_entry(plan)
+    return entry is not None and entry.has_other_user
 
 
 def _fill(folder: int, covered: str) -> None:
@@ -95,25 +112,36 @@ def _fill(folder: int, covered: str) -> None:
     copying, copied = os.path.join(place, COPYING), os.path.join(place, COPIED)
     if os.path.lexists(copying):
         shutil.rmtree(copying)
-    if not os.listdir(place) and os.access(f"{covered}/", os.R_OK) and os.listdir(covered):
+    is_readable = os.access(f"{covered}/", os.R_OK, effective_ids=True)
+    if not os.listdir(place) and is_readable and os.listdir(covered):
         os.mkdir(COPYING, 0o700, dir_fd=folder)
         with folder_fd(COPYING, os.O_NOFOLLOW, folder) as private:  # another task may run already
             found = os.fstat(private)
             if found.st_uid != os.geteuid() or found.st_mode & 0o077 or os.listdir(private):
                 raise OSError(f"another process has replaced {COPYING} on the new volume")
-            command = ("cp", "-aT", covered, f"/proc/self/fd/{private}/.")
+            command = ("cp", "-aT", covered, f"/proc/self/fd/{private}/{COPIED}")
             done = subprocess.run(command, capture_output=True, pass_fds=(private,), check=False)
-        if done.returncode:
-            why = done.stderr.decode(errors="replace").partition("\n")[0]
-            raise OSError(f"the image's files cannot be copied to the new volume: {why}")
-        flush(os.fsencode(place))
-        os.rename(copying, copied)
+            _remove_devices(private)
+            if done.returncode:
+                why = done.stderr.decode(errors="replace").partition("\n")[0]
+                raise OSError(f"the image's files cannot be copied to the new volume: {why}")
+            flush(os.fsencode(place))
+            os.rename(COPIED, COPIED, src_dir_fd=private, dst_dir_fd=folder)
+        os.rmdir(copying)
     if os.path.lexists(copied):
         files = os.open(copied, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
         for name in os.listdir(files):
             os.rename(name, name, src_dir_fd=files, dst_dir_fd=folder)
         os.close(files)
         os.rmdir(copied)
+
+
+def _remove_devices(private: int) -> None:
+    """Remove the device nodes in a folder that no task can enter. One may be the agent's disk."""
+    for _, _, names, above in os.fwalk(dir_fd=private, onerror=image_links.raise_error):
+        for name in names:
+            if stat.S_IFMT(os.lstat(name, dir_fd=above).st_mode) in (stat.S_IFBLK, stat.S_IFCHR):
+                os.unlink(name, dir_fd=above)
 
 
 def _mount_of_driver(point: str) -> str:

@@ -61,6 +61,7 @@ def main(
     given = [*given, *filter(open_if_new, external)]
     # Mesos starts in the WORKDIR, or else in the sandbox, where `chown -R .` would do harm.
     os.chdir(folder or ("/" if os.path.samefile(".", os.environ["MESOS_SANDBOX"]) else "."))
+    stay_in_container()
     os.umask(0o022)
     variables.setdefault(b"HOME", os.fsencode(become(user, given, bool(pipes))))
     variables.setdefault(b"HOSTNAME", os.fsencode(os.uname().nodename))
@@ -96,6 +97,21 @@ def check_mount(source: str, target: str) -> None:
             f"{source} is not mounted at {target}, so nothing was started. Check that no hook or"
             " task replaces it by a link"
         )
+
+
+def stay_in_container() -> None:
+    """Exit if the current folder is outside the root folder. A link into /proc can lead there, and
+    a server can make one after the executor has looked."""
+    try:
+        name = os.getcwd()  # before 2.27, glibc returns "(unreachable)/..." in place of an error
+        if os.path.isabs(name):
+            return
+    except OSError as error:
+        name = str(error.strerror)
+    sys.exit(
+        f"the WORKDIR is not in the container ({name}), so nothing was started. Check that no link"
+        " leads from it into /proc"
+    )
 
 
 def set_hostname(name: str) -> None:

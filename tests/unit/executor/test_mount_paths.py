@@ -1,12 +1,17 @@
 """The sources and targets that Mesos gets for the mounts of a task."""
 
+import contextlib
 import os
+import stat
+import tempfile
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from holdfast_executor.containers import mount_paths
 from holdfast_executor.containers.mount_paths import COPIED, COPYING, prepared_volumes
+from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.launch import ContractError, TaskLaunch
 from holdfast_executor.contract.mounts import Mount
 from holdfast_executor.linux.mounted_folder import drop_lost_and_found
@@ -15,15 +20,52 @@ from holdfast_executor.volumes.paths import Volumes
 
 
 @pytest.fixture
-def site(tmp_path):
-    image, sandbox = tmp_path / "image", tmp_path / "sandbox"
+def top():
+    """Unlike pytest's own folder, this one lets another user pass."""
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        yield Path(folder)
+
+
+@contextlib.contextmanager
+def without_root(site):
+    """Continue as a `scheduler.user` who owns the sandbox, and to whom mode 0 closes a folder."""
+    user = os.geteuid()
+    for path in (site.data, site.data.parent):
+        os.chown(path, user or 65534, -1)
+    os.seteuid(user or 65534)
+    try:
+        yield
+    finally:
+        os.seteuid(user)
+
+
+def add_links(image, links):
+    for link, target in links.items():
+        (image / link).parent.mkdir(parents=True, exist_ok=True)
+        (image / link).symlink_to(target)
+
+
+@pytest.fixture
+def site(top):
+    image, sandbox = top / "image", top / "sandbox"
     (image / "db").mkdir(parents=True)
     (sandbox / "data").mkdir(0o700, parents=True)
 
-    def volumes(*mounts, replicated=()):
-        launch = TaskLaunch("", {}, container={}, mounts=tuple(Mount(*each) for each in mounts))
+    def volumes(*mounts, replicated=(), workdir=None, shares_pids=False):
+        launch = TaskLaunch(
+            "true",
+            {},
+            container={
+                "mesos": {"image": {"docker": {"name": "db"}}},
+                "linux_info": {"share_pid_namespace": shares_pids},
+            },
+            mounts=tuple(Mount(*each) for each in mounts),
+            entry=workdir and Entry(config={"WorkingDir": workdir}),
+        )
         plan = SimpleNamespace(
             mark="mark",
+            environment={},
             launch=TaskLaunch.decode(launch.encode()),
             sandbox=str(sandbox),
             volumes=Volumes(str(sandbox), ["data"]),
@@ -32,8 +74,8 @@ def site(tmp_path):
         )
         return prepared_volumes(plan, str(image))
 
-    def targets(*mounts):
-        return [each["container_path"] for each in volumes(*mounts)]
+    def targets(*mounts, **options):
+        return [each["container_path"] for each in volumes(*mounts, **options)]
 
     return SimpleNamespace(image=image, data=sandbox / "data", targets=targets, volumes=volumes)
 
@@ -71,6 +113,14 @@ def test_a_child_of_the_executor_fills_a_volume(site, tmp_path, source):
         ("mnt", "db/../../root", "to the agent's own files"),
         ("etc", "/root", "from /etc to the agent's own files"),
         ("db/logs", "/root", "from /db/logs to the agent's own files"),
+        ("proc", "db/p", "link in the place of /proc,"),
+        ("sys", "elsewhere", "link in the place of /sys,"),
+        ("dev", "elsewhere", "link in the place of /dev,"),
+        ("mnt", "proc/self/root/srv", "from /mnt/mesos/sandbox into the mount at /proc"),
+        ("mnt", "proc/self/root/../../../srv", "into the mount at /proc"),
+        ("mnt", "db", "into the mount at /db"),
+        ("etc", "dev/fd/3", "from /etc into the mount at /dev"),
+        ("etc", "mnt/mesos/sandbox/data", "into the mount at /mnt/mesos/sandbox"),
     ],
 )
 def test_an_image_that_leads_the_agent_astray_is_refused(site, link, target, why):
@@ -81,9 +131,83 @@ def test_an_image_that_leads_the_agent_astray_is_refused(site, link, target, why
         site.targets(("data", "/db"), ("logs", "/db/logs"))
 
 
-def test_a_relative_link_that_stays_in_the_image_is_accepted(site):
-    (site.image / "mnt").symlink_to("db/../db")
-    assert site.targets(("data", "/db")) == ["/db"]
+def test_the_links_of_ordinary_images_are_accepted(site):
+    usual = {"var/run": "/run", "var/lock": "../run/lock", "lib": "usr/lib", "run/shm": "/dev/shm"}
+    others = {"etc/mtab": "../proc/mounts", "dev/fd": "/proc/self/fd", "mnt": "var/mnt"}
+    add_links(site.image, {**usual, **others})
+    paths = ("/var/run/db", "/var/lock/db", "/lib/db", "/run/shm")
+    found = site.targets(*(("data", path) for path in paths), workdir="/var/run/db")
+    assert found == ["/dev/shm", "/run/db", "/run/lock/db", "/usr/lib/db"]
+
+
+@pytest.mark.parametrize(
+    ("links", "why"),
+    [
+        ({"a": "/dev/fd/3/srv"}, "may lead out of the container"),
+        ({"a": "sys/class/net"}, "may lead out of the container"),
+        ({"a": "/var/mnt/mesos/sandbox/data", "mnt": "var/mnt"}, "from the sandbox to the mount"),
+    ],
+)
+def test_a_link_does_not_lead_a_volume_into_a_mount_of_mesos(site, links, why):
+    add_links(site.image, links)
+    with pytest.raises(OSError, match=why):
+        site.targets(("data", "/a"))
+
+
+@pytest.mark.parametrize("mode", [0, 0o444])
+@pytest.mark.parametrize("link", [".holdfast/lib", "mnt/mesos", "db/inner"])
+def test_a_closed_folder_hides_no_link(site, link, mode):
+    add_links(site.image, {link: "/srv"})
+    (site.image / link).parent.chmod(mode)
+    with without_root(site), pytest.raises(PermissionError):
+        site.targets(("data", "/db/inner"))
+
+
+def test_a_closed_folder_matters_only_on_the_way_to_a_mount_point(site):
+    for name in ("root", "db"):
+        (site.image / name).mkdir(exist_ok=True)
+        (site.image / name).chmod(0)
+    with without_root(site):
+        assert site.targets(("data", "/db"), workdir="/root/app") == ["/db"]
+        with pytest.raises(PermissionError):
+            site.targets(("data", "/db"), workdir="/root/app", shares_pids=True)
+
+
+def test_links_on_a_replicated_volume_are_read_in_the_sandbox(site, top, monkeypatch):
+    (top / "closed").mkdir(0)
+    monkeypatch.setattr(mount_paths, "_mount_of_driver", lambda _: str(top / "closed/mount"))
+    (site.data / "logs").symlink_to("/srv")
+    with without_root(site):
+        found = site.targets(("data", "/db"), ("logs", "/db/logs"), replicated=["data"])
+    assert found == ["/db", "/srv"]
+
+
+@pytest.mark.parametrize(
+    "workdir",
+    ["/proc/1/root/srv", "proc/1/cwd", "/app/srv", "/dev/fd/3", "/db/out", "/proc/1/root/../../.."],
+)
+def test_a_workdir_that_may_leave_the_container_is_refused(site, workdir):
+    add_links(site.image, {"app": "/proc/1/root", "dev/fd": "/db"})
+    (site.data / "out").symlink_to("/proc/1/root")
+    with pytest.raises(OSError, match=r"WORKDIR .* may leave the container"):
+        site.targets(("data", "/db"), workdir=workdir)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root changes owners")
+def test_a_workdir_may_be_a_link_of_the_server(site):
+    (site.data / "current").symlink_to("release")
+    os.lchown(site.data / "current", 999, 999)
+    assert site.targets(("data", "/db"), workdir="/db/current") == ["/db"]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root creates device nodes")
+def test_a_volume_gets_no_device_nodes(site):
+    (site.image / "db/inner").mkdir()
+    (site.image / "db/inner/rows").touch()
+    os.mknod(site.image / "db/null", stat.S_IFCHR | 0o600, os.makedev(1, 3))
+    os.mknod(site.image / "db/inner/disk", stat.S_IFBLK | 0o600, os.makedev(240, 0))
+    site.targets(("data", "/db"))
+    assert sorted(each.name for each in site.data.rglob("*")) == ["inner", "rows"]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root changes owners")

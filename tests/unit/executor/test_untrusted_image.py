@@ -2,13 +2,15 @@
 
 import ast
 import os
+import shutil
 import subprocess
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from holdfast_executor.containers import entry, stored_config
+from holdfast_executor.containers import entry, lent_python, stored_config
 from holdfast_executor.containers.entry import ImageEntry
 from holdfast_executor.contract.entry import Entry
 from holdfast_executor.contract.launch import TaskLaunch
@@ -65,3 +67,30 @@ def test_the_lent_loader_ignores_the_preload_file_of_the_image(image):
 
     assert "/note.so" in complaint("/bin/true")
     assert complaint(loader, "/bin/true") == ""
+
+
+@pytest.mark.skipif(not shutil.which("gcc"), reason="it builds a program with an RPATH")
+def test_the_lent_loader_ignores_an_rpath(tmp_path):
+    _, command = lent_python.lend(str(tmp_path / "lent"))
+    options = command[1 : command.index(f"{LENT}/bin/python")]
+    (tmp_path / "libc.so.6").write_text("a file of the image")
+    build = ["gcc", "-xc", "-", "-o", tmp_path / "program"]
+    build.append(f"-Wl,--disable-new-dtags,-rpath,{tmp_path}")
+    subprocess.run(build, input=b"int main(void) { return 0; }", check=True)
+
+    def complaint(*words):
+        words = (tmp_path / "lent" / LENT_LOADER, *words, tmp_path / "program")
+        return subprocess.run(words, capture_output=True, text=True, check=False).stderr
+
+    assert f"{tmp_path}/libc.so.6" in complaint()
+    assert complaint(*options) == ""
+    assert f"{LENT}/lib/libc.so.6" in options[-1].split(":")
+
+
+@pytest.mark.parametrize(("folder", "status"), [("root/inner", 0), (".", 1)])
+def test_the_starter_runs_nothing_in_a_folder_outside_its_root(tmp_path, folder, status):
+    (tmp_path / "root/inner").mkdir(parents=True)
+    script = f"{entry.STARTER}\nos.chroot({str(tmp_path / 'root')!r})\nstay_in_container()"
+    command = [sys.executable, "-c", script]
+    done = subprocess.run(command, cwd=tmp_path / folder, capture_output=True, check=False)
+    assert (done.returncode, b"WORKDIR is not in" in done.stderr) == (status, bool(status))
