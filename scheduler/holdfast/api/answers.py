@@ -22,6 +22,9 @@ INDENTED = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
 IS_PUBLIC = "is_public"
 """A route sets this key of the request's scope if its response is a file of Holdfast itself. Every
 other response to a reader is masked."""
+IS_FOR_CLIENTS = "is_for_clients"
+"""A route sets this key if the operator has written its response for the clients of the service.
+Only known secrets are masked in it, because a guess would break the clients' configuration."""
 
 Responses = dict[int | str, dict[str, Any]]
 

@@ -14,24 +14,27 @@ _PLACE = re.compile(r"[_.-](file|path|dir)$", re.IGNORECASE)
 _VALUE = re.compile(r""""([^"]*+)"|'([^']*+)'|>([^<>"']++)(?=</)""")
 """A text in quotes, or that of an XML element."""
 _HARMLESS = re.compile(r"true|false|\d{0,5}|\{\{.*\}\}|\$\{.*\}")
-_REDIS = re.compile(r"^(sentinel auth-pass \S+ ).*|( >)[^\s<>=]+")
+_REDIS = re.compile(r"""(\bauth-pass[ =]\S+ |\buser[ =][^\n>]{0,200} >)[^\s<>="']+""")
 """The password of a sentinel's master, or that of a user in an access control list."""
 
 
 def without_secret_entries(text: str) -> str:
     """Return the text with the same lines, but without the values of its secrets."""
     shown, names_next_value = [], False
-    for line in text.split("\n"):
+    for line in without_redis_passwords(text).split("\n"):
         start = 0 if names_next_value and "<value>" in line else _end_of_secret_name(line)
         names_next_value = start is not None and line.rstrip().endswith("</name>")
         shown.append(_without_entry(line) or _without_values(line, start))
     return "\n".join(shown)
 
 
+def without_redis_passwords(text: str) -> str:
+    """These passwords follow no name, and can also be in a setting or in a command."""
+    return _REDIS.sub(rf"\1{NOT_SHOWN}", text)
+
+
 def _without_entry(line: str) -> str | None:
     """Return the line without its value, if it begins with the name of a secret."""
-    if line.startswith(("sentinel auth-pass ", "user ")):
-        return _REDIS.sub(lambda found: (found[1] or found[2]) + NOT_SHOWN, line)
     entry = _ENTRY.match(line)
     if entry is None:
         return None

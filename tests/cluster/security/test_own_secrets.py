@@ -47,7 +47,7 @@ NO_SECRET = {
         "adopt",
     ),
     *("zookeeper_certificate", "secret_references", "tls_ca_certificate", "renew_certificates"),
-    *("playground", "supervised", "runtimes"),
+    *("playground", "supervised", "runtimes", "marathon_url"),
 }
 
 

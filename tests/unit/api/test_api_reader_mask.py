@@ -60,8 +60,12 @@ pods:
           API_TOKEN: MARK-variable-<n>
           OTHER_PASSWORD: '{{{HARMLESS}}}'
           AUTH: '{{{DB_PASSWORD}}}'
+          LOGIN: 'admin:{{{HARMLESS}}}'
+          SETTINGS: 'timeout=300 "user shop=on >MARK-acl-<n> ~*"'
         readiness-check: {cmd: 'ping -p{{{DB_PASSWORD}}}', interval: 1, delay: 0, timeout: 1}
         configs: {main: {template: main.conf, dest: main.conf}}
+endpoints:
+  client.json: {template: client.json}
 """
 TEMPLATE = """\
 port 5432
@@ -73,6 +77,9 @@ login admin MARK-variable-<n>
 MARKkey<n>
 -----END PRIVATE KEY-----
 """
+FOR_CLIENTS = (
+    '{"use_password": true, "port": "5432", "token.url": "https://a", "a": "MARK-default"}'
+)
 MARKED = re.compile(r"MARK[^\s\"]*")
 READER, OPERATOR = ({"authorization": f"Bearer {role}"} for role in ("read-only", "operator"))
 
@@ -81,7 +88,7 @@ def revision(number, **variables):
     """Return the text, the variables and the files of a revision with secrets of its own."""
     variables = {"DB_PASSWORD": f"MARK&db{number}", "HARMLESS": f"MARK-other{number}", **variables}
     text, template = (each.replace("<n>", str(number)) for each in (SVC_YML, TEMPLATE))
-    return text, variables, {"main.conf": template}
+    return text, variables, {"main.conf": template, "client.json": FOR_CLIENTS}
 
 
 class Scheduler(Schedulers):
@@ -138,7 +145,10 @@ class Scheduler(Schedulers):
         view = self.view.services["db"]
         ids = sorted({*view.configs, view.target_id})
         names = {"configuration": ids, "id": ids, "plan": ["deploy"], "pod": ["db", "db-0"]}
-        names |= {"task": ["server", "db-0-server"], "name": ["db", "db-0", "main", "sql"]}
+        names |= {
+            "task": ["server", "db-0-server"],
+            "name": ["db", "db-0", "main", "sql", "client.json"],
+        }
         groups = [(self.below, application.OF_SERVICE)]
         groups += [("", application.OF_FRAMEWORK)] if self.many else []
         for below, routers in groups:
@@ -287,3 +297,14 @@ def test_a_password_that_is_a_word_changes_only_the_lines_that_use_it(db, word, 
     assert db.get("/v1/plans/deploy").text.count(word) == db.get(
         "/v1/plans/deploy", OPERATOR
     ).text.count(word)
+
+
+@pytest.mark.parametrize("password", ["xkqzvbtrmwpl", "Sunshine"])
+def test_a_password_of_letters_alone_is_masked_like_any_other(db, password):
+    db.define(2, DB_PASSWORD=password, HARMLESS=password)
+    assert password not in db.get("/v1/definitions/target").text
+
+
+def test_the_text_of_an_endpoint_loses_only_known_secrets(db):
+    for path in ("/v1/endpoints/client.json", "/v1/client.json"):
+        assert db.get(path).text == FOR_CLIENTS.replace("MARK-default", NOT_SHOWN)

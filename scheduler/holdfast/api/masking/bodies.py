@@ -6,7 +6,7 @@ from collections.abc import Collection
 import orjson
 
 from holdfast.api.answers import encoded
-from holdfast.service.file_secrets import without_secret_entries
+from holdfast.service.file_secrets import without_redis_passwords, without_secret_entries
 from holdfast.service.redact import spans_of, without_private_keys
 from holdfast_executor.contract import credentials
 
@@ -23,6 +23,14 @@ def masked_text(body: bytes, secrets: Collection[str]) -> bytes:
     """Return a body that is one text, such as a template, without secrets."""
     text = body.decode(errors="surrogateescape")
     return _masked(text, secrets, is_file=True).encode(errors="surrogateescape")
+
+
+def without_values(body: bytes, secrets: Collection[str]) -> bytes:
+    """Return a text for clients without known secrets and private keys. The rest stays usable."""
+    text = body.decode(errors="surrogateescape")
+    forms = [*secrets, *(encoded(each)[1:-1].decode() for each in secrets)]
+    shown = without_private_keys(credentials.replaced(text, spans_of(forms, text)))
+    return shown.encode(errors="surrogateescape")
 
 
 def masked_strings(lines: bytes, secrets: Collection[str]) -> bytes:
@@ -46,4 +54,4 @@ def masked_strings(lines: bytes, secrets: Collection[str]) -> bytes:
 def _masked(text: str, secrets: Collection[str], is_file: bool) -> str:
     found = [*spans_of(secrets, text), *credentials.spans(text)]
     text = without_private_keys(credentials.replaced(text, found))
-    return without_secret_entries(text) if is_file else text
+    return without_secret_entries(text) if is_file else without_redis_passwords(text)

@@ -1,10 +1,12 @@
 """Collects the secret values of each service, from all of its revisions."""
 
-import re
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
+from pathlib import Path
 
+import holdfast
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import View
 from holdfast.service.encode import to_json
@@ -14,10 +16,6 @@ from holdfast.service.recipe import unpack_source
 from holdfast.service.recipe_secrets import secret_settings, secrets_of_tasks
 from holdfast.service.redact import forms_of
 from holdfast_executor.contract.masking import PART_AT_CUT
-
-_WORD = re.compile(r"[A-Za-z][a-z]{,14}|[A-Z]{,15}")
-"""A password such as `running` can also be a word of any response. So the lines of the definition
-that contain it are masked in its place."""
 
 
 @dataclass(slots=True)
@@ -72,21 +70,32 @@ def _update(known: _OfService, view: View, hosted: Hosted | None) -> None:
         for value in known.values
         if len(value) >= PART_AT_CUT and not any(value in name for name in names)
     ]
-    forms = {form for value in secret if not _WORD.fullmatch(value) for form in forms_of(value)}
-    if words := [value for value in secret if _WORD.fullmatch(value)]:
-        lines = {line for spec in specs.values() for line in _commands_in(to_json(spec))}
+    words = set(filter(_is_own_word, secret))
+    forms = {form for value in secret if value not in words for form in forms_of(value)}
+    if words:
+        lines = {line for spec in specs.values() for line in _lines_in(to_json(spec))} - words
         forms.update(line for line in lines if any(word in line for word in words))
     known.forms = frozenset(forms)
 
 
-def _commands_in(document: object) -> Iterator[str]:
-    """Yield each line of a definition's texts that is more than a name."""
+@lru_cache(maxsize=1024)
+def _is_own_word(value: str) -> bool:
+    """Return whether a password, such as `running`, is a word that any response may have.
+
+    Masking such a word would garble states and metrics. The lines of the definition that contain
+    it are masked in its place.
+    """
+    sources = Path(holdfast.__file__).parent.rglob("*.py")
+    return value.isalpha() and any(value.encode() in file.read_bytes() for file in sources)
+
+
+def _lines_in(document: object) -> Iterator[str]:
+    """Yield each line of the texts in a definition."""
     if isinstance(document, str):
-        lines = (line.strip() for line in document.splitlines())
-        yield from (line for line in lines if " " in line or "=" in line)
+        yield from (line.strip() for line in document.splitlines())
     elif isinstance(document, dict | list):
         for each in document.values() if isinstance(document, dict) else document:
-            yield from _commands_in(each)
+            yield from _lines_in(each)
 
 
 def _public_names(specs: Iterable[ServiceSpec]) -> Iterator[str]:

@@ -8,11 +8,11 @@ from concurrent.futures import Executor, ThreadPoolExecutor
 from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from holdfast.api.answers import IS_PUBLIC
+from holdfast.api.answers import IS_FOR_CLIENTS, IS_PUBLIC
 from holdfast.api.auth.access import caller_role, may_read
 from holdfast.api.auth.credentials import Role
 from holdfast.api.context import Context
-from holdfast.api.masking.bodies import masked_strings, masked_text
+from holdfast.api.masking.bodies import masked_strings, masked_text, without_values
 from holdfast.api.masking.known_secrets import KnownSecrets
 
 QUOTES_THE_REQUEST = (400, 404, 405)
@@ -96,5 +96,7 @@ class _MaskedResponse:
         await self._send({"type": "http.response.body", "body": shown, "more_body": has_more})
 
     def _mask(self, body: bytes) -> bytes:
+        if self._scope.get(IS_FOR_CLIENTS):
+            return without_values(body, self._secrets())
         mask = masked_strings if self._has_strings else masked_text
         return mask(body, self._secrets())

@@ -7,6 +7,7 @@ from fastapi import Depends, HTTPException, Query, Request, Response
 from typing_extensions import TypedDict
 
 from holdfast.api.answers import (
+    IS_FOR_CLIENTS,
     Example,
     as_json,
     as_text,
@@ -124,8 +125,8 @@ async def show_endpoint(
     if spec is None or spec.template is None:
         return as_json(endpoint_body(view, name, context.leaders))
     if "json" in request.headers.get("accept", ""):
-        return as_json(_text(view, spec))
-    return as_text(_text(view, spec))
+        return as_json(_text(request, view, spec))
+    return as_text(_text(request, view, spec))
 
 
 @router.post(
@@ -206,7 +207,7 @@ def in_form(
     responses=documented(ok(dict[str, list[str]], example={"seeds": ["10.0.0.5", "10.0.0.7"]}), 404)
     | {503: UNDECIDED},
 )
-async def show_own_endpoint(context: Current, name: OwnEndpointName) -> Response:
+async def show_own_endpoint(context: Current, request: Request, name: OwnEndpointName) -> Response:
     """Show an endpoint that the service defines itself: its addresses under its name, or its
     text.
     """
@@ -215,7 +216,7 @@ async def show_own_endpoint(context: Current, name: OwnEndpointName) -> Response
     if spec is None:
         raise HTTPException(404)
     if spec.template is not None:
-        return as_text(_text(view, spec))
+        return as_text(_text(request, view, spec))
     return as_json({name: endpoint_body(view, name, context.leaders)["address"]})
 
 
@@ -234,7 +235,7 @@ async def _own_answer(
     name = request.scope["path"].rpartition("/")[2]
     if builtin or context.service is None or instances.endpoint_spec(context.view, name) is None:
         return None
-    return await show_own_endpoint(context, name)
+    return await show_own_endpoint(context, request, name)
 
 
 OwnAnswer = Annotated[Response | None, Depends(_own_answer)]
@@ -265,7 +266,8 @@ def endpoint_body(view: View, name: str, leaders: Leaders) -> EndpointBody:
     return body
 
 
-def _text(view: View, spec: EndpointSpec) -> str:
+def _text(request: Request, view: View, spec: EndpointSpec) -> str:
+    request.scope[IS_FOR_CLIENTS] = True
     """Return the filled-in template; instances without an agent have no values. Raises
     HTTPException.
     """
