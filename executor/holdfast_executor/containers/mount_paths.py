@@ -124,6 +124,8 @@ def _fill(folder: int, covered: str) -> None:
             _remove_devices(private)
             if done.returncode:
                 why = done.stderr.decode(errors="replace").partition("\n")[0]
+                if os.geteuid():
+                    why += ". If only root may read them, set `scheduler.user: root`"
                 raise OSError(f"the image's files cannot be copied to the new volume: {why}")
             flush(os.fsencode(place))
             os.rename(COPIED, COPIED, src_dir_fd=private, dst_dir_fd=folder)
