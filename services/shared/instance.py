@@ -1,7 +1,4 @@
-"""The pod instance of a program: its peers, settings and watch.
-
-It needs only Python 3.8.
-"""
+"""The pod instance of a program: its peers, settings and watch. For Python 3.8."""
 
 import ctypes
 import json
@@ -45,7 +42,7 @@ def peers() -> Dict[str, str]:
 
 
 def settings() -> Dict[str, str]:
-    """Return the operator's lines for the server's configuration."""
+    """Return the operator's lines for the server."""
     text = re.sub("[\r\n]", " ", os.environ["SETTINGS"])
     pairs = (each.partition("=") for each in shlex.split(text))
     return {name: value for name, _, value in pairs}
@@ -68,7 +65,6 @@ def fail(text: str) -> NoReturn:
 
 
 def require(package: str, *programs: str) -> None:
-    """Fail if the agent lacks one of these programs of `package`."""
     for program in programs:
         if not shutil.which(program):
             fail(f"this agent has no program {program}. Install {package} there")
@@ -112,14 +108,12 @@ def get(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
     )
     request = urllib.request.Request(url)
-    for name, value in headers.items():  # a login must not follow a redirect
-        request.add_unredirected_header(name, value)
+    request.unredirected_hdrs.update(headers)  # a login must not follow a redirect
     with opener.open(request, timeout=SECONDS) as answer:
         return str(answer.read().decode())
 
 
 def get_json(url: str, *tls: Any, **headers: Any) -> Any:
-    """Like `get`, for JSON."""
     return json.loads(get(url, *tls, **headers))
 
 
@@ -209,7 +203,6 @@ def end_with_parent() -> None:
 
 
 def run_command(program: str, commands: Mapping[str, Callable[[], None]]) -> None:
-    """Run the command that the first argument names."""
     if len(sys.argv) != 2 or sys.argv[1] not in commands:
         sys.exit(f"usage: python3 {program} {'|'.join(commands)}")
     try:
