@@ -11,6 +11,7 @@ from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import SecretStore
 from holdfast.service.hosted import Hosted
 from holdfast.service.load import loads
+from holdfast.service.recipe import Recipe, pack
 from holdfast.service.redact import SecretVariables
 from holdfast.state.memory import MemoryStore
 from tests.made_up_master import MadeUpMaster
@@ -64,7 +65,15 @@ def test_a_message_of_mesos_has_no_signature_of_a_url():
 
 def test_the_variables_of_each_version_of_a_service_are_known(monkeypatch):
     monkeypatch.setattr(masked, "rendered", SecretVariables())
-    secrets = masked.HostedSecrets()
+    secrets = masked.DefinitionSecrets()
     for value in ("former", "latest"):
-        secrets.note({"db": Hosted("db", "", {"TOKEN": value}, {})})
+        secrets.note(SimpleNamespace(hosted={"db": Hosted("db", "", {"TOKEN": value}, {})}))
     assert sorted(masked.rendered.spans("former latest")) == [(0, 6), (7, 13)]
+
+
+def test_the_variables_of_an_update_of_a_single_service_are_known(monkeypatch):
+    monkeypatch.setattr(masked, "rendered", SecretVariables())
+    revision = SimpleNamespace(recipe=pack(Recipe(SERVICE, "name: db", {"TOKEN": "latest"})))
+    services = {"db": SimpleNamespace(revisions=(revision,))}
+    masked.DefinitionSecrets().note(SimpleNamespace(hosted={}, services=services))
+    assert list(masked.rendered.spans("latest")) == [(0, 6)]
