@@ -1,12 +1,11 @@
 """Judges the new tool folders of the svc.yml that a scheduler is started with."""
 
-import math
 from dataclasses import replace
 
 from holdfast.backup.tool_folders import FindBackups, folder_refusals
-from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon.own_definition import Peek
-from holdfast.daemon.starting import stored_service
+from holdfast.daemon.start_images import service_to_update
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import SitePolicy
@@ -29,11 +28,8 @@ def with_judged_folders(
     """
     if not any(pod.tool_folders for pod in start.definition.pods):
         return start
-    stored = stored_service(peek, start.definition.name, start.scheduler)
-    if stored is None:
-        return start
-    service, last = stored
-    if meaning(replace(start, since=math.inf), last, service) is not StartMeaning.UPDATE:
+    service = service_to_update(start, peek)
+    if service is None:
         return start
     refused = folder_refusals(start.definition, [service], policy, find)
     return replace(start, refused=tuple(refused))

@@ -10,9 +10,20 @@ from holdfast.daemon.own_definition import Peek
 from holdfast.daemon.starting import stored_service
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
 from holdfast.images.checker import ImageChecker
+from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import SitePolicy
 
 log = structlog.get_logger("holdfast")
+
+
+def service_to_update(start: SchedulerStart, peek: Peek) -> ServiceSpec | None:
+    """Return the stored service if this start orders an update of it. Raises StoreError."""
+    stored = stored_service(peek, start.definition.name, start.scheduler)
+    if stored is None:
+        return None
+    service, last = stored
+    is_update = meaning(replace(start, since=math.inf), last, service) is StartMeaning.UPDATE
+    return service if is_update else None
 
 
 def for_update(
@@ -24,11 +35,8 @@ def for_update(
     """
     if all(pod.image is None for pod in start.definition.pods):
         return start
-    stored = stored_service(peek, start.definition.name, start.scheduler)
-    if stored is None:
-        return start
-    service, last = stored
-    if meaning(replace(start, since=math.inf), last, service) is not StartMeaning.UPDATE:
+    service = service_to_update(start, peek)
+    if service is None:
         return start
     images = checker.check(start.definition, [service], policy)
     for text in images.unchecked.values():
