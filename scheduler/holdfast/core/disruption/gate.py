@@ -17,6 +17,7 @@ from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.disruption.unready import UnreadyInstances
 from holdfast.core.instances.activity import activities, obstacle
 from holdfast.core.instances.activity_table import Activity
+from holdfast.core.instances.availability import fails_to_start
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.outside_volumes import why_stop_erases
 from holdfast.core.instances.requirement import Reason, Requirement
@@ -266,7 +267,7 @@ class Gate:
                 why = why_image_may_fail(ledger, pod, config_id)
                 return why if why and not self.down.fails(pod.name) else None
             case Rule.ACTIVITY:
-                return self._under_way(request)
+                return self._under_way(request, fails_to_start(ledger, pod, now))
             case Rule.LAST | Rule.ROLE | Rule.HAND_OVER:
                 applies = self.leaders.known.roles and not self.down.fails(pod.name)
                 return self._of_leaders(rule, request, now) if applies else None
@@ -343,14 +344,14 @@ class Gate:
         spared = self._ledger.announced and activities(self._ledger, pod.name, [Activity.DRILL])
         return bool(spared) and not self.down.fails(pod.name)
 
-    def _under_way(self, request: StopRequest) -> str:
+    def _under_way(self, request: StopRequest, stalled: bool = False) -> str:
         pod, ignored = request.pod, []
         if not self._spares_drill(pod):
             ignored.append(Activity.DRILL)
         if not request.tasks or not self.leaders.known.roles or self.down.fails(pod.name):
             ignored.append(Activity.SWITCHOVER)
         asker = request.activity or _ACTIVITIES[request.action]
-        return obstacle(self._ledger, asker, pod.name, but=ignored)
+        return obstacle(self._ledger, asker, pod.name, but=ignored, stalled=stalled)
 
     def _forbidden(self, request: StopRequest) -> str:
         ledger, spec = self._ledger, self._ledger.service.pod(request.pod.type)

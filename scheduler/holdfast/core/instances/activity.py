@@ -69,6 +69,11 @@ def met_with(asker: Activity, *answers: Answer) -> tuple[Activity, ...]:
     return tuple(each for each in LASTING if TABLE.get((asker.name, each.name)) in answers)
 
 
+def passes(asker: Activity, other: Activity) -> bool:
+    """Return whether the operation goes on in spite of the other one, if that one is stalled."""
+    return asker.value.repairs and other.value.gives_way
+
+
 def obstacle(
     records: Records,
     asker: Activity,
@@ -76,12 +81,15 @@ def obstacle(
     *answers: Answer,
     but: Container[Activity] = (),
     subject: str = "it",
+    stalled: bool = False,
 ) -> str:
     """Return why the operation must leave the instance alone now; "" if it need not.
 
     By default it looks for WAIT and REFUSE. `but` are those that do not count in this case.
+    `stalled` says that the instance fails, so that what is under way for it may never end.
     """
     among = (each for each in met_with(asker, *(answers or HELD_UP)) if each not in but)
+    among = (each for each in among if not (stalled and passes(asker, each)))
     return next((each.about(subject) for each in activities(records, name, among)), "")
 
 
@@ -96,12 +104,13 @@ class Anywhere:
 
     def __init__(self, ledger: Ledger, asker: Activity, but: Container[Activity] = ()) -> None:
         self._ledger, self._changes = ledger, ledger.changes.follow()
+        self._asker = asker
         self._found: dict[Activity, dict[str, str]] = {
             each: {} for each in met_with(asker, *HELD_UP) if each not in but
         }
 
-    def obstacle(self) -> str:
-        """Return the first one; "" if there is none."""
+    def obstacle(self, stalled: bool = False) -> str:
+        """Return the first one; "" if there is none. `stalled` is as for the function."""
         ledger = self._ledger
         for name in self._changes:
             for words in self._found.values():
@@ -111,7 +120,7 @@ class Anywhere:
         self._changes.clear()
         for activity, found in self._found.items():
             told = ledger.announced.get(activity.name, found)
-            if told:
+            if told and not (stalled and passes(self._asker, activity)):
                 leaving = ledger.leaving()
                 name = leaving.name if leaving and leaving.name in told else min(told)
                 return UnderWay(activity, name, told[name]).about(name)

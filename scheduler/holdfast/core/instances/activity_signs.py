@@ -89,6 +89,16 @@ def preparation(records: Records, pod: Pod) -> str:
     return f"{names[0]} of {pod.name} is preparing data and must finish first" if prepares else ""
 
 
+def manual_job(records: Records, pod: Pod) -> str:
+    """Unlike a backup or an automatic plan, such a task need not survive an interruption."""
+    for task in _jobs(records, pod):
+        plan = task.run.rpartition("/")[0]
+        is_backup = records.configs[pod.launched_with].pod(pod.type).task(task.name).backup
+        if plan and plan not in records.service.triggered and not (is_backup or task.paused):
+            return f"{task.name} of {pod.name} must finish first, which plan {plan} has started"
+    return ""
+
+
 def pause(records: Records, pod: Pod) -> str:
     return "{it} is paused" if pod.name in records.paused else ""
 

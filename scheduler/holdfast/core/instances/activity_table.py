@@ -3,6 +3,9 @@
 A new operation is one more row at the end of `Activity`; the others need no change. Its own code
 uses `activity.py`: it asks `obstacle` before it begins, and calls `announce` unless it has a sign.
 To stop an instance, it names its row in the `StopRequest` for the gate.
+
+One rule stands above the cells: a repair never waits behind what it repairs. While an instance
+fails, a row that `repairs` passes each row that `gives_way`.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -42,6 +45,8 @@ class Row:
     `sign` finds it in the records; without one, it is under way where it was announced.
     With `keeps_down` its instance counts as down on purpose. With `new_data` the instance has left
     its data for other data. It is `cancellable` if it asks `cancelled_by`.
+    With `repairs` it may be what a failing instance needs. With `gives_way` it may be unable to end
+    while an instance fails, and no data is lost if a repair passes it.
     """
 
     title: str
@@ -51,12 +56,16 @@ class Row:
     keeps_down: bool = False
     new_data: bool = False
     cancellable: bool = False
+    repairs: bool = False
+    gives_way: bool = False
 
 
 class Activity(Enum):
     """The table. Of several obstacles, operators are told the one that is furthest up."""
 
-    DECOMMISSION = Row("decommission", signs.decommission, does={CANCEL: "MOVE"}, others={})
+    DECOMMISSION = Row(
+        "decommission", signs.decommission, does={CANCEL: "MOVE"}, others={}, gives_way=True
+    )
     LAST_STEPS = Row(
         "task of the plan `decommission`",
         signs.last_steps,
@@ -69,6 +78,8 @@ class Activity(Enum):
         does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
         others=GO_ON,
         new_data=True,
+        repairs=True,
+        gives_way=True,
     )
     REPLACE = Row(
         "replacement",
@@ -76,6 +87,7 @@ class Activity(Enum):
         does={REFUSE: "SWITCHOVER DRILL", CANCEL: "MOVE", GO: REST},
         others=GO_ON,
         new_data=True,
+        repairs=True,
     )
     BACKUP = Row(
         "backup", signs.backup, does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}, others=GO_ON
@@ -88,8 +100,9 @@ class Activity(Enum):
         keeps_down=True,
     )
     STOP = Row("any stop", signs.stop, others=GO_ON)
-    JOB = Row("one-off task", signs.job, others=GO_ON)
+    JOB = Row("one-off task", signs.job, others=GO_ON, gives_way=True)
     PREPARATION = Row("one-off task of a deployment", signs.preparation, others=GO_ON)
+    MANUAL_JOB = Row("one-off task of a plan without triggers", signs.manual_job, others=GO_ON)
     PAUSE = Row(
         "pause", signs.pause, does={REFUSE: "SWITCHOVER", GO: REST}, others=GO_ON, keeps_down=True
     )
@@ -101,13 +114,21 @@ class Activity(Enum):
         keeps_down=True,
     )
     OWED_RESTART = Row(
-        "restart for `after-replace`", signs.owed_restart, does=_PLANNED, others=GO_ON
+        "restart for `after-replace`",
+        signs.owed_restart,
+        does=_PLANNED,
+        others=GO_ON,
+        gives_way=True,
     )
     RESIZE = Row(
         "restart for a resize",
         signs.resize,
-        does={WAIT: "JOB MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST},
+        does={
+            WAIT: "LAST_STEPS JOB PREPARATION MANUAL_JOB MAINTENANCE MOVE_STOP SWITCHOVER DRILL",
+            GO: REST,
+        },
         others=GO_ON,
+        repairs=True,
     )
     MOVE_STOP = Row("stop for a move", signs.move_stop, others=GO_ON, keeps_down=True)
     MOVE = Row(
@@ -126,7 +147,7 @@ class Activity(Enum):
         does={WAIT: "STOP JOB PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
         others=GO_ON,
     )
-    UPDATE = Row("update", signs.update, does=_PLANNED, others=GO_ON)
+    UPDATE = Row("update", signs.update, does=_PLANNED, others=GO_ON, repairs=True, gives_way=True)
     SWITCHOVER = Row(
         "switchover",
         signs.switchover,
@@ -136,6 +157,7 @@ class Activity(Enum):
             GO: REST,
         },
         others=GO_ON,
+        gives_way=True,
     )
     DRILL = Row("drill", does={GO: "RENEWAL", REFUSE: REST}, others=GO_ON)
     FILLED = Row("volume filled by a drill", others=GO_ON)
@@ -144,12 +166,19 @@ class Activity(Enum):
     URGENT_RENEWAL = Row(
         "urgent renewal", does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST}
     )
-    RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST})
+    RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST}, repairs=True)
     PLAN_STOP = Row("stop by a plan of svc.yml", does=_PLANNED)
     AUTOMATIC_PLAN = Row(
         "automatic plan", does={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
     )
-    GROWTH_RULE = Row("automatic growth", does={WAIT: "OWED_RESTART RESIZE DRILL FILLED", GO: REST})
+    CHANGE_PLAN = Row(
+        "plan with only `after-change` that stops no server",
+        does={WAIT: "DECOMMISSION RESTORE UPDATE", GO: REST},
+        repairs=True,
+    )
+    GROWTH_RULE = Row(
+        "automatic growth", does={WAIT: "OWED_RESTART RESIZE DRILL FILLED", GO: REST}, repairs=True
+    )
     REPOSITORY_CHECK = Row(
         "check before a backup or restore",
         does={REFUSE: "DECOMMISSION RESTORE REPLACE PAUSE MAINTENANCE", GO: REST},
@@ -169,7 +198,7 @@ class Activity(Enum):
         signs.old_scheduler,
         others={
             REFUSE: "BACKUP PAUSE MAINTENANCE SWITCHOVER RESTART REPOSITORY_CHECK",
-            WAIT: "AUTOMATIC_PLAN",
+            WAIT: "AUTOMATIC_PLAN CHANGE_PLAN",
             GO: REST,
         },
     )

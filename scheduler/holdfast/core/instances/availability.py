@@ -50,6 +50,18 @@ def fails_as_it_is(ledger: Ledger, pod: Pod, now: float) -> bool:
     return since is not None and since <= now
 
 
+def fails_to_start(ledger: Ledger, pod: Pod, now: float) -> bool:
+    """Return whether the instance keeps crashing or does not get ready, though nobody stops it."""
+    if not pod.tasks:
+        return False
+    spec = ledger.spec_of(pod)
+    vital = [task for task in pod.tasks if task.name in spec.vital_tasks]
+    if any(task.stopping or task.paused for task in vital):
+        return False
+    crashes = any(task.failures > 1 and keeps_failing(spec.task(task.name), task) for task in vital)
+    return crashes or fails_as_it_is(ledger, pod, now)
+
+
 def fails_since(ledger: Ledger, pod: Pod) -> float | None:
     """Return from when on that is so, if nothing changes; None if it is not.
 

@@ -6,7 +6,7 @@ from functools import lru_cache
 
 from holdfast.core.launch.executor_release import lacks_in_words
 from holdfast.core.plans.older_executor import Lack, executor_lack
-from holdfast.core.records.causes import Cause, CauseCode, has_code
+from holdfast.core.records.causes import RESIZES, Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
 from holdfast.core.tasks.cause import how_failed
@@ -91,7 +91,7 @@ def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -
         return _unreachable(work, pod, now)
     open_ = [name for name in work.known if not _is_settled(work, pod.task(name), name)]
     if not open_ and work.restart:
-        return _stop([t for t in pod.tasks if t.live and t.name in work.known], work.restart)
+        return _stop(_ended_by_restart(work, pod), work.restart)
     if not open_:
         return None
     lack = executor_lack(pod, former, work.spec, open_, work.aim.run, work.recovers)
@@ -107,6 +107,17 @@ def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -
         hanging = next(filter(None, messages), "")
         return Wait(f"its tasks are being stopped{hanging and f': {hanging}'}")
     return _start(work, pod, tuple(open_), now)
+
+
+def _ended_by_restart(work: Work, pod: Pod) -> list[Task]:
+    """Return the tasks that the pending restart stops.
+
+    A volume is resized only when no task uses it. The gate decides whether one-off tasks may stop.
+    """
+    live = [task for task in pod.tasks if task.live]
+    own = [task for task in live if task.name in work.known]
+    resizes = work.restart is not None and work.restart.code in RESIZES
+    return live if own and resizes else own
 
 
 def _executor_changed(former: PodSpec, spec: PodSpec) -> bool:

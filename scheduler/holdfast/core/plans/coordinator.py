@@ -459,6 +459,10 @@ class PlanCoordinator:
         """Return why a run that nobody ordered must not launch anything; "" if it may."""
         plan = job.work.aim.run.rpartition("/")[0]
         why = self._ledger.holds.get(plan)
+        # A task of a former definition would undo the correction.
+        is_current = job.config_id == self._ledger.target_id
+        if plan in self._ledger.repairing and is_current and name not in self._ledger.paused:
+            return ""
         if why == "" and name in self.down.names:
             why = f"{name} is not ready"
         return f"plan {plan} waits: {why}" if why else ""

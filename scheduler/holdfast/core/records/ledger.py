@@ -173,6 +173,7 @@ class Ledger:
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan."""
         self.holds: dict[str, str] = {}
+        self.repairing: frozenset[str] = frozenset()
         """What the runs that nobody ordered wait for."""
 
     def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
@@ -337,10 +338,13 @@ class Ledger:
         self.triggers = self.triggers.delete(plan)
         self._write(f"{TRIGGERS}{plan}", None)
 
-    def hold(self, plan: str, why: str | None) -> None:
+    def hold(self, plan: str, why: str | None, repairs: bool = False) -> None:
         """The plan launches nothing for that reason. With "" it launches only in instances that are
-        ready, with None in all."""
-        if self.holds.pop(plan, None) != why:
+        ready, with None in all. If it `repairs`, it launches in spite of that in every instance
+        that has the target definition."""
+        before = self.holds.pop(plan, None), plan in self.repairing
+        self.repairing = self.repairing | {plan} if repairs else self.repairing - {plan}
+        if before != (why, repairs):
             for name in self.instance_names():
                 self.changes.look_again(name)
         if why is not None:
@@ -581,6 +585,7 @@ class Ledger:
         self.changes.forget_followers()
         self.turns = {}
         self.holds = {}
+        self.repairing = frozenset()
 
     def spec_of(self, pod: Pod) -> PodSpec:
         """Return the pod as its tasks were launched."""

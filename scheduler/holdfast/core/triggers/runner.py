@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.backups.tasks import end_task
 from holdfast.core.disruption.gate import Gate
-from holdfast.core.instances.activity import EVERY, Anywhere, announce
+from holdfast.core.instances.activity import EVERY, Anywhere, announce, passes
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.outbox import Outbox
@@ -21,7 +21,7 @@ from holdfast.core.triggers.obstacles import (
     lacking,
     stops_servers,
 )
-from holdfast.core.triggers.overtaking import Overtaking
+from holdfast.core.triggers.stalls import Standstill, an_instance_fails, is_the_same_everywhere
 from holdfast.service.model import PlanSpec
 
 SETTLE_SECONDS = 3.0
@@ -80,14 +80,14 @@ class TriggerRunner:
         if not self._plans:
             return False
         ledger = self._ledger
-        before = dict(ledger.orders), dict(ledger.holds), ledger.announced
+        before = dict(ledger.orders), dict(ledger.holds), ledger.repairing, ledger.announced
         pods = ledger.index.snapshot
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
         cleanup = growth_at_work(ledger, leaving.type) if (leaving := ledger.leaving()) else ""
         announce(ledger, Activity.CLEANUP, {EVERY: cleanup} if cleanup else {})
-        after = ledger.orders, ledger.holds, ledger.announced
+        after = ledger.orders, ledger.holds, ledger.repairing, ledger.announced
         return before != after or pods is not ledger.index.snapshot
 
 
@@ -110,10 +110,13 @@ class _Plan:
         self._stops_servers = stops_servers(ledger.service, spec)
         self._definition = changes.definition_inputs(ledger.service, spec)
         self._secrets = changes.secret_paths(ledger.service, spec)
-        self._overtaking = Overtaking(ledger, spec)
+        has_other_work = spec.triggers.schedule or spec.triggers.after_growth or self._stops_servers
+        self._row = Activity.AUTOMATIC_PLAN if has_other_work else Activity.CHANGE_PLAN
+        self._ignores_update = not has_other_work and is_the_same_everywhere(ledger, spec)
+        self._standstill = Standstill(ledger)
         # Only a cleanup would remove data that is handed over. `_obstacle` judges an update.
         but = [Activity.UPDATE, *([] if self.triggers.after_growth else [Activity.LAST_STEPS])]
-        self._under_way = Anywhere(ledger, Activity.AUTOMATIC_PLAN, but)
+        self._under_way = Anywhere(ledger, self._row, but)
         self._seen: object = None
         self._calm_at = self._look_at = 0.0
 
@@ -170,10 +173,12 @@ class _Plan:
             if trigger is Trigger.CHANGE and now < self._calm_at:
                 return
             waits = self._obstacle(trigger, now)
+            if waits and self._repairs(now):
+                waits = self._under_way_for(stalled=True)
             self.waits = waits or lacking(ledger.service, self._spec, self._gate.shortage)
             if not self.waits:
                 run = runs.begin_run(ledger, self.name, trigger, {}, True, now)
-                if ledger.deployed != ledger.target_id and not self._overtaking.ignores_update:
+                if ledger.deployed != ledger.target_id and not self._ignores_update:
                     ledger.put_triggers(changes.due_after_update(self._record))
                 instead = f", in place of run {record.open.number}" if record.open else ""
                 text = f"plan {self.name} starts as run {run.number}{instead}"
@@ -203,25 +208,39 @@ class _Plan:
         fails = any(task.failures for _, task, _ in runs.launched_by(ledger, self.name))
         return fails or any(absent(ledger, self._spec, down))
 
-    def _obstacle(self, trigger: Trigger, now: float) -> str:
-        ledger, gate = self._ledger, self._gate
+    def _repairs(self, now: float) -> bool:
+        """Return whether the plan may be what a failing instance needs."""
+        ledger, changed = self._ledger, self._calm_at - SETTLE_SECONDS
+        may = self._row.value.repairs and ledger.deployed is not None
+        return may and an_instance_fails(ledger, self._gate.down.names, changed, now)
+
+    def _under_way_for(self, stalled: bool) -> str:
+        """Return the operation that the plan waits for; "" if there is none."""
+        ledger = self._ledger
         # On the way back to the deployed definition, only the plan tells of the update.
         updates = ledger.deployed != ledger.target_id or not self._is_complete(DEPLOY)
-        if updates and not self._overtaking.ignores_update:
-            found = f"the {'update' if ledger.deployed else 'deployment'} is not complete"
-        else:
-            found = self._under_way.obstacle()
-        if not found and trigger is not Trigger.CHANGE:  # a changed password does not wait for that
+        passes_it = self._ignores_update or (stalled and passes(self._row, Activity.UPDATE))
+        if updates and not passes_it:
+            return f"the {'update' if ledger.deployed else 'deployment'} is not complete"
+        return self._under_way.obstacle(stalled)
+
+    def _obstacle(self, trigger: Trigger, now: float) -> str:
+        ledger, gate = self._ledger, self._gate
+        found = self._under_way_for(stalled=False)
+        if self._standstill.is_stuck(found, gate.down.names, now) and ledger.deployed is not None:
+            found = self._under_way_for(stalled=True)
+        if not found and trigger is not Trigger.CHANGE:  # a change may be what makes it ready
             name = next(absent(ledger, self._spec, {*gate.down.names, *gate.unready(now)}), "")
             found = name and f"{name} is not ready"
-        return "" if self._overtaking.passes(found, gate.down.names, now) else found
+        return found
 
     def _hold(self, now: float) -> None:
         """Tell the coordinator whether the run may launch tasks."""
-        run, held = self._record.open, None
+        run, held, repairs = self._record.open, None, False
         if run is not None and run.trigger is not Trigger.OPERATOR and not self._stops_servers:
             held = self.waits = self._obstacle(run.trigger, now)
-        self._ledger.hold(self.name, held)
+            repairs = self._repairs(now) and not self._under_way_for(stalled=True)
+        self._ledger.hold(self.name, held, repairs)
 
     def _end_overdue(self, run: PlanRun, now: float) -> None:
         """Stop the tasks that have used up their time. Their steps try again."""

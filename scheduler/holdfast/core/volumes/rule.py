@@ -7,6 +7,7 @@ from math import ceil
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.instances.activity import obstacle
 from holdfast.core.instances.activity_table import Activity
+from holdfast.core.instances.availability import fails_to_start
 from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
@@ -75,7 +76,10 @@ class GrowthRules:
             pod = self._ledger.pods.get(name)
             for volume in (each for each in volumes_of(self._ledger, pod) if each.can_grow):
                 rule = self._rules.get((type_of(name), volume.path))
-                if not pod or not rule or obstacle(self._ledger, Activity.GROWTH_RULE, name):
+                if not pod or not rule:
+                    continue
+                stalled = fails_to_start(self._ledger, pod, now)
+                if obstacle(self._ledger, Activity.GROWTH_RULE, name, stalled=stalled):
                     continue
                 use = self._ledger.observed.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)

@@ -60,6 +60,7 @@ class TriggerJudge(Judge):
     def stored(self, writes):
         before, was_calm = dict(self.plans.pods), self._deployed == self._target_id
         wanted = self._wanted() if self._target_id else []
+        left_users_alone = self._leaves_users_alone()  # an update can follow a launch in one commit
         super().stored(writes)
         for path, data in writes:
             self._look_for_secrets(path, data)
@@ -78,7 +79,7 @@ class TriggerJudge(Judge):
                 pod = self.plans.pods[path.removeprefix("pods/")]
                 self._of_server(before, pod)
                 self._of_leaving(before, pod)
-                self._of_launches(pod, was_calm)
+                self._of_launches(pod, was_calm, left_users_alone)
 
     def _new_target(self, id_):
         if self._target_id is not None and id_ != self._target_id:
@@ -157,12 +158,13 @@ class TriggerJudge(Judge):
     def _wanted(self):
         return [f"db-{n}" for n in range(self._editions(self._target_id)["count"])]
 
-    def _of_launches(self, pod, was_calm):
+    def _of_launches(self, pod, was_calm, left_users_alone):
         for task in pod.tasks:
             run = (record := self._triggers.get(task.name)) and record.run
             is_new = run and self._is_launch(task) and run.trigger is not Trigger.OPERATOR
             is_early = is_new and not was_calm and self._deployed != self._target_id
-            if is_early and not (task.name == "users" and self._users_may_overtake()):
+            is_users = task.name == "users"
+            if is_early and not (is_users and (self._users_may_overtake() or left_users_alone)):
                 self.violate("CALM", f"{task.name} of {pod.name} starts during an update")
             self._seen.add(task.id)
 
@@ -170,13 +172,21 @@ class TriggerJudge(Judge):
         """A move or a failover also gives new ids to the tasks that have ended."""
         return task.id not in self._seen and not task.dead
 
-    def _users_may_overtake(self):
-        """The update leaves the file of users alone, or has lasted for ten minutes."""
+    def _leaves_users_alone(self):
         ids = (self._deployed, self._target_id)
-        if self._deployed and len({self._editions(each)["users"] for each in ids}) == 1:
+        return all(ids) and len({self._editions(each)["users"] for each in ids}) == 1
+
+    def _users_may_overtake(self):
+        """The update leaves the file of users alone, lasts for ten minutes, or is failing."""
+        if self._leaves_users_alone():
             return True
         self.reasons["users"] = self._clock.now + 2 * SKEW_SECONDS  # it is due after the update
-        return self._clock.now - self._target_since >= 600.0
+        return self._clock.now - self._target_since >= 600.0 or self._one_fails()
+
+    def _one_fails(self):
+        servers = (pod.task("server") for pod in self.plans.pods.values())
+        fails = any(task.failures > 1 for pod in self.plans.pods.values() for task in pod.tasks)
+        return fails or any(task and not task.running and not task.stopping for task in servers)
 
     def _of_plan(self, record, wanted):
         """`wanted` are the instances before this commit, which may also change the count."""

@@ -47,6 +47,19 @@ def test_a_faulty_row_is_refused(row, fault):
         cells({**ROWS, "NEW": row})
 
 
+def test_a_repair_of_a_failing_instance_waits_only_for_what_is_listed_here():
+    protects_data = {"LAST_STEPS", "PREPARATION", "MANUAL_JOB", "ADOPTION", "OLD_SCHEDULER"}
+    down_on_purpose = {"MAINTENANCE", "MOVE_STOP", "DRILL", "FILLED"}
+    repairs_already = {"RESIZE"}
+    waited_for = {
+        other.name
+        for asker in Activity
+        for other in activity.met_with(asker, WAIT, REFUSE)
+        if asker.value.repairs and not activity.passes(asker, other)
+    }
+    assert waited_for == protects_data | down_on_purpose | repairs_already
+
+
 def test_a_view_tells_what_was_under_way_when_it_was_made():
     world = deployed(SPEC, agents=3)
     before = world.core.view(world.now)
