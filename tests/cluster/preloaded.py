@@ -79,6 +79,9 @@ def _run(command, environment, files):
         with open(file, "ab" if number else "rb") as opened:
             os.dup2(opened.fileno(), number)
     sys.stdin = os.fdopen(0, closefd=False)  # multiprocessing has replaced it
+    if os.isatty(1):  # the inherited stream may still take itself for a file, and seek
+        sys.stdout = os.fdopen(1, "w", buffering=1, closefd=False)
+        sys.stderr = os.fdopen(2, "w", buffering=1, closefd=False)
     del sys.modules[command[0]]  # it runs again, as the main module
     if command[0] == CLI:
         sys.argv = command

@@ -135,7 +135,7 @@ def running_site(folder, spec):
     with Registry(folder / "registry", address="127.0.0.2") as registry:  # for bridged pods, too
         settings = cni_network(folder / "network", "mesos-bridge")
         settings["MESOS_DOCKER_REGISTRY"] = registry.url
-        spec = replace(spec, launcher="linux", agent_settings=(settings,))
+        spec = replace(spec, launcher="linux", agent_settings=(settings | spec.settings(1),))
         with running(folder / "cluster", spec, keep_logs=True) as cluster:
             options = (
                 f"--state-key-file={folder}/state.key",

@@ -298,6 +298,7 @@ class Writes:
     `connect` returns a context with a function that returns once a number is acknowledged. After
     one of `errors` the number may be written or not, and the next one gets a new connection.
     No number is used twice, so that those of an earlier test cannot hide a loss.
+    `pause` is the time between two writes, in seconds.
     """
 
     _numbers = itertools.count()
@@ -306,8 +307,9 @@ class Writes:
         self,
         connect: Callable[[], AbstractContextManager[Write]],
         errors: tuple[type[Exception], ...],
+        pause: float = 0.01,
     ) -> None:
-        self._connect, self._errors = connect, errors
+        self._connect, self._errors, self._pause = connect, errors, pause
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._times: list[float] = []
@@ -350,10 +352,10 @@ class Writes:
         assert self.acknowledged - set(kept) == set(), "acknowledged writes are lost"
 
     def _run(self) -> None:
-        while not self._ended.wait(0.05):
+        while not self._ended.wait(5 * self._pause):
             try:
                 with self._connect() as write:
-                    while not self._ended.wait(0.01):
+                    while not self._ended.wait(self._pause):
                         number = next(self._numbers)
                         write(number)
                         self.acknowledged.add(number)
