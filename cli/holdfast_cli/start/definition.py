@@ -111,7 +111,7 @@ def _of_the_scheduler(
         yield from (Problem(0, "", text, "the environment") for text in error.problems)
     if "SDK_UNINSTALL" in variables:
         off = means_off(variables["SDK_UNINSTALL"])
-        what = "does not start" if off else "uninstalls the service and DESTROYS its data"
+        what = "refuses its start" if off else "uninstalls the service and DESTROYS its data"
         text = f"with this SDK_UNINSTALL in its environment, a scheduler {what}"
         remedy = "to run the service, remove the variable"
         yield Problem(0, "", f"{text}; {remedy}", "the environment", Kind.WARNING)

@@ -3,6 +3,7 @@
 import os
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import fields, replace
 from functools import partial
 from pathlib import Path
@@ -15,7 +16,7 @@ from holdfast import __version__, local_clusters
 from holdfast.api.auth.credentials_file import BadCredentials
 from holdfast.api.auth.settings import ApiSettings
 from holdfast.api.server.server import ApiServer
-from holdfast.backup.repositories import BadRepositories, read_repositories
+from holdfast.backup.repositories import BadRepositories, Repositories, read_repositories
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.records.load import decoded_ahead
 from holdfast.core.records.starts import SchedulerStart
@@ -25,10 +26,18 @@ from holdfast.daemon.leader import Leader
 from holdfast.daemon.leading import lead
 from holdfast.daemon.options import MarathonUrl, Options, multi_options
 from holdfast.daemon.own_definition import OwnDefinition
+from holdfast.daemon.refused_inputs import (
+    RefusedInputs,
+    has_many_services,
+    peeking,
+    readable_variables,
+    stored_definition,
+)
 from holdfast.daemon.settings import BadSettings, Settings, ignored, read_settings
 from holdfast.daemon.standby import Prepared
 from holdfast.daemon.start_folders import with_judged_folders
 from holdfast.daemon.start_images import for_update
+from holdfast.daemon.start_runtimes import require_runtimes_of
 from holdfast.daemon.starting import StandbyLines, announced
 from holdfast.daemon.upgrading import UpgradingStore, roll_back
 from holdfast.daemon.vitals import Monitor
@@ -58,16 +67,19 @@ from holdfast.notify.routes import BadRoutes
 from holdfast.notify.sender import Sender
 from holdfast.notify.targets import open_routes
 from holdfast.ready_made import SvcYml
-from holdfast.runtimes.folder import RuntimeFolder, read_runtimes
+from holdfast.runtimes.folder import NO_RUNTIMES, RuntimeFolder, read_runtimes
 from holdfast.secrets.settings import SecretSettings, SettingsError
 from holdfast.secrets.store import SecretStore
 from holdfast.service.hosted import Hosted
+from holdfast.service.identity import Identity, identity_in
+from holdfast.service.load import open_file
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import NO_POLICY, SitePolicy
 from holdfast.service.policy.read import BadPolicy, read_policy
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import rendered, without_login
 from holdfast.service.runtimes import runtime_variables
+from holdfast.service.service_name import why_no_service_name
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
 from holdfast.state.process_lock import ProcessLock, lock_folder
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
@@ -255,16 +267,13 @@ def main(**given: Any) -> None:
     try:
         api, secrets = taken(ApiSettings, given), taken(SecretSettings, given)
         mesos, zk = taken(MesosSettings, given), taken(ZkSettings, given)
-        _run(
-            Options(
-                api=api,
-                mesos=mesos,
-                zk=zk,
-                secrets=secrets,
-                **given,
-                uninstall=_uninstalls(os.environ.get("SDK_UNINSTALL")),
-            )
+        refused, uninstall = RefusedInputs(), False
+        with refused.collecting():
+            uninstall = _uninstalls(os.environ.get("SDK_UNINSTALL"))
+        options = Options(
+            api=api, mesos=mesos, zk=zk, secrets=secrets, **given, uninstall=uninstall
         )
+        _run(options, refused)
     except Fatal as fatal:
         click.echo(f"Error: {fatal}", err=True)
         raise SystemExit(fatal.code) from None
@@ -287,41 +296,54 @@ def taken(settings: type[S], given: dict[str, Any]) -> S:
     return settings(**{field.name: given.pop(field.name) for field in fields(settings)})
 
 
-def _run(options: Options) -> None:
-    runtimes = _runtimes(options.runtimes)
+def _run(options: Options, refused: RefusedInputs) -> None:
+    runtimes = NO_RUNTIMES
+    with refused.collecting():
+        runtimes = _runtimes(options.runtimes)
     environment, zk_login = without_login(
-        {**_environment(options.env_file), **runtime_variables(runtimes.digests)}
+        {**_environment(options.env_file, refused), **runtime_variables(runtimes.digests)}
     )
+    has_lost_variables = bool(refused)
     rendered.add(environment)
-    settings = _settings(environment)
-    own = service = None
-    if options.svc_yml is not None and options.multi is None:
-        own = OwnDefinition(options.svc_yml, environment, settings, _warn)
-        service = own.service
-        _check_secrets(options, service)
-    framework = replace(_framework(options, settings, service), runtimes=tuple(runtimes.digests))
-    storage = _storage(options, service)
+    settings = _settings(environment, refused)
+    if (options.svc_yml is None) == (options.multi is None):
+        found = "neither" if options.multi is None else "both"
+        raise refused.fatal(f"expected either SVC_YML or --multi NAME, found {found}")
+    storage = Catalog(None, many=options.multi is not None)
+    with refused.collecting():
+        storage = _storage(options)
+    own = None
+    if options.svc_yml is not None:
+        with refused.collecting():
+            own = OwnDefinition(options.svc_yml, environment, settings, _warn)
+            _check_own(options, storage, own.service)
+    service = own.service if own else None
+    identity = _identity(options, environment, service)
+    if has_lost_variables and options.multi is None:  # the name may depend on one of them
+        identity = identity._replace(is_sure=False)
     policy = _check_policy(options.policy)
-    sender = _sender(options.notify, framework.name)
-    repositories = None
-    if options.backup_repositories is not None:
-        try:
-            repositories = read_repositories(options.backup_repositories, runtimes.restic)
-        except BadRepositories as error:
-            raise Fatal(str(error), EXIT_BAD_INPUT) from error
-        for problem in repositories.warnings:
-            _warn(problem)
-        env_files = {str(each.env_file): each.env_file for each in repositories.repositories}
-        for warning in warnings(env_files, {}):
-            log.warning(warning)
+    sender = repositories = None
+    with refused.collecting():
+        sender = _sender(options.notify, identity.name)
+    with refused.collecting():
+        repositories = _repositories(options.backup_repositories, runtimes)
     try:
         zk_auth, zk_tls = options.zk.auth(), options.zk.tls()
-        access = options.mesos.access(framework.principal, os.environ)
         agent_access = options.mesos.agent_access(os.environ)
         credentials = options.api.credentials()
         for file in options.api.tls or ():
             check_pem(file)
     except (BadCredentials, InputError, MesosSettingsError, ZkSettingsError) as error:
+        raise refused.fatal(str(error)) from error
+    address = netloc(options.host, options.port)
+    scheduler = f"Marathon app {settings.app}" if settings.app else address
+    if refused:
+        own = None
+        service = _stored_instead(options, settings, identity, scheduler, zk_login, refused)
+    framework = replace(_framework(options, settings, service), runtimes=tuple(runtimes.digests))
+    try:
+        access = options.mesos.access(framework.principal, os.environ)
+    except (InputError, MesosSettingsError) as error:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
     ending = Ending()
     ending.on_signals()
@@ -345,8 +367,6 @@ def _run(options: Options) -> None:
             "The API uses TLS: the machine of each agent must trust the authority of its "
             "certificate. If not, the agent cannot fetch the executor, and its next task fails"
         )
-    address = netloc(options.host, options.port)
-    scheduler = f"Marathon app {settings.app}" if settings.app else address
     lock = _process_lock(f"{records.hosts}{service_root(framework.name, records.path)}")
     store = ZooKeeperStore(
         records.hosts,
@@ -362,7 +382,12 @@ def _run(options: Options) -> None:
     )
     account = access.account if isinstance(access.account, ServiceAccount) else None
     monitor = Monitor(
-        store, sender, credentials=credentials, account=account, standbys=options.standbys
+        store,
+        sender,
+        credentials=credentials,
+        account=account,
+        standbys=options.standbys,
+        refused=refused,
     )
     secrets = SecretStore(options.secrets.secrets_dir, os.environ, many=service is None)
     prepared = Prepared(
@@ -377,7 +402,7 @@ def _run(options: Options) -> None:
         (options.host, *options.api.api_name),
         repositories,
         own.variables if own else {},
-        partial(_check, options, storage) if own else storage.check,
+        partial(_check, options, storage) if service else storage.check,
         ImageChecker(
             ending.stop,
             partial(ask_agents, detector, access, agent_access),
@@ -395,6 +420,7 @@ def _run(options: Options) -> None:
     )
 
     def check_update(start: SchedulerStart) -> SchedulerStart:
+        require_runtimes_of(start, store.peek, framework.runtimes)
         start = with_judged_folders(start, store.peek, prepared.backup_store.lister.find, policy)
         return for_update(start, store.peek, prepared.images, policy)
 
@@ -407,7 +433,7 @@ def _run(options: Options) -> None:
         elif store.start(ending.stop, _tell) and store.elect(
             ending.stop,
             StandbyLines(
-                store.peek, _announce(options, own, scheduler, store, check_update), _tell
+                store.peek, _announce(options, own, scheduler, store, check_update, refused), _tell
             ),
             prepared.app.build,
         ):
@@ -430,6 +456,7 @@ def _run(options: Options) -> None:
                 sender,
                 monitor,
                 storage,
+                refused,
             )
             lead(leader)
     except Uninstalled as error:
@@ -459,6 +486,57 @@ def _process_lock(group: str) -> ProcessLock | None:
     return lock
 
 
+def _identity(
+    options: Options, environment: Mapping[str, str], service: ServiceSpec | None
+) -> Identity:
+    """Return the name of the framework, and the ZooKeeper that its svc.yml names."""
+    if options.svc_yml is None:
+        return Identity(options.multi or "", "", is_sure=True)
+    if service is not None:
+        named = "" if service.zookeeper == DEFAULT_ZOOKEEPER else service.zookeeper
+        return Identity(service.name, named, is_sure=True)
+    if options.svc_yml.is_file():  # a pipe can be read only once
+        with suppress(ServiceError):  # it is among the refusals
+            return identity_in(open_file(options.svc_yml)[0], environment)
+    return Identity("", "", is_sure=False)
+
+
+def _stored_instead(
+    options: Options,
+    settings: Settings,
+    identity: Identity,
+    scheduler: str,
+    zk_login: str | None,
+    refused: RefusedInputs,
+) -> ServiceSpec | None:
+    """Return the stored definition; None for many services. Raises Fatal if nothing is stored."""
+    # Only under Marathon is the default address likely to be meant.
+    usual = settings.zookeeper or identity.zookeeper or (DEFAULT_ZOOKEEPER if settings.app else "")
+    if not (options.zookeeper or usual) or not identity.name or why_no_service_name(identity.name):
+        raise refused.fatal()
+    try:
+        records = parse_zk_address(options.zookeeper or usual)
+    except ZkAddressError as error:
+        raise refused.fatal(str(error)) from error
+    store = ZooKeeperStore(
+        records.hosts,
+        identity.name,
+        address=netloc(options.host, options.port),
+        path=records.path,
+        session_timeout=options.session_timeout,
+        auth=options.zk.auth() or records.auth or zk_login,
+        tls=options.zk.tls(),
+    )
+    with peeking(store, refused) as peek:
+        if options.multi is not None and has_many_services(peek):
+            return None
+        service = stored_definition(peek, identity.name, scheduler, identity.is_sure)
+    if service is None or options.multi is not None:
+        raise refused.fatal()
+    _check_secrets(options, service)
+    return service
+
+
 def _framework(options: Options, settings: Settings, service: ServiceSpec | None) -> Framework:
     """Return the framework of the service, or the one that `--multi` names."""
     if service is not None:
@@ -466,9 +544,7 @@ def _framework(options: Options, settings: Settings, service: ServiceSpec | None
             return framework_of(service, options.task_user)
         except ServiceError as error:
             raise Fatal(str(error), EXIT_BAD_INPUT) from error
-    if options.multi is None or options.svc_yml is not None:
-        found = "neither" if options.multi is None else "both"
-        raise Fatal(f"expected either SVC_YML or --multi NAME, found {found}", EXIT_BAD_INPUT)
+    assert options.multi is not None
     principal = options.principal or f"{options.multi}-principal"
     zookeeper = str(_zookeeper(options.zookeeper or settings.zookeeper or DEFAULT_ZOOKEEPER))
     users = options.task_user or (() if options.user == DEFAULT_USER else (options.user,))
@@ -486,11 +562,16 @@ def _zookeeper(address: str) -> ZkAddress:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
 
 
-def _environment(env_file: Path | None) -> Mapping[str, str]:
+def _environment(env_file: Path | None, refused: RefusedInputs) -> Mapping[str, str]:
+    if env_file is None:
+        return os.environ
     try:
-        return {**os.environ, **(read_env_file(env_file, _warn) if env_file else {})}
+        return {**os.environ, **read_env_file(env_file, _warn)}
     except InputError as error:
-        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+        if (readable := readable_variables(env_file)) is None:
+            raise refused.fatal(str(error)) from error
+        refused.add(str(error))
+        return {**os.environ, **readable}
 
 
 def _runtimes(folder: Path | None) -> RuntimeFolder:
@@ -500,7 +581,7 @@ def _runtimes(folder: Path | None) -> RuntimeFolder:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
 
 
-def _settings(environment: Mapping[str, str]) -> Settings:
+def _settings(environment: Mapping[str, str], refused: RefusedInputs) -> Settings:
     for name, why in ignored(environment).items():
         log.warning(f"{name} is set but has no effect: {why}")
     try:
@@ -508,7 +589,21 @@ def _settings(environment: Mapping[str, str]) -> Settings:
     except BadSettings as error:
         listed = "".join(f"\n  {problem}" for problem in error.problems)
         text = f"the scheduler's environment is invalid; nothing was changed:{listed}"
-        raise Fatal(text, EXIT_BAD_INPUT) from error
+        if error.usable is None:
+            raise refused.fatal(text) from error
+        refused.add(text)
+        return error.usable
+
+
+def _check_own(options: Options, storage: Catalog, service: ServiceSpec) -> None:
+    """Raise Fatal if this scheduler lacks something that the service of its svc.yml needs."""
+    _check_secrets(options, service)
+    try:
+        framework_of(service, options.task_user)
+        if not options.roll_back:
+            storage.check(service, str(options.svc_yml))
+    except ServiceError as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
 
 
 def _check_secrets(options: Options, service: ServiceSpec) -> None:
@@ -524,14 +619,19 @@ def _announce(
     scheduler: str,
     store: ZooKeeperStore,
     check_update: Callable[[SchedulerStart], SchedulerStart],
+    refused: RefusedInputs,
 ) -> SchedulerStart | None:
     """Return this scheduler's start, and let the leader hear of it unless it orders no update."""
-    start = own.early_start(scheduler, store.peek) if own else None
-    if start is not None:
-        _check_secrets(options, start.definition)
-        if not options.uninstall:
-            store.announce(announced(check_update(start)))
-    return start
+    if own is not None:
+        with refused.collecting():
+            start = own.early_start(scheduler, store.peek)
+            if start is not None:
+                _check_secrets(options, start.definition)
+                if not options.uninstall:
+                    store.announce(announced(check_update(start)))
+            return start
+    refused.log()
+    return None
 
 
 def _sender(path: Path | None, framework: str) -> Sender | None:
@@ -549,13 +649,25 @@ def _sender(path: Path | None, framework: str) -> Sender | None:
     return sender
 
 
-def _storage(options: Options, service: ServiceSpec | None) -> Catalog:
-    """Return the storage classes, if the service of svc.yml can use those that it names."""
+def _repositories(path: Path | None, runtimes: RuntimeFolder) -> Repositories | None:
+    if path is None:
+        return None
     try:
-        catalog = Catalog(options.storage, many=service is None)
-        if service is not None and not options.roll_back:
-            catalog.check(service, str(options.svc_yml))
-    except (BadClasses, ServiceError) as error:
+        repositories = read_repositories(path, runtimes.restic)
+    except BadRepositories as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    for problem in repositories.warnings:
+        _warn(problem)
+    env_files = {str(each.env_file): each.env_file for each in repositories.repositories}
+    for warning in warnings(env_files, {}):
+        log.warning(warning)
+    return repositories
+
+
+def _storage(options: Options) -> Catalog:
+    try:
+        catalog = Catalog(options.storage, many=options.multi is not None)
+    except BadClasses as error:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
     for problem in catalog.warnings:
         _warn(problem)

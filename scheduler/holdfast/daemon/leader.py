@@ -9,6 +9,7 @@ from holdfast.core.events import Event
 from holdfast.core.framework.config import Framework
 from holdfast.daemon.options import Options
 from holdfast.daemon.own_definition import OwnDefinition
+from holdfast.daemon.refused_inputs import RefusedInputs
 from holdfast.daemon.settings import Settings
 from holdfast.daemon.standby import Prepared
 from holdfast.daemon.upgrading import UpgradingStore
@@ -33,7 +34,8 @@ def new_id() -> str:
 class Leader:
     """The leading scheduler, with everything that was prepared while it waited to be elected.
 
-    `scheduler` is its name in the records. `own` is None for a framework with many services.
+    `scheduler` is its name in the records. `own` is None for a framework with many services, and
+    if the scheduler's svc.yml was `refused`.
     """
 
     options: Options
@@ -52,6 +54,12 @@ class Leader:
     sender: Sender | None
     monitor: Monitor
     storage: Catalog
+    refused: RefusedInputs
+
+    @property
+    def many(self) -> bool:
+        """Whether the framework has many services."""
+        return self.options.multi is not None
 
     @property
     def archive(self) -> RecordsArchive | None:

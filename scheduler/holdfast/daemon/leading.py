@@ -225,7 +225,7 @@ def _metrics(leader: Leader, engine: Engine) -> Iterator[tuple[str, "MetricsBody
 
     for name, view in engine.view.services.items():
         body = metrics_body({"": view}, view.connected, engine.offers_timer, time.time())
-        yield "" if leader.own else name, body
+        yield name if leader.many else "", body
 
 
 def _log_older_executors(engine: Engine) -> None:

@@ -27,8 +27,10 @@ from holdfast.daemon.idle_options import idle_options, refuse_incomplete
 from holdfast.daemon.leader import Leader, new_id
 from holdfast.daemon.lost_records import LostRecords, copies_remedy, restored_records
 from holdfast.daemon.policy_file import PolicyFile, require_guardrails
+from holdfast.daemon.refused_inputs import stored_definition
 from holdfast.daemon.start_folders import require_folders, with_judged_folders
 from holdfast.daemon.start_images import for_installation, for_update
+from holdfast.daemon.start_runtimes import require_runtimes_of
 from holdfast.daemon.starting import check_uninstall
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_RECORDS, Fatal
 from holdfast.secrets.delivery import Delivery
@@ -50,6 +52,8 @@ def load_records(leader: Leader) -> tuple[Mapping[str, Record], FirstStart | Non
     """
     options, stop = leader.options, leader.ending.stop
     stored: Mapping[str, Record] = leader.records.load()
+    if leader.refused and _lacks_id(stored):
+        raise leader.refused.fatal()
     made_by = None
     if options.restore_records is not None and _lacks_id(stored) and not options.uninstall:
         copied = restored_records(
@@ -60,7 +64,7 @@ def load_records(leader: Leader) -> tuple[Mapping[str, Record], FirstStart | Non
     first = None
     if _lacks_id(stored):
         first = FirstStart(
-            *(leader.framework, leader.framework.name if leader.own else None),
+            *(leader.framework, None if leader.many else leader.framework.name),
             *(bool(stored), leader.store.where),
             *(options.mesos.ignore_framework, options.uninstall),
             adopts=any(split_path(p)[1] == ADOPTION_PATH for p in stored)
@@ -113,11 +117,7 @@ def load_core(
     leader: Leader, stored: Mapping[str, Record], policy: PolicyInForce
 ) -> FrameworkScheduler:
     """Return the core with the services in the records, or a new one. Raises Fatal."""
-    name, start = leader.framework.name, None
-    if leader.own is not None:  # an update may have changed settings that stay since it stood by
-        start = replace(leader.own.start(leader.scheduler, stored.get), since=leader.store.since)
-        if not stored and not leader.options.uninstall:
-            leader.own.require_valid_as_new()
+    name, start = leader.framework.name, None if leader.many else _start(leader, stored)
     many = MULTI_PATH in stored or uninstalls_many(stored)
     if start is not None and many:
         raise Fatal(
@@ -177,6 +177,25 @@ def load_core(
         raise Fatal(str(error), EXIT_RECORDS) from error
 
 
+def _start(leader: Leader, stored: Mapping[str, Record]) -> SchedulerStart:
+    """Return the start of a single service's scheduler, or one that stands in for a refused one."""
+    own, refused = leader.own, leader.refused
+    if own is not None and not refused:
+        with refused.collecting():
+            # An update may have changed settings that stay since this scheduler stood by.
+            start = replace(own.start(leader.scheduler, stored.get), since=leader.store.since)
+            if not leader.options.uninstall:
+                if not stored:
+                    own.require_valid_as_new()
+                require_runtimes_of(start, stored.get, leader.framework.runtimes, not stored)
+            return start
+    service = stored_definition(stored.get, leader.framework.name, leader.scheduler, is_sure=True)
+    if service is None:
+        raise refused.fatal()
+    refused.log()
+    return SchedulerStart(leader.scheduler, service, stands_in=True)
+
+
 def _sources(
     leader: Leader, start: SchedulerStart | None, policy: SitePolicy
 ) -> Mapping[str, BackupSource]:
@@ -233,9 +252,9 @@ def load_delivery(
             return Delivery(None, None, keyring=keyring)
         return leader.options.secrets.delivery(
             *(leader.framework.name, stored, leader.records, os.environ),
-            many=leader.own is None,
+            many=leader.many,
             repositories=known.for_agents(
-                leader.artifacts, "" if leader.own else leader.framework.name
+                leader.artifacts, leader.framework.name if leader.many else ""
             )
             if known is not None
             else {},

@@ -44,12 +44,19 @@ IGNORED = {
 """Variables of dcos-commons that have no effect here, and why."""
 
 
-class BadSettings(Exception):
-    """Invalid variables; `problems` has one line for each."""
+ESSENTIAL = ("EXECUTOR_CPUS", "EXECUTOR_MEM_MB", "SERVICE_TLD", "VIP_TLD", "MARATHON_APP_VERSION")
+"""A default cannot replace these: they decide reservations, names, and which start is newer."""
 
-    def __init__(self, problems: tuple[str, ...]) -> None:
+
+class BadSettings(Exception):
+    """Invalid variables; `problems` has one line for each.
+
+    `usable` are the settings without those variables, and None if one of them is essential.
+    """
+
+    def __init__(self, problems: tuple[str, ...], usable: "Settings | None") -> None:
         super().__init__("; ".join(problems))
-        self.problems = problems
+        self.problems, self.usable = problems, usable
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,15 +162,19 @@ def read_settings(environment: Mapping[str, str]) -> Settings:
             read.whole("PACKAGE_BUILD_TIME_EPOCH_MS", 0, 2**63 - 1),
         ),
         statsd=_statsd(read),
-        removal_timeout=(
-            read.number("SERVICE_REMOVAL_TIMEOUT_S", 600.0, SECONDS, above=0.0)
-            if read.text("SERVICE_REMOVAL_TIMEOUT_S")
-            else None
-        ),
+        removal_timeout=_removal_timeout(read),
     )
     if read.problems:
-        raise BadSettings(tuple(read.problems))
+        is_essential = any(problem.startswith(ESSENTIAL) for problem in read.problems)
+        raise BadSettings(tuple(read.problems), None if is_essential else settings)
     return settings
+
+
+def _removal_timeout(read: "_Reader") -> float | None:
+    """An invalid value counts as none, so that no volume is given up because of it."""
+    if not read.text("SERVICE_REMOVAL_TIMEOUT_S"):
+        return None
+    return read.number("SERVICE_REMOVAL_TIMEOUT_S", 0.0, SECONDS, above=0.0) or None
 
 
 def ignored(environment: Mapping[str, str]) -> dict[str, str]:
@@ -216,6 +227,7 @@ def _group_role(read: "_Reader") -> str | None:
         read.wrong(
             f"MESOS_ALLOCATION_ROLE: expected a role that can have reservations, found {found!r}"
         )
+        return None
     return role or None
 
 
@@ -236,12 +248,14 @@ class _Reader:
         found = self.text(name)
         if has_login(found):
             self.wrong(f"{name} {SHOWN}")
+            return ""
         return found
 
     def truth(self, name: str, default: bool) -> bool:
         found = self.text(name)
         if found.lower() not in ("", "true", "false"):
             self.wrong(f"{name}: expected true or false, found {found!r}")
+            return default
         return found.lower() == "true" if found else default
 
     def number(

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.server.server import ApiServer
@@ -13,6 +13,7 @@ from holdfast.core.conditions.vitals import (
     TooFewStandbys,
     Vitals,
 )
+from holdfast.daemon.refused_inputs import RefusedInputs
 from holdfast.discovery.announcer import Announcer
 from holdfast.mesos.service_account import ServiceAccount
 from holdfast.notify.notifier import Notifier
@@ -33,6 +34,7 @@ class Monitor:
     credentials: CredentialsFile | None = None
     account: ServiceAccount | None = None
     standbys: int = 0
+    refused: RefusedInputs = field(default_factory=RefusedInputs)
     clock: Callable[[], float] = time.time
     behind_since: Callable[[], float | None] = lambda: None
     master_silence: Callable[[], float] = float
@@ -72,6 +74,7 @@ class Monitor:
             credentials_invalid=self._invalid,
             login=self._login(now),
             standbys=self._standbys(now),
+            refused_inputs=self.refused.failing(),
             behind_since=self.behind_since(),
             master_silence=self.master_silence(),
         )

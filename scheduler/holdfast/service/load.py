@@ -294,11 +294,18 @@ def filled_in(text: str, environment: Mapping[str, str], escapes: bool = True) -
 
 def name_in(text: str, environment: Mapping[str, str]) -> str:
     """Return the name of the service, even if its other settings are wrong; "" if it has none."""
+    return text_at(text, environment, "name")
+
+
+def text_at(text: str, environment: Mapping[str, str], *path: str) -> str:
+    """Return the value of a key in a svc.yml that may be invalid; "" if it cannot be read."""
     with suppress(mustache.TemplateError, Stopped):
         if len(text) <= DEFINITION.characters:
-            root = parse(filled_in(text, environment).text, (), Report(""), DEFINITION)
-            if isinstance(root, MapNode) and isinstance(name := root.entries.get("name"), Scalar):
-                return name.text
+            node: object = parse(filled_in(text, environment).text, (), Report(""), DEFINITION)
+            for key in path:
+                node = node.entries.get(key) if isinstance(node, MapNode) else None
+            if isinstance(node, Scalar):
+                return node.text
     return ""
 
 

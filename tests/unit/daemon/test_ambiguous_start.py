@@ -53,7 +53,7 @@ def test_a_folder_without_a_definition_is_called_a_folder(tmp_path):
     assert "is a folder without a file svc.yml" in started(tmp_path, ".").stderr
 
 
-@pytest.mark.parametrize(("value", "words"), [("false", "does not start"), ("true", "DESTROYS")])
+@pytest.mark.parametrize(("value", "words"), [("false", "refuses its start"), ("true", "DESTROYS")])
 def test_validate_warns_of_it(value, words):
     done = CliRunner().invoke(main, ["validate", "redis"], env={"SDK_UNINSTALL": value})
     assert words in done.output

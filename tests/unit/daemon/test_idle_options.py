@@ -16,7 +16,7 @@ def options(monkeypatch):
 
     def read(line):
         found = []
-        monkeypatch.setattr(command, "_run", found.append)
+        monkeypatch.setattr(command, "_run", lambda options, _refused: found.append(options))
         monkeypatch.setattr(command, "close_memory", lambda: None)
         monkeypatch.setattr(command, "log_to_stderr", lambda: None)
         command.main([*line.split(), "--zookeeper=zk:2181"], standalone_mode=False)

@@ -73,6 +73,13 @@ def _of_process(
             " is that old. Read its log, and restart it if this lasts: tasks keep running"
         )
         yield condition(Code.SCHEDULER_STALLED, SCHEDULER, looked, text, "")
+    if vitals.refused_inputs is not None:
+        since, why = vitals.refused_inputs
+        text = (
+            "the scheduler has refused a file or variable of its own, and leads with the stored"
+            f" definition. Correct this, and restart the scheduler: {why}"
+        )
+        yield condition(Code.DEFINITION_REFUSED, SCHEDULER, min(since, now), text, "")
     yield from of_api_certificate(vitals.api_certificate_ends, begun, now)
     yield from of_credentials(vitals, begun, now)
     yield from of_policy_file(views, now)

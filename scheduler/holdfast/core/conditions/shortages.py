@@ -1,6 +1,7 @@
 """Conditions of what a launch would lack: a secret, a certificate or a runtime."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from holdfast.core.conditions.codes import ERROR, Code
 from holdfast.core.conditions.condition import (
@@ -24,8 +25,21 @@ def of_shortages(view: View) -> Iterator[Condition]:
             has_runtimes = view.shortage.runtimes.issuperset(spec.runtimes)
             code = Code.SECRET_MISSING if has_runtimes else Code.RUNTIME_MISSING
             since = view.short_since or view.begun
-            yield condition(code, subject, since, text, "holdfast explain", severity)
+            if not has_runtimes and _have_their_runtimes(view, spec):
+                text = f"{spec.type} cannot get its new definition: {why}"
+                found = condition(code, subject, since, text, "holdfast update rollback")
+                yield replace(found, data="Instances run and restart with their former definition.")
+            else:
+                yield condition(code, subject, since, text, "holdfast explain", severity)
     yield from _without_python(view)
+
+
+def _have_their_runtimes(view: View, spec: PodSpec) -> bool:
+    """Return whether the pod type has instances, and all were launched with served runtimes."""
+    pods = (pod for pod in view.pods.values() if pod.type == spec.type)
+    launched = [view.launched_as(pod, task) for pod in pods for task in pod.tasks]
+    served = view.shortage.runtimes
+    return bool(launched) and all(served.issuperset(each.runtimes) for each in launched)
 
 
 def _without_python(view: View) -> Iterator[Condition]:

@@ -58,6 +58,8 @@ class Vitals:
     credentials_invalid: float | None = None
     login: FailingLogin | None = None
     standbys: TooFewStandbys | None = None
+    refused_inputs: Failing | None = None
+    """Why files or variables of this scheduler were refused at its start."""
     behind_since: float | None = None
     """Since when the views may lack what the master has told."""
     master_silence: float = 0.0

@@ -83,6 +83,11 @@ class HostedService:
         self.stepped = 0.0
         self._make = make
         self._known = known
+        self._scheduler = start.scheduler if start else ""
+        self._history = History(stored)
+        stored_settings = None
+        if start is not None and start.stands_in:
+            start, stored_settings = None, self._history.settings_of(ledger.target_id)
         self._start = start
         self._stored = set(stored)
         self._policy = policy
@@ -93,8 +98,7 @@ class HostedService:
         self._leaders = EndpointLeaders(ledger, stored)
         self._ordered = False
         self._view: View | None = None
-        self._settings = KeptSettings(ledger, stored, start)
-        self._history = History(stored)
+        self._settings = KeptSettings(ledger, stored, start, stored_settings)
         if ledger.uninstalling is None and (stored or start):  # else `added` begins the history
             self._open_history(is_new=TARGET_PATH not in stored)
         self._taken = [] if start is None else [self._take_start(start, leads=True)]
@@ -158,7 +162,7 @@ class HostedService:
 
     @property
     def _held(self) -> bool:
-        last = self.ledger.starts.get(self._start.scheduler) if self._start else None
+        last = self.ledger.starts.get(self._scheduler)
         return last is not None and last.held
 
     def refusal(self, command: od.Command) -> str | None:

@@ -39,6 +39,9 @@ class SchedulerStart:
     and that the service was not updated to it. `settings` are those that the definition was read
     with, from `yaml` and `variables`, and `images` is what its scheduler found of new images.
     These four are not part of its record.
+
+    A start that `stands_in` has the stored definition, because the scheduler has refused its own
+    input. It orders nothing, allows no command, and is not stored.
     """
 
     scheduler: str
@@ -53,6 +56,7 @@ class SchedulerStart:
     images: CheckedImages = field(default_factory=CheckedImages, compare=False)
     yaml: str = field(default="", compare=False)
     variables: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    stands_in: bool = field(default=False, compare=False)
 
     def after_order(self, config: str) -> "SchedulerStart":
         """Return the start with another definition that was given to the service by order."""

@@ -6,7 +6,8 @@ from dataclasses import replace
 from holdfast.core.effects import Write
 from holdfast.core.records.load import Stored, read_folder
 from holdfast.core.records.revisions import REVISION, REVISIONS, Revision
-from holdfast.service.recipe import Recipe, pack
+from holdfast.service.recipe import Recipe, pack, unpack
+from holdfast.service.settings.present import PresentSettings
 
 MOST_REVISIONS = 20
 MOST_BYTES = 1_000_000
@@ -27,6 +28,11 @@ class History:
 
     def ends_with(self, config: str) -> bool:
         return bool(self.revisions) and self.revisions[-1].config == config
+
+    def settings_of(self, config: str) -> PresentSettings | None:
+        """Return the settings of the last revision, if it has that configuration."""
+        recipe = unpack(self.revisions[-1].recipe) if self.ends_with(config) else None
+        return recipe.settings() if recipe else None
 
     def add(self, config: str, recipe: Recipe, cause: str, by: str | None = None) -> None:
         """Add a revision. If it is known `by` whom, it gets the time at which it is stored."""

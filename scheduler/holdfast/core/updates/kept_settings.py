@@ -49,9 +49,17 @@ def settings_to_json(record: SettingsRecord) -> Record:
 class KeptSettings:
     """The settings of a service's target, update after update."""
 
-    def __init__(self, ledger: Ledger, stored: Stored, start: SchedulerStart | None) -> None:
-        """`start` is that of the scheduler that leads. Raises BadRecord."""
+    def __init__(
+        self,
+        ledger: Ledger,
+        stored: Stored,
+        start: SchedulerStart | None,
+        known: PresentSettings | None = None,
+    ) -> None:
+        """`start` is that of the scheduler that leads. If it has refused its own input, the
+        settings of the target may be `known` from the history. Raises BadRecord."""
         self._ledger, self._start = ledger, start
+        self._known = {ledger.target_id: known}
         self._record = read_record(stored, SETTINGS_PATH, _RECORD.from_json)
         self._written = self._record
         self._own_id = ""
@@ -67,7 +75,7 @@ class KeptSettings:
             at_hand = record.settings.at_hand and record.start == self._id_of_start()
             return replace(record.settings, at_hand=at_hand)
         if self._start is None or self._start.settings is None:
-            return None
+            return self._known.get(self._ledger.target_id)
         if self._compared[0] != self._ledger.target_id:
             is_own = same(self._start.definition, self._ledger.service)
             self._compared = self._ledger.target_id, is_own
