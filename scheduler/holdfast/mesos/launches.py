@@ -1,6 +1,7 @@
 """Finds the sandboxes of an instance's launches on an agent, and their order."""
 
 import base64
+import math
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -107,18 +108,26 @@ def launches(call: Call, framework_id: str, prefix: str, last: str | None) -> di
     """Return the executors whose ids have the prefix, the oldest first, each with `Listing.at`.
 
     `last` is the one that the scheduler launched last. A restarted agent lists ended executors in
-    any order (slave.cpp, recoverFramework), so the times of their files decide. Raises NoAnswer.
+    any order (slave.cpp, recoverFramework), so the times of their files decide. That an executor
+    still runs says little: it can outlast the next one. Raises NoAnswer.
     """
     runs = executors(call, framework_id, prefix)
     times = {id_: _time(Sandbox(call, framework_id, id_)) for id_ in runs}
     in_second = Counter(times.values())
 
-    def rank(id_: str) -> tuple[bool, bool, int, int]:
+    def begun(id_: str) -> tuple[float, float]:
+        unknown = math.inf if runs[id_] else 0  # it has no files yet, or none any more
         is_tied = times[id_] and in_second[times[id_]] > 1
         count = Sandbox(call, framework_id, id_).count("stderr") if is_tied else None
-        return id_ == last, runs[id_], times[id_], count.opened if count else 0
+        return times[id_] or unknown, count.opened if count else unknown
 
-    return {id_: times[id_] for id_ in sorted(runs, key=rank)}
+    order = sorted(runs, key=begun)
+    if last in runs:
+        # The agent's clock may have been set back, so `last` comes after all that have ended.
+        # But the scheduler may have launched another one since it named `last`.
+        later = [id_ for id_ in order[order.index(last) + 1 :] if runs[id_] and not runs[last]]
+        order = [*(id_ for id_ in order if id_ != last and id_ not in later), last, *later]
+    return {id_: times[id_] for id_ in order}
 
 
 def _time(sandbox: Sandbox) -> int:

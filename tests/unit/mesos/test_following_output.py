@@ -175,6 +175,22 @@ def test_the_order_of_launches_is_not_that_of_a_restarted_agent(agent):
     assert [reader.text for reader in readers] == list("adbec")
 
 
+@pytest.mark.parametrize(
+    ("running", "last"),
+    [("ac", "c"), ("c", "b")],
+    ids=["an executor outlasts the next one", "a launch follows during the request"],
+)
+def test_no_launch_is_skipped_after_two_quick_restarts(agent, running, last):
+    reader = Reader(agent)
+    agent.launch("a", b"a\n", 1)
+    reader.catch_up()
+    agent.launch("b", b"b\n", 2)
+    agent.launch("c", b"c\n", 3)
+    agent.running = {WANTED.executors + name for name in running}
+    reader.read(last)
+    assert reader.catch_up("c") == "a\nb\nc\n"
+
+
 def test_a_job_is_shown_from_the_launch_that_ran_it(agent):
     agent.launch("a", b"").with_name("init.stderr").write_text("done\n")
     agent.launch("b", b"of the server\n")
