@@ -15,6 +15,7 @@ from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output
 from holdfast_cli.earlier_releases.schedulers import require_history, require_pins, require_settings
 from holdfast_cli.errors import EXIT_INVALID, Invalid
+from holdfast_cli.operate import origins
 from holdfast_cli.start import definition, setting_options
 
 if TYPE_CHECKING:
@@ -47,6 +48,9 @@ class Preview:
     """A message for each misspelt variable."""
     images: Sequence[Mapping[str, Any]] = ()
     """The images that are pinned."""
+    sources: origins.Sources = field(default_factory=origins.Sources)
+    on_settings: Sequence[str] = ()
+    """Warnings about values that hide a default, or that are dropped. `problems` has them, too."""
 
     @property
     def accepted(self) -> bool:
@@ -112,7 +116,8 @@ def change_lines(changes: Sequence[Mapping[str, Any]], most: int | None = None) 
     for each in changes[:most]:
         old, new = ("(not set)" if each[k] is None else each[k] or '""' for k in ("old", "new"))
         head = f"{each['path']}: " + ("changed" if each["diff"] else f"{old} -> {new}")
-        yield printable(head, 200 if most else 10_000)
+        origin = f" (from {each['origin']})" if "origin" in each else ""
+        yield printable(head, 200 if most else 10_000) + origin
         yield from (printable(f"    {line}", 10_000) for line in each["diff"] if not most)
     if most and len(changes) > most:
         yield f"and {len(changes) - most} more"
@@ -157,6 +162,7 @@ def look_ahead(
     """
     options = {**options, **{f"{setting_options.FOR_TASKS}ALL_{k}": v for k, v in env.items()}}
     query = {"pull": "true"} if pull else {}
+    sources = origins.Sources(svc_yml, env_file, options)
     if svc_yml is None:
         if env_file is not None or not (options or pull):
             raise click.UsageError("Missing argument 'SVC_YML'. Only -o, -e and --pull need none.")
@@ -165,7 +171,7 @@ def look_ahead(
             return Preview(source, problems=wrong)
         files = _named_templates(running["yaml"], options)
         body = {"running": True, "environment": options, "files": files}
-        return checked(api, Preview(source, running["service"], body, query))
+        return checked(api, Preview(source, running["service"], body, query, sources=sources))
     given = definition.given(api, svc_yml, env_file, options)
     if given.found is None:
         return Preview(svc_yml, problems=given.problems)
@@ -173,7 +179,7 @@ def look_ahead(
         require_settings(api, "keep the settings that -o does not name")
     if pull:
         require_pins(api)
-    asked = Preview(svc_yml, given.name, given.body, query, given.unset)
+    asked = Preview(svc_yml, given.name, given.body, query, given.unset, sources=sources)
     return checked(api, replace(asked, problems=given.problems, unused=given.unused), given.found)
 
 
@@ -201,17 +207,18 @@ def checked(api: Connection, asked: Preview, found: "Definition | None" = None) 
     on_data = [_problem(found, each, svc_yml, "warning") for each in answer["on_data"]]
     others = (each for each in answer.get("warnings", ()) if each not in answer["on_data"])
     problems += [_problem(found, each, svc_yml, "warning") for each in others]
+    rows, sources = answer.get("origins", ()), asked.sources
+    changes = origins.with_origins(answer.get("changes", ()), rows, sources)
+    on_settings = list(origins.hidden_defaults(rows, sources, bool(changes)))
     if resets := answer.get("resets"):
-        text = (
-            f"this update does not set {', '.join(resets)}, so the default applies again. To keep"
-            " the settings that you do not name, make the change with -o, and without --env-file"
-        )
-        problems.append(Problem(0, "", text, str(svc_yml), Kind.WARNING))
+        on_settings.append(origins.resets(resets, changes, sources))
+    problems += [Problem(0, "", text, str(svc_yml), Kind.WARNING) for text in on_settings]
     return replace(
         asked,
         below=tuple(part for part in answer["at"].split("/") if part),
         former=answer["former"],
-        changes=answer.get("changes", ()),
+        changes=changes,
+        on_settings=on_settings,
         pods=answer["pods"],
         problems=[*problems, *asked.problems, *on_data],
         on_data=on_data,

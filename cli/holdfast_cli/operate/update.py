@@ -110,6 +110,9 @@ def _show(found: preview.Preview, remedy: str = "") -> None:
         preview.show(found, None if confirmation.is_dry_run() else MOST_CHANGES)
         click.echo()
         errors = []
+    else:
+        for warning in found.on_settings:
+            output.warn(warning)
     if not found.accepted:
         raise Invalid("\n".join([*errors, f"{preview.refusal(found)} {remedy}".strip()]))
 

@@ -38,7 +38,13 @@ def settings(api: Connection, svc_yml: Path | None, as_json: bool) -> None:
     elif not body["settings"]:
         click.echo(f"{svc_yml or 'The service'} has no settings.")
     elif svc_yml is None:
-        _show_values(body["settings"])
+        _show_values(body["settings"], body.get("set_in", {}))
+        if hidden := body.get("hidden_variables"):
+            click.echo(
+                f"\nThe scheduler was started with other values of {', '.join(hidden)}, which the"
+                " stored values hide. Give the scheduler the values above before you change its"
+                " svc.yml or its variables."
+            )
     else:
         rows = ((s["name"], _kind(s), _default(s), s["description"]) for s in body["settings"])
         output.show_table(("setting", "type", "default", "description"), rows)
@@ -82,13 +88,18 @@ def _of_file(svc_yml: Path) -> Sequence[Row]:
         raise Invalid(f"{svc_yml} is an invalid Mustache template: {error}") from None
 
 
-def _show_values(rows: Sequence[Row]) -> None:
+def _show_values(rows: Sequence[Row], set_in: Mapping[str, Row]) -> None:
     def value(row: Row) -> str:
         return "(not shown)" if row["hidden"] else printable(row["value"] or "-")
 
+    def origin(row: Row) -> str:
+        if found := set_in.get(row["name"]):
+            return f"set in revision {found['revision']} ({found['cause']})"
+        return "set" if row["given"] else "default"
+
     output.show_table(
         ("setting", "value", "from", "description"),
-        ((s["name"], value(s), "set" if s["given"] else "default", s["description"]) for s in rows),
+        ((s["name"], value(s), origin(s), s["description"]) for s in rows),
     )
     if any("DISK" in row["name"].split("_") for row in rows):
         click.echo(

@@ -40,6 +40,7 @@ from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
+from holdfast.service.recipe import Undone
 from holdfast.service.settings.present import PresentSettings
 from holdfast.service.task_env import Domains
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -159,6 +160,8 @@ class View:
     held: bool = False
     present_settings: PresentSettings | None = None
     revisions: Sequence[Revision] = ()
+    undone: Undone | None = None
+    """The old values that the last revision has brought back."""
     away: Map[str, float] = field(default_factory=Map)
     refused: Sequence[str] = ()
     failing: Mapping[str, str] = field(default_factory=dict)

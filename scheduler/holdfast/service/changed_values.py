@@ -4,10 +4,10 @@ Values are compared before they are hidden, so a changed password is listed as a
 """
 
 import json
-from collections.abc import Iterator, Mapping
-from dataclasses import fields, is_dataclass, replace
-from itertools import filterfalse
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import MISSING, Field, fields, is_dataclass, replace
+from itertools import accumulate, filterfalse
+from typing import Any, NamedTuple
 
 from typing_extensions import TypedDict
 
@@ -15,8 +15,9 @@ from holdfast.service.backup_section import backup_plans
 from holdfast.service.differences import field_name
 from holdfast.service.encode import with_all_keys
 from holdfast.service.file_secrets import without_secret_entries
+from holdfast.service.image_pins import without_pins
 from holdfast.service.line_diff import Budget, OverBudget, unified_lines
-from holdfast.service.model import ImagePin, ServiceSpec
+from holdfast.service.model import ImagePin, ServiceSpec, TaskSpec
 from holdfast.service.recipe import Recipe
 from holdfast.service.recipe_secrets import secrets_of, variables_of
 from holdfast.service.redact import (
@@ -39,6 +40,15 @@ Values = dict[str, tuple[Any, bool]]
 """Each value by its path, and whether it is secret as a whole."""
 
 
+class _Item(NamedTuple):
+    """A value of a definition, with a path such as `node.server.env.LEVEL`."""
+
+    path: str
+    value: Any
+    is_secret: bool = False
+    is_default: bool = False
+
+
 class Change(TypedDict):
     """`old` or `new` is null if it is not set. A text with several lines has only a `diff`."""
 
@@ -53,8 +63,9 @@ def changed_values(old: Recipe, new: Recipe, *, steps: int = STEPS) -> list[Chan
     before, after = _settings(old), _settings(new)
     if before is None or after is None:
         before, after = {}, {}
-    before.update(_flattened(_without_backup_plans(old.spec)))
-    after.update(_flattened(_without_backup_plans(new.spec)))
+    of_old, of_new = (list(_flattened(_without_backup_plans(each.spec))) for each in (old, new))
+    before.update(_without_defaults(of_old, of_new))
+    after.update(_without_defaults(of_new, of_old))
     mask = Mask()
     for secret in filterfalse(names_secrets, (*secrets_of(old), *secrets_of(new))):
         for form in (secret, secret.translate(mustache.DEFINITION.escapes)):
@@ -71,6 +82,32 @@ def changed_values(old: Recipe, new: Recipe, *, steps: int = STEPS) -> list[Chan
             its = Mask() if was in images and now in images else mask
             changes.append(_change(path, was, now, None if hide else its, budget))
     return changes
+
+
+def definition_values(spec: ServiceSpec) -> dict[str, Any]:
+    """Return the values of a definition by path, with secrets, but without image digests."""
+    plain = _without_backup_plans(without_pins(spec))
+    return {item.path: item.value for item in _flattened(plain) if "read-by" not in item.path}
+
+
+def _without_defaults(items: Sequence[_Item], others: Sequence[_Item]) -> Values:
+    """Leave out the defaults of a task, a volume or any other part that the `others` lack.
+
+    A part that has nothing but defaults keeps them, so that the part itself is still listed.
+    """
+    shared = {part for item in others for part in _parts(item.path)}
+    listed = {part for item in items if not item.is_default for part in _parts(item.path)}
+
+    def is_omitted(item: _Item) -> bool:
+        added = next((part for part in _parts(item.path) if part not in shared), None)
+        return item.is_default and added in listed
+
+    return {item.path: (item.value, item.is_secret) for item in items if not is_omitted(item)}
+
+
+def _parts(path: str) -> Iterator[str]:
+    """Yield the paths that contain this one, the shortest first."""
+    return accumulate(path.split(".")[:-1], lambda above, key: f"{above}.{key}")
 
 
 def _without_backup_plans(spec: ServiceSpec) -> ServiceSpec:
@@ -131,24 +168,35 @@ def _shown(value: Any, mask: Mask | None) -> str | None:
     return text.encode(errors="replace").decode()
 
 
-def _flattened(value: Any, *path: str) -> Iterator[tuple[str, tuple[Any, bool]]]:
-    """Yield the items of `Values`, with paths such as `node.server.env.LEVEL`."""
+def _flattened(value: Any, *path: str) -> Iterator[_Item]:
+    """Yield the values in a definition, or in the part of it at `path`."""
     if isinstance(value, ImagePin):
-        yield ".".join((*path[:-1], "image-digest")), (value.digest, False)
+        yield _Item(".".join((*path[:-1], "image-digest")), value.digest)
     elif is_dataclass(value):
         for each in fields(value):
             key = () if each.name in ("pods", "tasks") else (field_name(each.name),)
             if (inner := getattr(value, each.name)) not in path[-1:] or each.name != "name":
-                yield from _flattened(inner, *path, *key)
+                items = _flattened(inner, *path, *key)
+                if _is_default(value, each):
+                    items = (item._replace(is_default=True) for item in items)
+                yield from items
     elif isinstance(value, Mapping):
-        yield from ((".".join((*path, k)), (v, looks_secret(k))) for k, v in value.items())
+        yield from (_Item(".".join((*path, k)), v, looks_secret(k)) for k, v in value.items())
     elif isinstance(value, tuple) and value and is_dataclass(value[0]):
         names = [_name_of(item) for item in value]
         by_name = all(names) and len(set(names)) == len(names) and path[-1:] != ("phases",)
         for number, item in enumerate(value):
             yield from _flattened(item, *path, names[number] if by_name else str(number))
     elif value not in (None, "", ()):
-        yield ".".join(path), (list(value) if isinstance(value, tuple) else value, False)
+        yield _Item(".".join(path), list(value) if isinstance(value, tuple) else value)
+
+
+def _is_default(part: object, field: Field[Any]) -> bool:
+    """Return whether the field has a value that svc.yml need not name."""
+    if isinstance(part, TaskSpec) and part.backup and field.name in ("goal", "essential"):
+        return True  # the task is generated from `backups`
+    value = getattr(part, field.name)
+    return bool(value == (0 if field.default is MISSING else field.default))
 
 
 def _name_of(item: object) -> str:

@@ -5,7 +5,7 @@ import json
 import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from holdfast.codec import Codec
 from holdfast.service.encode import from_json, to_json
@@ -17,14 +17,25 @@ _SETTINGS = Codec(PresentSettings)
 _MOST_UNPACKED = 32 << 20
 
 
+class Undone(NamedTuple):
+    """The `names` of values that a scheduler's start took back, and the `command` to set them."""
+
+    names: str
+    command: str
+
+
 @dataclass(frozen=True, slots=True)
 class Recipe:
-    """`yaml` is empty if an earlier release took the file. It may have `kept` the settings."""
+    """`yaml` is empty if an earlier release took the file. It may have `kept` the settings.
+
+    `undone` is there if the definition has brought old values back, until the next update.
+    """
 
     spec: ServiceSpec
     yaml: str = ""
     environment: Mapping[str, str] = field(default_factory=dict)
     kept: PresentSettings | None = None
+    undone: Undone | None = None
 
     @property
     def hosted(self) -> Hosted:
@@ -42,6 +53,7 @@ def pack(recipe: Recipe) -> str:
         "yaml": recipe.yaml,
         "environment": dict(sorted(recipe.environment.items())),
         "kept": recipe.kept and _SETTINGS.to_json(recipe.kept),
+        **({"undone": recipe.undone} if recipe.undone else {}),
     }
     return base64.b64encode(zlib.compress(json.dumps(document).encode())).decode()
 
@@ -61,6 +73,14 @@ def unpack_source(text: str) -> tuple[str, Mapping[str, str]] | None:
     try:
         found = _document(text)
         return found["yaml"], found["environment"]
+    except (KeyError, TypeError, ValueError, zlib.error):
+        return None
+
+
+def unpack_undone(text: str) -> Undone | None:
+    """Return only `Recipe.undone`, which `unpack` leaves out."""
+    try:
+        return Undone(*_document(text)["undone"])
     except (KeyError, TypeError, ValueError, zlib.error):
         return None
 

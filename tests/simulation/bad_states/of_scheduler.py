@@ -200,6 +200,15 @@ def svc_yml_has_fewer_instances(stage):
     return stage.update
 
 
+@STATES.row(Code.UPDATE_UNDONE)
+def a_changed_svc_yml_lacks_an_earlier_update(stage):
+    stage.install()
+    stage.world.order_update(definition(endpoints={"all": ENDPOINT}))
+    stage.wait(10.0)
+    stage.update(pod={"min-ready-secs": 7})
+    return lambda: stage.world.order_update(definition(endpoints={"all": ENDPOINT}))
+
+
 @STATES.row(Code.COMMAND_NOT_ALLOWED)
 def a_scheduler_lacks_the_permission_for_a_command(stage):
     def restart_with(*commands):

@@ -111,7 +111,7 @@ def test_a_change_is_shown_and_undone_after_a_takeover(db):
     for command in ("diff", "start --dry-run", "start"):
         assert db.runs == (2, 32)
         said = db.run(f"update {command} -o MEM=600")
-        assert "settings.MEM: 32 -> 600\ndb.server.memory: 32 -> 600\n" in said
+        assert "settings.MEM: 32 -> 600 (from -o)\ndb.server.memory: 32 -> 600\n" in said
     assert {"db:target", "db:revisions/2"} <= {e.path for e in db.effects if type(e) is ef.Write}
     updated = db.now
     db.take_over()

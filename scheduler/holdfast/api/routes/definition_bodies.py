@@ -31,6 +31,7 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import without_login
 from holdfast.service.runtimes import require_runtimes, runtime_variables
+from holdfast.service.settings.origins import Origin, chosen
 from holdfast.service.settings.present import PresentSettings, present_settings
 from holdfast.service.settings.section import declared_in
 from holdfast.service.settings.staying import has_staying, with_staying
@@ -128,12 +129,14 @@ class Sent(NamedTuple):
     """A definition in a request, the service that it describes, and its settings.
 
     `resets` are the settings of the running service that it leaves out, and does not keep.
+    `origins` says where each of its variables comes from; a rollback has none.
     """
 
     hosted: Hosted
     spec: ServiceSpec
     settings: PresentSettings | None
     resets: Sequence[str]
+    origins: Mapping[str, Origin]
 
 
 async def definition_in(
@@ -145,25 +148,26 @@ async def definition_in(
     """
     yaml, given, files, merge, keep = await _parts(request)
     sent, _ = without_login(given)
-    environment = {**variables(context), **sent}
+    own = variables(context)
+    found = chosen(sent, {}, own)
     kept: Mapping[str, str] = {}
     is_running = yaml is None
     if yaml is None:
         source = await _in_turn(running_source, _of_one_service(context))
-        yaml, environment = source.yaml, {**environment, **source.environment, **sent}
+        yaml, found = source.yaml, chosen(sent, source.environment, own)
         # A setting may switch on a template that the service has not needed so far.
         files = {**await _in_turn(shipped_files, yaml), **source.files, **files}
         name, keep = source.name, True
     elif merge:
         named = context.service or ""
         if not named:
-            named = await _in_turn(name_in, yaml, environment)
-        kept = await _kept(context, yaml, environment, named, keep)
-        environment = {**kept, **environment}
-        if keep and context.many:  # it can have another user or ZooKeeper than its framework
-            environment |= {**kept, **sent}
+            named = await _in_turn(name_in, yaml, found.values)
+        kept = await _kept(context, yaml, found.values, named, keep)
+        # One of many services can have another user or ZooKeeper than its framework.
+        found = chosen(sent, kept, own, scheduler_wins=not (keep and context.many))
     if await _in_turn(has_staying, yaml):
-        environment = await _in_turn(_with_staying, context, yaml, environment)
+        found = found.with_staying(await _in_turn(_with_staying, context, yaml, found.values))
+    environment = found.values
     spec = await _read(context, Hosted(name or "a service", yaml, environment, files))
     files = dict(files_of(spec)) if is_running else files
     if name is not None and _key(name) != _key(spec.name):
@@ -184,6 +188,7 @@ async def definition_in(
         spec,
         replace(settings, keep=keep or (merge and keeps(context))),
         sorted(resets.intersection(setting.name for setting in settings.declared)),
+        found.origins,
     )
 
 
@@ -195,7 +200,7 @@ async def revision_in(context: Context, number: int) -> Sent:
         require_runtimes(recipe.spec, context.framework.runtimes)
     settings = await _in_turn(recipe.settings, context.settings)
     keep = context.many or keeps(context)
-    return Sent(recipe.hosted, recipe.spec, settings and replace(settings, keep=keep), ())
+    return Sent(recipe.hosted, recipe.spec, settings and replace(settings, keep=keep), (), {})
 
 
 def _of_one_service(context: Context) -> Context:

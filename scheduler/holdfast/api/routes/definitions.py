@@ -27,6 +27,7 @@ from holdfast.api.routes.definition_images import (
 )
 from holdfast.api.routes.known_settings import known_settings, shown_settings
 from holdfast.api.routes.revisions import CHANGES, recipe_of
+from holdfast.api.routes.setting_origins import OriginBody, origin_bodies
 from holdfast.api.routes.tool_folders import require_tool_folders
 from holdfast.api.server.parameters import Flag, between
 from holdfast.core import orders as od
@@ -78,7 +79,8 @@ class CheckBody(TypedDict):
     API, relative to this one. `resets` is there if settings would return to their defaults
     because the update leaves them out, and `images` if any are pinned. `warnings` names the
     paths at which an image keeps data without a volume, and the images that were not checked.
-    `changes` has the old and new values, with secrets hidden.
+    `changes` has the old and new values, with secrets hidden, and `origins` says where the value
+    of each setting comes from.
     """
 
     accepted: Annotated[bool, Example(True)]
@@ -89,6 +91,7 @@ class CheckBody(TypedDict):
     at: Annotated[str, Example("")]
     resets: NotRequired[Annotated[list[str], Example(["NODE_COUNT"])]]
     changes: NotRequired[Annotated[list[Change], CHANGES]]
+    origins: NotRequired[list[OriginBody]]
     images: NotRequired[list[ImageBody]]
     warnings: NotRequired[Annotated[list[ProblemBody], Example([])]]
 
@@ -126,7 +129,7 @@ async def check_definition(
         sent, unchecked = await _wanted(context, request, None, pull, revision)
     except Unusable as error:
         return as_json(_check_body(error.problems))
-    hosted, spec, settings, resets = sent
+    hosted, spec, settings, resets, origins = sent
     view, at, cannot = (
         _compared(context.source.view, spec)
         if context.service is None
@@ -151,9 +154,14 @@ async def check_definition(
         pods = with_leaders_last(preview_update(launched_as(view), spec), view, spec)
         body = _check_body((), on_data, in_adoption(with_runs(pods, view, spec), view))
     new = Recipe(spec, hosted.yaml, hosted.environment, None if hosted.yaml else settings)
-    body["changes"] = await context.computed(
-        lambda: changed_values(recipe_of(view), new), context.comparer
-    )
+
+    def compare() -> tuple[list[Change], list[OriginBody]]:
+        old = recipe_of(view)
+        return changed_values(old, new), origin_bodies(old, new, origins)
+
+    body["changes"], of_settings = await context.computed(compare, context.comparer)
+    if of_settings:
+        body["origins"] = of_settings
     if resets:
         body["resets"] = list(resets)
     return as_json({**body, **images, "former": view.target_id, "at": at})
@@ -226,7 +234,7 @@ async def update_service(
     plain YAML.
     """
     name = context.view.service.name
-    (hosted, spec, settings, _), _ = await _wanted(context, request, name, pull, revision)
+    (hosted, spec, settings, *_), _ = await _wanted(context, request, name, pull, revision)
     await require_tool_folders(context, spec)
     by = caller.get()
     future = context.source.order(

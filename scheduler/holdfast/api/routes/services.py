@@ -134,7 +134,7 @@ async def host_service(
     The body is JSON with `yaml`, `environment` and `files`; a form with the field `yaml`; or
     the YAML itself.
     """
-    hosted, spec, settings, _ = await definition_in(context, request, name, adopt)
+    hosted, spec, settings, *_ = await definition_in(context, request, name, adopt)
     spec, _ = await with_checked_images(context, spec, pull)
     await require_tool_folders(context, spec)
     sources, notes = NO_SOURCES, ""

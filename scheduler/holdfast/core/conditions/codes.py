@@ -114,6 +114,7 @@ class Code(StrEnum):
 
     # The definition and plans.
     DEFINITION_REFUSED = "definition-refused", CRITICAL, "was refused", _UNTOUCHED
+    UPDATE_UNDONE = "update-undone", WARNING, "has old values again", _UNTOUCHED
     COMMAND_NOT_ALLOWED = "command-not-allowed", CRITICAL, "waits for permission", _UNTOUCHED
     NAME_CLASH = "name-clash", CRITICAL, "has a name that leads to nobody", _UNTOUCHED
     RUNTIME_MISSING = (

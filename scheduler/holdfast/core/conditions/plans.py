@@ -27,6 +27,9 @@ from holdfast.service.one_off import task_changed
 STUCK_SECONDS = 3600.0
 """A plan is stuck if none of its instances has changed for so long."""
 
+UNDONE_SECONDS = 86400.0
+"""Old values that have returned count as intended after so long."""
+
 
 def unfinished(view: View) -> list[Plan]:
     """Return the plans that are not complete, except the operator's own plans that were never
@@ -46,6 +49,15 @@ def of_definition(view: View) -> Iterator[Condition]:
         text = f"svc.yml was refused, and the previous one stays: {'; '.join(errors)}"
         command = "holdfast plan show deploy"
         yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
+    if view.undone is not None:
+        revision = view.revisions[-1]
+        since = revision.at or view.at
+        if view.at - since < UNDONE_SECONDS:
+            text = (
+                f"the start of {revision.by} has undone an earlier update, because that scheduler"
+                f" still has the old value of {view.undone.names}. Correct its file or variables"
+            )
+            yield condition(Code.UPDATE_UNDONE, DEFINITION, since, text, view.undone.command)
     for text in view.waiting_commands():
         yield condition(Code.COMMAND_NOT_ALLOWED, DEFINITION, view.begun, text, "")
 

@@ -26,6 +26,7 @@ from holdfast.core.updates.file_commands import (
 )
 from holdfast.core.updates.history import FOUND, INSTALL, START, UPDATE, History
 from holdfast.core.updates.kept_settings import KeptSettings
+from holdfast.core.updates.undone import undone_by
 from holdfast.core.updates.update import (
     StartResult,
     UpdateAnswer,
@@ -38,7 +39,8 @@ from holdfast.service.admission.commands import command_ids
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path
 from holdfast.service.instance_names import service_key
-from holdfast.service.recipe import Recipe
+from holdfast.service.recipe import Recipe, unpack_source
+from holdfast.service.settings.origins import hidden_defaults
 from holdfast.service.settings.present import PresentSettings
 from holdfast.service.used_variables import settings_in
 from holdfast.state.store import LAST_RECORD
@@ -99,10 +101,28 @@ class HostedService:
         self._ordered = False
         self._view: View | None = None
         self._settings = KeptSettings(ledger, stored, start, stored_settings)
+        hidden = self._hidden_defaults(start) if start and ledger.uninstalling is None else ""
         if ledger.uninstalling is None and (stored or start):  # else `added` begins the history
             self._open_history(is_new=TARGET_PATH not in stored)
         self._taken = [] if start is None else [self._take_start(start, leads=True)]
+        if hidden:
+            self._taken.append(StartResult(hidden, warning=True))
         self._begin(None)
+
+    def _hidden_defaults(self, start: SchedulerStart) -> str:
+        """Return a warning if the scheduler's variables hide changed defaults of its file."""
+        revisions = self._history.revisions
+        source = unpack_source(revisions[-1].recipe) if revisions and start.yaml else None
+        if source is None or source[0] == start.yaml or start.settings is None:
+            return ""
+        found = hidden_defaults(self._history.settings_of(self.ledger.target_id), start.settings)
+        if not (names := ", ".join(each.name for each in found if each.is_new)):
+            return ""
+        return (
+            f"The svc.yml of {start.scheduler} has another default of {names}, which does not"
+            " count: the scheduler's variable or the value that stays hides it. To use the default,"
+            " set the scheduler's variable to it"
+        )
 
     def _open_history(self, is_new: bool) -> None:
         """Make the last revision that of the target, with the best source that is known."""
@@ -116,7 +136,7 @@ class HostedService:
         elif not self._history.ends_with(config):
             self._history.add(config, recipe, FOUND)
         elif start and recipe.yaml:
-            self._history.amend(recipe)
+            self._history.amend(replace(recipe, undone=self._history.undone))
 
     def _recipe(self, source: Hosted | None, settings: PresentSettings | None) -> Recipe:
         spec = self.ledger.service
@@ -128,12 +148,16 @@ class HostedService:
         return Recipe(spec, source.yaml, settings_in(source.yaml, source.environment))
 
     def _take_start(self, start: SchedulerStart, leads: bool) -> StartResult:
-        former = self.ledger.target_id
+        former, last = self.ledger.target_id, self.ledger.starts.get(start.scheduler)
         taken = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
         if self.ledger.target_id == former:
             return taken
-        recipe = Recipe(self.ledger.service, start.yaml, start.variables)
+        undone = undone_by(start, last, self._history.revisions)
+        recipe = Recipe(self.ledger.service, start.yaml, start.variables, undone=undone)
         self._history.add(self.ledger.target_id, recipe, START, start.scheduler)
+        if undone:
+            text = f"Old values return: {undone.names}. To undo that, type `{undone.command}`"
+            taken = replace(taken, text=f"{taken.text}. {text}", warning=True)
         if lost := self._settings.started(start, former):
             return replace(taken, text=f"{taken.text}. {lost}", warning=True)
         return taken
@@ -196,6 +220,7 @@ class HostedService:
                 held=self._held,
                 present_settings=self._settings.present(self._held),
                 revisions=self._history.revisions,
+                undone=self._history.undone,
                 policy=self.policy,
                 roles=self._leaders.status,
             )

@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.effects import Write
 from holdfast.core.records.load import Stored, read_folder
 from holdfast.core.records.revisions import REVISION, REVISIONS, Revision
-from holdfast.service.recipe import Recipe, pack, unpack
+from holdfast.service.recipe import Recipe, Undone, pack, unpack, unpack_undone
 from holdfast.service.settings.present import PresentSettings
 
 MOST_REVISIONS = 20
@@ -25,6 +25,11 @@ class History:
         """Raises BadRecord."""
         found = read_folder(stored, REVISIONS, REVISION.from_json).values()
         self.revisions = self._written = tuple(sorted(found, key=lambda each: each.number))
+        last = self.revisions[-1] if self.revisions else None
+        self.undone: Undone | None = None
+        """The old values that the last revision has brought back."""
+        if last is not None and last.cause == START:
+            self.undone = unpack_undone(last.recipe)
 
     def ends_with(self, config: str) -> bool:
         return bool(self.revisions) and self.revisions[-1].config == config
@@ -43,7 +48,7 @@ class History:
 
     def amend(self, recipe: Recipe) -> None:
         """Give the last revision this recipe, such as a newer file with the same definition."""
-        text = pack(recipe)
+        text, self.undone = pack(recipe), recipe.undone
         last = replace(self.revisions[-1], recipe=text if len(text) <= MOST_BYTES // 2 else "")
         kept = (*self.revisions[-MOST_REVISIONS:-1], last)
         while sum(len(each.recipe) for each in kept) > MOST_BYTES:

@@ -4,6 +4,7 @@ A definition does not say that, and the scheduler that leads may have other vari
 services needs no such record: it has its svc.yml and its variables.
 """
 
+import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated
@@ -13,6 +14,7 @@ from holdfast.core.effects import Write
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.records.starts import SchedulerStart, same
+from holdfast.core.updates.undone import assignments
 from holdfast.core.updates.update import file_id
 from holdfast.releases import REQUIRES
 from holdfast.service.encode import config_id
@@ -113,10 +115,10 @@ class KeptSettings:
         ]
         if not undone:
             return ()
+        values = shlex.join(assignments(kept, self._ledger.service, undone))
         return (
             f"settings: it would undo what `holdfast update start` has set: {', '.join(undone)}."
-            " Start the scheduler with the values that `holdfast settings` shows, or make the"
-            " change with `holdfast update start SVC_YML -o SETTING=VALUE`",
+            f" Start the scheduler with {values or 'the values that `holdfast settings` shows'}",
         )
 
     def started(self, start: SchedulerStart, former: str) -> str:
