@@ -32,7 +32,7 @@ def settings(api: Connection, svc_yml: Path | None, as_json: bool) -> None:
     SVC_YML is a file or the name of a ready-made service, and needs no scheduler. To change a
     setting, type `holdfast update start -o SETTING=VALUE`.
     """
-    body = _running(api) if svc_yml is None else {"settings": _of_file(svc_yml)}
+    body: Row = _running(api) if svc_yml is None else {"settings": _of_file(svc_yml)}
     if as_json:
         click.echo(json.dumps(body, indent=2))
     elif not body["settings"]:

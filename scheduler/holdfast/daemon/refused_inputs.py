@@ -13,7 +13,7 @@ from pathlib import Path
 import structlog
 
 from holdfast.core.conditions.vitals import Failing
-from holdfast.core.framework.load import LEADERS_PATH, MULTI_PATH, leaders
+from holdfast.core.framework.load import LEADERS_PATH, MULTI_PATH
 from holdfast.daemon.own_definition import Peek
 from holdfast.daemon.settings import ESSENTIAL
 from holdfast.daemon.starting import stored_service
@@ -125,7 +125,7 @@ def stored_definition(peek: Peek, name: str, scheduler: str, is_sure: bool) -> S
 
     Unless the name `is_sure`, it may be another service's, so the scheduler must have led it.
     """
-    has_led = scheduler in leaders({LEADERS_PATH: peek(LEADERS_PATH) or {}})
+    has_led = scheduler in (peek(LEADERS_PATH) or {}).get("schedulers", ())
     if has_many_services(peek) or not (is_sure or has_led):
         return None
     stored = stored_service(peek, name, scheduler)
