@@ -153,6 +153,8 @@ class ConditionJudge:
     def _is_normal(self, view: View, condition: Condition) -> bool:
         if condition.code in _OF_A_START and view.at - view.begun < NEWS_SECONDS:
             return True
+        if condition.code is Code.UPDATE_UNDONE:  # the operator changes values back and forth
+            return self._lasts(condition)
         if condition.code is Code.PLAN_WAITING:
             return any(phase.strategy in _CANARIES for phase in view.service.deploy.phases)
         if condition.code is Code.GROWTH_INACTIVE:

@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition
+from holdfast.core.updates.history import START
 from tests.simulation import resources
 from tests.simulation.broken_guarantees import FULL, Machines
 from tests.simulation.world import World
@@ -54,7 +55,14 @@ def _last_task_has_failed(world: World, machines: Machines, condition: Condition
     return skipped or any(task is None or task.state != "TASK_FINISHED" for task in lasts)
 
 
+def _has_earlier_values(world: World, machines: Machines, condition: Condition) -> bool:
+    """The start of a scheduler made the last update, and there was an update before it."""
+    revisions = world.newest.view.revisions
+    return len(revisions) > 2 and revisions[-1].cause == START
+
+
 CAUSES: dict[Code, Cause] = {
+    Code.UPDATE_UNDONE: _has_earlier_values,
     Code.QUARANTINED: _unexplained_resources,
     Code.INSTANCE_UNSTABLE: _has_failed_often,
     Code.PLACEMENT_VIOLATED: _is_misplaced,

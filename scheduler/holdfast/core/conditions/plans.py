@@ -51,7 +51,7 @@ def of_definition(view: View) -> Iterator[Condition]:
         yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
     if view.undone is not None:
         revision = view.revisions[-1]
-        since = revision.at or view.at
+        since = min(revision.at or view.at, view.at)
         if view.at - since < UNDONE_SECONDS:
             text = (
                 f"the start of {revision.by} has undone an earlier update, because that scheduler"
