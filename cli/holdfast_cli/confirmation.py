@@ -152,10 +152,14 @@ def typed(question: str) -> str:
     return str(click.prompt(question, default="", show_default=False)).strip()
 
 
+class Declined(click.exceptions.Exit):
+    """The user has not agreed."""
+
+
 def leave(why: str = "") -> NoReturn:
     """End the command because the user has not agreed."""
     click.echo(f"{why}Nothing was changed.")
-    raise click.exceptions.Exit(1)
+    raise Declined(1)
 
 
 def pin(word: str, meaning: str) -> None:

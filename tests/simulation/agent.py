@@ -560,8 +560,17 @@ class Agent:
         seconds = task.environment.get(CRASHES_AFTER)
         if self.worn.get((task.pod, task.info["name"])) == task.environment.get(VERSION, ""):
             seconds = WORN_SECONDS
+        if self.has_damaged_data(task):
+            seconds = WORN_SECONDS
         if seconds:
             self._clock.after(float(seconds), lambda: self._crash(task))
+
+    def has_damaged_data(self, task: Task) -> bool:
+        """Return whether it is a server whose container has a volume with damaged data."""
+        if task.command != "run" or self.world is None or not self.world.damaged_data:
+            return False
+        its = (each for each in self.executors.values() if task.id in each.tasks)
+        return any(not self.world.damaged_data.isdisjoint(each.volumes) for each in its)
 
     def _crash(self, task: Task) -> None:
         if self._runs(task):

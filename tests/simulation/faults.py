@@ -22,6 +22,9 @@ from tests.simulation.world import Reached, World
 Switch = Callable[[World, int], None]
 
 KINDS: dict[str, Switch] = SCHEDULER | MACHINES | ORDERS
+
+LASTING: dict[str, Switch] = {"data_damaged": World.damage_data}
+"""Only the set `repairs` has these."""
 """All switches. A seed turns each of them on or off."""
 
 OF_HOSTS = {*MACHINES, "host_closed", "drain", "schedule", "hog"}
@@ -219,7 +222,9 @@ def _happen(world: World, kind: str, pick: int) -> None:
     for part in world.parts:
         part.happens(kind, pick)
     own = next((part.faults[kind] for part in world.parts if kind in part.faults), None)
-    (own or (of_a_service(ORDERS[kind]) if kind in ORDERS else KINDS[kind]))(world, pick)
+    (own or (of_a_service(ORDERS[kind]) if kind in ORDERS else (KINDS | LASTING)[kind]))(
+        world, pick
+    )
 
 
 def of_a_service(order: Switch, may_get: Callable[[World], object] = bool) -> Switch:

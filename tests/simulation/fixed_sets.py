@@ -3,6 +3,7 @@
 Each function gets the seed, and the name of a service or "" for the seed's own.
 """
 
+import random
 from dataclasses import replace
 
 from holdfast.service.model import ServiceSpec
@@ -109,6 +110,20 @@ def backups(seed: int, name: str, settings=None, adorned=lambda spec: spec) -> S
     settings = settings or backup_services.settings_of(seed)
     parts, planned = [Backups(settings, define)], backup_faults.plan(seed)
     return Scenario(define(None, settings), parts, planned, (10.0, 10.0, 30.0, 120.0), 3)
+
+
+def repairs(seed: int, name: str) -> Scenario:
+    """A service with or without backups meets faults that do not heal, after its usual ones."""
+    chance = random.Random(f"repairs {seed}")
+    found = backups(seed, "") if seed % 2 and not name else basic(seed, name)
+    kinds = ["data_damaged", "data_damaged", "removed", "removed"]
+    kinds += [] if found.parts else ["update_badly", "wears_out"]
+    usual = [each for each in found.faults if each.at < 150.0 and each.kind != "uninstall"]
+    at, lasting = 150.0, []
+    for kind in chance.choices(kinds, k=chance.choice((1, 1, 2, 3))):
+        at += chance.choice((1.0, 30.0))
+        lasting.append(faults.Fault(at, kind, chance.randrange(10_000)))
+    return replace(found, faults=[*usual, *lasting], is_brief=True)
 
 
 def moves(seed: int, name: str) -> Scenario:
@@ -264,6 +279,6 @@ FIXED_SETS = {
     for each in (
         *(basic, backups, moves, replicated, conversions, encryption, encrypted_replicas),
         *(leaders, triggers, guardrails, drills, records, adoption),
-        stamps,
+        *(stamps, repairs),
     )
 }

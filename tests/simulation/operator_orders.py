@@ -12,7 +12,6 @@ from tests.simulation.victims import chosen, seconds_of
 from tests.simulation.world import NEIGHBOUR, World
 
 # -- the operator ---------------------------------------------------------------------------------
-from tests.unit.core.backups.saved import listed, saved
 
 
 def pod_restart(world: World, pick: int) -> None:
@@ -53,15 +52,9 @@ def restore(world: World, pick: int) -> None:
 
 def restore_backup(world: World, pick: int) -> None:
     """An instance, or all with copies of each other's data, return to a backup."""
-    known = [(pod, task.backup) for pod in world.target.pods for task in pod.tasks if task.backup]
-    found = chosen(known, pick)
-    if found is None:
-        return
-    pod, backup = found
-    said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
-    run = [saved(f"{pick:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
-    together = pod.type if pod.min_serving_copies is not None else ""
-    world.order(od.Verb.POD_RESTORE, run[0].id, found=listed(*run), force=True, all=together)
+    pod = chosen([pod for pod in world.target.pods for task in pod.tasks if task.backup], pick)
+    if pod is not None:
+        world.restore_made_up_backup(pod, pick)
 
 
 def insist(world: World, pick: int) -> None:

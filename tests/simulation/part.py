@@ -70,10 +70,12 @@ class Part:
         return ()
 
     def let_go(self) -> None:
-        """The operator does what the scheduler waits for."""
+        """Whoever has set up what the part adds ends it, such as a schedule or an adoption."""
 
-    def give_up_the_lost(self) -> None:
-        """The operator has waited long enough for data that does not come back."""
+    def agrees(self, words: list[str], found) -> bool | None:
+        """Return how the operator answers if that command of a condition asks about something that
+        only the part knows. Return None to leave the answer to others."""
+        return None
 
     def prove(self) -> None:
         """The service is whole. Show that the capability still works."""

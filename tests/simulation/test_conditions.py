@@ -10,6 +10,7 @@ from holdfast.core.conditions import (
     backups,
     checks,
     cluster,
+    crash_loop,
     instances,
     plans,
     summary,
@@ -69,7 +70,7 @@ def never_ends_a_warning(patch):
 
 
 def ends_a_crash_loop_with_each_start(patch):
-    patch.setattr(instances, "LOOP_SECONDS", 0.0)
+    patch.setattr(crash_loop, "LOOP_SECONDS", 0.0)
 
 
 def takes_an_outage_for_planned(patch):

@@ -15,21 +15,20 @@ from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.errors import Outcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
-from holdfast.core.plans.derive import DECOMMISSION, custom_specs
+from holdfast.core.plans.derive import custom_specs
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import TARGET_PATH
 from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
 from holdfast.core.records.plan import Plan, Status
-from holdfast.core.records.pods import Reservation, Retired
+from holdfast.core.records.pods import Pod, Reservation, Retired
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.step_status import planned_tasks
-from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.volumes.named import in_use
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import Goal, ServiceSpec
+from holdfast.service.model import Goal, PodSpec, ServiceSpec
 from holdfast.state.store import Writes
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
@@ -41,8 +40,9 @@ from tests.simulation.clock import Clock
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.judge import Judge
 from tests.simulation.lost_records import refusal, wrongly_rebuilt
-from tests.simulation.machine import VERSION, Task, Updates, Worn
+from tests.simulation.machine import CRASHES_AFTER, VERSION, Task, Updates, Worn
 from tests.simulation.mesos import Master
+from tests.simulation.on_call import OnCall
 from tests.simulation.part import Part, stacked
 from tests.simulation.promises import Promises, has_runs
 from tests.simulation.reservation_judge import open_books, unexplained
@@ -50,14 +50,12 @@ from tests.simulation.scheduler import OWN, Records, Scheduler
 from tests.simulation.secret_store import Secret
 from tests.simulation.services import crashes, crashing, is_worn, mended, renewed, updated
 from tests.simulation.uninstall import is_done, settle_uninstall
+from tests.unit.core.backups.saved import listed, saved
 
 NEIGHBOUR = "framework-of-another"
 """The id of another framework that has the same name and role."""
 GOOD_REASONS = ("has no room for", "cannot return to agent")
 """Why a volume need not be given back."""
-
-HOPELESS = 5
-"""After so many failures an operator no longer waits for the last steps of what is to leave."""
 
 CONVERGE_SECONDS = 2400.0
 """Virtual seconds a service may take to be whole again once nothing goes wrong any more."""
@@ -100,6 +98,7 @@ class World:
     is_brief = False
     """Whether a run ends when all is whole, without the long silence after that."""
     faultless = True
+    _made_up_backups = 0
     _backup: Mapping[str, bytes] = {}
 
     def __init__(
@@ -118,6 +117,8 @@ class World:
         self.coordinator = Coordinator(self.clock)
         self.secret = Secret()
         self.worn: Worn = {}
+        self.damaged_data: set[str] = set()
+        """The volumes on whose data a server crashes."""
         self.reports = Reports()
         self.agents: list[Agent] = []
         self.schedulers: list[Scheduler] = []
@@ -149,6 +150,7 @@ class World:
         self._promises = Promises(spec.triggered)
         self.uninstalling = False
         self.uninstalled_at = 0.0
+        self.on_call = OnCall(self)
         for part in parts:
             part.join(self)
         self.judge = stacked(Judge, *(part.judge_layer for part in parts))(self)
@@ -550,7 +552,6 @@ class World:
         for scheduler in self.schedulers:
             scheduler.faults.crash_in = None
             scheduler.faults.calls.clear()
-        self._go_back()
         for hostname in list(self.master.schedule.windows):
             self.master.plan_maintenance(hostname, None)
         for agent_id in list(self.master.schedule.drained):
@@ -562,13 +563,43 @@ class World:
             agent.power_on(new_id=False)
             agent.start_process()
 
-    def _go_back(self) -> None:
-        """The operator gives up a version that crashes, also one that is yet to be taken up."""
+    def fix_the_version(self) -> bool:
+        """If a version crashes, the operator orders a fixed one. Return whether one does."""
         latest = self.file if self._is_ordered_by_file() and not self.tenants else self.target
         if any(is_worn(each, self.worn) for each in (latest, self.target)):
             self.update_to(renewed(latest, self._updates + 1))
         elif crashes(latest):
             self.update_to(mended(latest))
+        else:  # the fixed version is ordered already, or the cause is another one
+            return any(map(self.will_crash, self.newest.view.pods.values()))
+        return True
+
+    def will_crash(self, pod: Pod) -> bool:
+        """Return whether a server of the instance crashes with the version or data that it has."""
+        view = self.newest.view
+        for task in pod.tasks:
+            specs = (each for each in view.launched_as(pod, task).tasks if each.name == task.name)
+            for spec in (each for each in specs if each.goal is Goal.RUNNING):
+                worn = self.worn.get((pod.name, f"{pod.name}-{task.name}"))
+                if CRASHES_AFTER in spec.env or worn == spec.env.get(VERSION, ""):
+                    return True
+        return self.has_damaged_data(pod)
+
+    def has_damaged_data(self, pod: Pod) -> bool:
+        return not self.agents[0].world.damaged_data.isdisjoint(v.id for v in pod.local_volumes)
+
+    def damage_data(self, pick: int) -> None:
+        """A file on a volume is damaged, so that the server crashes whenever it starts on it."""
+        pods = [pod for _, pod in sorted(self.newest.view.pods.items()) if pod.local_volumes]
+        pods = [pod for pod in pods if pod.deployed and not pod.replaced and not pod.adoption]
+        if pods and self.newest.alive:
+            pod = pods[pick % len(pods)]
+            self.log(f"the data on {pod.local_volumes[0].id} of {pod.name} is damaged")
+            self.damaged_data.add(pod.local_volumes[0].id)
+            for agent in self.agents:
+                for task in list(agent.tasks.values()):
+                    if task.alive and not task.terminal and agent.has_damaged_data(task):
+                        agent.end_task(task, "TASK_FAILED")
 
     def settle(self) -> None:
         """Run until the service is whole and silent, and judge what that leaves."""
@@ -586,19 +617,15 @@ class World:
     def _become_whole(self) -> None:
         """Run until the service is as it was asked for, with the help of the operator."""
         deadline = self.clock.now + CONVERGE_SECONDS
-        next_help = self.clock.now + 240.0
         next_word = self.clock.now
         while not (self._whole() or self.judge.violations or self.gives_up):
             if self.clock.now > deadline:
                 self.judge.violate("LIVENESS", "not whole: " + "; ".join(self._missing()))
                 return
-            if self.clock.now > next_help:
-                next_help = self.clock.now + 400.0
-                self._replace_the_lost()
             if self.clock.now >= next_word:
                 next_word = self.clock.now + 20.0
                 self._add_needed_machines()
-                self._let_go()
+                self.help()
             self.clock.run_until(self.clock.now + 5.0)
 
     def _add_needed_machines(self) -> None:
@@ -706,58 +733,30 @@ class World:
         for task_id in self._unacknowledged():
             self.judge.violate("I5", f"an update of {task_id} is not acknowledged")
 
-    def _let_go(self) -> None:
-        """The operator lets everything go on that was held back, and takes nothing for done.
+    def help(self) -> None:
+        """The operator on call follows the advice. Whoever gave an order takes it back."""
+        self.on_call.act()
+        self._take_orders_back()
+        for part in self.parts:
+            part.let_go()
 
-        Plans of one's own that were interrupted stay so.
-        """
+    def _take_orders_back(self) -> None:
+        """End what was ordered and is no fault, so that no message asks for it: a maintenance, a
+        definition that was refused, a growth without room, and steps that were marked complete."""
         view = self.newest.view
         if any(plan.errors and not has_runs(plan.name) for plan in view.plans):
             self.update_to(self.target, leads=False)  # it was changed before the refused one came
-        self._go_back()  # from an order that was given before all faults ended, and taken up after
-        for pod in view.paused:
-            self.order(od.Verb.POD_RESUME, pod)
-        for host in view.upkeep.cordons:
+        moving = {move.source_host for move in view.moves.values() if move.phase in BEFORE_SWITCH}
+        is_late = self.clock.now > self.healed_at + EMPTYING_SECONDS
+        emptied = (host for host in view.evacuations if host not in moving or is_late)
+        for host in dict.fromkeys((*view.upkeep.cordons, *emptied)):
             self.order(od.Verb.MAINTENANCE_END, host)
         self._let_volumes_be()
         for plan in view.plans:
-            own = plan.name in self.own_plans()
-            if plan.interrupted and own:
-                continue
-            if plan.interrupted:
-                self.order(od.Verb.PLAN_CONTINUE, plan.name)
-            for phase in plan.phases:
-                if phase.interrupted or any(step.held for step in phase.steps):
-                    self.order(od.Verb.PLAN_CONTINUE, plan.name, phase.name)
             orders = view.orders.get(plan.name)
-            if orders is not None and not own and orders.about == view.target_id:
+            if orders and plan.name not in self.own_plans() and orders.about == view.target_id:
                 for forced, step in sorted(orders.forced):
                     self.order(od.Verb.PLAN_RESTART, plan.name, forced, step)
-        self._let_moves_end()
-        for part in self.parts:
-            part.let_go()
-        self._accept_wrong_data()
-
-    def _accept_wrong_data(self) -> None:
-        """The operator accepts what is in the place of a volume, unless the right data is back."""
-        for name, pod in self.newest.view.pods.items():
-            for volume in pod.wrong_volumes:
-                there = (a for a in self.agents if a.id == pod.reservation.agent_id)
-                folders = [a.volumes[volume.id].folder for a in there if volume.id in a.volumes]
-                judge = self.agents[0].world.judge.stamps
-                if not all(judge.has_all_data(volume.id, folder) for folder in folders):
-                    self.order(od.Verb.POD_RESTART, name, accept=(name,), force=True)
-
-    def _let_moves_end(self) -> None:
-        """The operator takes note of failed moves, and stops emptying hosts in the end."""
-        view = self.newest.view
-        for name, move in view.moves.items():
-            if move.phase is MovePhase.FAILED:
-                self.order(od.Verb.POD_MOVE_CANCEL, name)
-        moving = {move.source_host for move in view.moves.values() if move.phase in BEFORE_SWITCH}
-        for host in view.evacuations:
-            if host not in moving or self.clock.now > self.healed_at + EMPTYING_SECONDS:
-                self.order(od.Verb.MAINTENANCE_END, host)
 
     def use(self, volumes: Mapping[str, VolumeUse]) -> None:
         """The volumes are so full from now on, and the scheduler hears it at once."""
@@ -780,54 +779,33 @@ class World:
                 if ledger.ordered_size(name, wanted.path) > size:
                     self.order(od.Verb.VOLUMES_GROW, name, size=int(size), path=wanted.path)
 
-    def _replace_the_lost(self) -> None:
-        """The operator gives up the pod instances whose data is on a machine that is lost or wiped.
+    def holds(self, agent: Agent, held: Reservation) -> bool:
+        """Return whether that machine has the reservation, under whatever id."""
+        ids = (resources.labels(kind).get("resource_id") for kind in agent.total)
+        return not held.resource_ids.isdisjoint(ids)
 
-        And those launched on an agent that came back under a new id without anything of them:
-        nothing but the operator's word can say that they never ran. Marking an agent gone was such
-        a word already. An instance that is to leave, and crashes each time, leaves as it is.
-        """
-        here = {agent.id for agent in self.agents if not agent.removed}
-        wanted = self.pod_names()
-        self._confirm_stopped()
-        for name, pod in sorted(self.newest.view.pods.items()):
-            if name not in wanted and any(task.failures > HOPELESS for task in pod.tasks):
-                self._skip_last_steps(name)
-            held = pod.reservation
-            if held is None or held.agent_id in here:
-                continue
-            if held.agent_id in self.master.gone:
-                self._skip_last_steps(name)
-            elif not pod.replicated and not self._is_there(held):
-                self.order(od.Verb.POD_REPLACE, name, empty=(name,))
-        for part in self.parts:
-            part.give_up_the_lost()
+    def roll_back(self, spec: ServiceSpec) -> None:
+        """`holdfast update rollback` to the revision with that definition."""
+        self.order_update(spec)
 
-    def _confirm_stopped(self) -> None:
-        """The operator confirms it of unreachable writers once nothing of them runs any more."""
-        executors = (e for a in self.agents for e in (*a.executors.values(), *a.orphans))
-        there = {id_ for executor in executors for id_ in executor.tasks}
-        for name in dict.fromkeys((*self.pod_names(), *sorted(self.newest.view.pods))):
-            writers = unreachable_writers(self.newest.view, name)
-            if writers and all(there.isdisjoint(writer.tasks) for writer in writers):
-                self.order(od.Verb.POD_RESTART, name, stopped=(name,), force=True)
+    def restore_as_advised(self, given: str) -> None:
+        """Without the part `backups`, the repository has a good backup of each instance."""
+        if self.backups is not None:
+            self.backups.operator.restore_as_advised(given)
+            return
+        self._made_up_backups += 1
+        for pod in self.target.pods:
+            names = [f"{pod.type}-{index}" for index in range(pod.count)]
+            if (owner := given.partition(":")[2]) in (pod.type, *names):
+                index = names.index(owner) if owner in names else 0
+                self.restore_made_up_backup(pod, 10_000 + self._made_up_backups, index)
 
-    def _skip_last_steps(self, name: str) -> None:
-        """What an instance that leaves should do before, and cannot any more."""
-        for plan in self.newest.view.plans:
-            for step in plan.steps() if plan.name == DECOMMISSION else ():
-                if step.pod == name and step.tasks and step.status is not Status.COMPLETE:
-                    self.judge.replacements.skips(name)
-                    self.order(od.Verb.PLAN_FORCE_COMPLETE, plan.name, name, step.name)
-
-    def _is_there(self, held: Reservation) -> bool:
-        """Whether some machine has it, under whatever name."""
-        return any(
-            resources.labels(kind).get("resource_id") in held.resource_ids
-            for agent in self.agents
-            if not agent.removed
-            for kind in agent.total
-        )
+    def restore_made_up_backup(self, pod: PodSpec, number: int, index: int = 0) -> None:
+        backup = next(task.backup for task in pod.tasks if task.backup)
+        said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
+        run = [saved(f"{number:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
+        together = pod.type if pod.min_serving_copies is not None else ""
+        self.order(od.Verb.POD_RESTORE, run[index].id, found=listed(*run), force=True, all=together)
 
     # -- what is there ------------------------------------------------------------------------
 
@@ -846,6 +824,7 @@ class World:
         ]
         view = self.newest.view
         missing += [f"`{order}` has no answer" for order in self._promises.unanswered()]
+        missing += self.on_call.lasting_faults()
         missing += [f"{pod} is paused" for pod in view.paused]
         missing += [f"{host} is closed" for host in view.upkeep.cordons]
         missing += [f"{host} is being emptied" for host in view.evacuations]

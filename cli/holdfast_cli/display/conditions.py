@@ -3,7 +3,7 @@
 import shlex
 import textwrap
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 import click
@@ -87,6 +87,7 @@ def lines(
         groups.setdefault((each["code"], each["severity"]), []).append(each)
     listed = Counter(each["code"] for each in body.get("conditions", ()))
     mildest = dict(groups.keys())  # the worst are listed first
+    advised: set[tuple[str, str]] = set()
     now, width = body.get("at") or clock.now(), width or output.console().width
     for (code, severity), group in groups.items():
         shown = group[:most]
@@ -101,6 +102,9 @@ def lines(
         for each in shown:
             service = f"{each['service']}: " if "services" in body and each["service"] else ""
             yield from _cut(folded(f"{service}{each['text']}", width, "  ", "    "), longest)
+            if each.get("remedies") and (each["service"], each["instance"]) not in advised:
+                advised.add((each["service"], each["instance"]))
+                yield from _remedies(each["remedies"], width)
             yield from _command(each, "    ") if own else ()
         if more > 0:
             yield f"  and {more} more: `holdfast conditions` lists all"
@@ -133,6 +137,16 @@ def _cut(found: list[str], longest: int | None) -> list[str]:
         "    ... (`holdfast conditions` shows the whole text)",
         *found[3 - longest :],
     ]
+
+
+def _remedies(remedies: Sequence[Body], width: int) -> Iterator[str]:
+    """Yield the numbered ways out. A command is never folded, so that it can be copied."""
+    yield "  Ways out, best first:"
+    for number, each in enumerate(remedies, 1):
+        text = f"{each['text']}:" if each["command"] else f"{each['text']}."
+        yield from folded(text, width, f"    {number}. ", "       ")
+        if each["command"]:
+            yield f"         {each['command']}"
 
 
 def _command(condition: Body, indent: str) -> Iterator[str]:

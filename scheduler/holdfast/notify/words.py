@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from itertools import islice
 
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import Condition
@@ -73,6 +74,10 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
     lines = [_line(subject, each) for subject, each in told]
     if len(subjects) > SHOWN:
         lines.append(f"and {len(subjects) - SHOWN} more")
+    remedies = {each.instance: each.remedies for _, each in told if each.remedies}
+    for name, ways in islice(remedies.items(), NAMED):
+        ranked = " ".join(f"({number}) {way}." for number, way in enumerate(ways, 1))
+        lines.append(f"Ways out for {name}, best first: {ranked}")
     first = {each.code: each for _, each in reversed(told) if each.severity > INFO}
     for code, each in reversed(first.items()):
         then = f" Type `{each.command}`." if each.command else ""

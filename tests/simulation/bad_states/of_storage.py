@@ -156,7 +156,9 @@ def a_file_system_cannot_be_mounted(stage):
     for _ in range(60):  # also during each further try
         stage.wait(1.0)
         found = {each.code: each for each in stage.conditions()}
-        assert f"`holdfast volumes restore {id_}@good`" in found[Code.VOLUME_DAMAGED].text
+        assert f"`holdfast volumes restore {id_}@good`" in str(
+            found[Code.VOLUME_DAMAGED].remedies[1]
+        )
         assert not any("holdfast logs" in each.command for each in found.values())
 
     def mend():

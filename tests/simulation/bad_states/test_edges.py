@@ -9,7 +9,15 @@ from types import SimpleNamespace
 import pytest
 
 from holdfast.api.routes.health import health
-from holdfast.core.conditions import certificates, cluster, endpoints, instances, scheduler, summary
+from holdfast.core.conditions import (
+    certificates,
+    cluster,
+    crash_loop,
+    endpoints,
+    instances,
+    scheduler,
+    summary,
+)
 from holdfast.core.conditions.backups import UNCHECKED_SECONDS
 from holdfast.core.conditions.certificates import DAY
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
@@ -207,7 +215,7 @@ def test_a_crash_loop_is_over_when_the_server_has_run_for_a_while(stage):
     view = stage.scheduler.view
     task = view.pods["db-0"].task("server")
     assert one(view, Code.INSTANCE_CRASHING).since == task.failed.first
-    moment = task.since + instances.LOOP_SECONDS
+    moment = task.since + crash_loop.LOOP_SECONDS
     assert around(view, Code.INSTANCE_CRASHING, moment) == (ERROR, None)
 
 

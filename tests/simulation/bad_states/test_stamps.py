@@ -8,7 +8,6 @@ from holdfast.core.stamps.reports import note_report_stamp
 from tests.simulation.bad_states.of_data import BY_HAND
 from tests.simulation.clock import START
 from tests.simulation.machine import Folder
-from tests.simulation.parts.backups.services import BACK_UP
 from tests.simulation.stamps import Stamps
 
 ACCEPT = "holdfast pod restart db-0 --confirm db-0:accept"
@@ -56,7 +55,7 @@ def test_one_condition_says_how_old_the_data_is_and_outlasts_the_scheduler(stage
 def test_accepting_is_in_the_audit_log_and_refuses_the_former_data(stage, operator):
     stage.install()
     former = set_back(stage)
-    assert f"`{ACCEPT}`" in mismatch(stage).text
+    assert ACCEPT in [each.command for each in mismatch(stage).remedies]
     operator.type("holdfast pod restart db-0")
     stage.wait(30.0)
     assert mismatch(stage)
@@ -78,9 +77,9 @@ def test_nothing_can_be_accepted_before_it_was_found(stage, operator):
 def test_peers_come_before_accepting_and_their_command_works(stage, operator):
     stage.install(pod={"min-serving-copies": 2})
     reboot_with(stage, Folder())
-    text = mismatch(stage).text
-    assert "is an empty directory" in text
-    assert "(2) Fill a new volume from the other instances: `holdfast pod replace db-0`" in text
+    found = mismatch(stage)
+    assert "is an empty directory" in found.text
+    assert [each.command for each in found.remedies] == ["", "holdfast pod replace db-0", ACCEPT]
     operator.type("holdfast pod replace db-0 --confirm db-0")
     stage.until(lambda: not stage.codes())
 
@@ -88,9 +87,8 @@ def test_peers_come_before_accepting_and_their_command_works(stage, operator):
 def test_the_last_backup_is_named_with_its_age(stage):
     stage.install_with_backups(BY_HAND)
     set_back(stage)
-    good = stage.scheduler.view.results[BACK_UP, "db-0"].good
-    way = rf"\(2\) Restore the backup from \d min ago: `holdfast restore {good.backup_id}`"
-    assert re.search(way, mismatch(stage).text)
+    way = r"Restore the backup from \d min ago, .*: `holdfast restore latest:db-0`"
+    assert any(re.fullmatch(way, str(each)) for each in mismatch(stage).remedies)
 
 
 def test_a_forged_id_is_not_shown(stage):

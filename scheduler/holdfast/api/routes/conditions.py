@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from fastapi import Response
 from typing_extensions import TypedDict
@@ -16,6 +16,7 @@ from holdfast.api.server.paging import (
     counted,
 )
 from holdfast.core.conditions.condition import Condition
+from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import Verdict, in_order, of_service, verdict
 
@@ -27,10 +28,24 @@ MOST_OF_A_CODE = 20
 FIRST_OF_A_CODE = 3
 
 
+class RemedyBody(TypedDict):
+    """One way out of a fault. `way` is `wait`, `by-hand`, `resume`, `rollback`, `grow`, `move`,
+    `restart`, `stopped`, `duplicate`, `failover`, `relocate`, `refill`, `return`, `restore`,
+    `accept`, `skip` or `empty`. `command` carries it out, and is empty if no command does. If it
+    asks a question, `confirm` is the name for its `--confirm`.
+    """
+
+    way: Annotated[str, Example("grow")]
+    text: Annotated[str, Example("Make volume data larger, with its data")]
+    command: Annotated[str, Example("holdfast volumes grow hello-0 770")]
+    confirm: Annotated[str, Example("")]
+
+
 class ConditionBody(TypedDict):
     """`severity` is `info`, `warning`, `error` or `critical`. `service` is empty for a condition of
     the scheduler, and `instance` null unless it is about one. `since` is in seconds since the
     epoch. `data` says what it means for the data, `command` what to type; that may be empty.
+    `remedies` are the ways out of a fault that does not heal, those first that keep the most data.
     """
 
     code: Annotated[str, Example("volume-filling")]
@@ -42,6 +57,7 @@ class ConditionBody(TypedDict):
     text: Annotated[str, Example("volume data of hello-0: 470 of 512 MB are used")]
     data: Annotated[str, Example("Writes fail once there is no room.")]
     command: Annotated[str, Example("holdfast volumes list")]
+    remedies: NotRequired[list[RemedyBody]]
 
 
 class ListedBody(TypedDict):
@@ -132,7 +148,7 @@ def with_service(service: str, found: Iterable[Condition]) -> Found:
 
 
 def _body(service: str, condition: Condition) -> ConditionBody:
-    return {
+    body: ConditionBody = {
         "code": condition.code.value,
         "severity": str(condition.severity),
         "service": service,
@@ -142,6 +158,18 @@ def _body(service: str, condition: Condition) -> ConditionBody:
         "text": condition.text,
         "data": condition.data,
         "command": condition.command,
+    }
+    if condition.remedies:
+        body["remedies"] = [remedy_body(each) for each in condition.remedies]
+    return body
+
+
+def remedy_body(remedy: Remedy) -> RemedyBody:
+    return {
+        "way": remedy.way.value,
+        "text": remedy.text,
+        "command": remedy.command,
+        "confirm": remedy.confirm,
     }
 
 

@@ -11,7 +11,13 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, commanded, example_of, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes import earlier_releases, pod_bodies
-from holdfast.api.routes.conditions import ConditionsBody, conditions_body, with_service
+from holdfast.api.routes.conditions import (
+    ConditionsBody,
+    RemedyBody,
+    conditions_body,
+    remedy_body,
+    with_service,
+)
 from holdfast.api.routes.explain import RecoveredBody, recovered
 from holdfast.api.routes.health import state_of
 from holdfast.api.routes.pod_bodies import FailuresBody, LossBody
@@ -67,6 +73,7 @@ class RecoverBody(FailuresBody, ConditionsBody):
     `quarantined` the number of resources that are not in the records. `dangers` warns if the
     actions leave more than `max-unavailable` instances of a type without data. `restores` tells of
     each restore that fails, with the commands that lead out of it; an operator must choose.
+    `remedies` has the ranked ways out for each instance whose fault does not heal.
     """
 
     actions: list[ActionBody]
@@ -78,6 +85,7 @@ class RecoverBody(FailuresBody, ConditionsBody):
     retired_volumes: Annotated[int, Example(1)]
     quarantined: Annotated[int, Example(0)]
     restores: Annotated[list[str], Example([])]
+    remedies: Annotated[dict[str, list[RemedyBody]], Example({})]
 
 
 _ACTIONS = json_body(
@@ -98,7 +106,9 @@ def recover_body(
     actions = proposal(view.verdicts.values(), orders, view.growth)
     found = conditions(view, vitals)
     _, status, message = state_of(view, found)
+    remedies = {each.instance: each.remedies for each in found if each.instance and each.remedies}
     mended = {action.target for action in actions}
+    mended.update(name for name, ways in remedies.items() if any(way.words for way in ways))
     down = {*view.upkeep.down, *view.upkeep.going}
     failures = pod_bodies.failures_body(view)
     failures["failures"] = [each for each in failures["failures"] if page.admits([each["pod"]])]
@@ -116,6 +126,11 @@ def recover_body(
         "retired_volumes": sum(not each.destroy for each in retired_volumes(view)),
         "quarantined": len(view.quarantined),
         "restores": [each.text for name in view.pods if (each := failing_restore(view, name))],
+        "remedies": {
+            name: [remedy_body(each) for each in ways]
+            for name, ways in remedies.items()
+            if page.admits([name])
+        },
     }
 
 

@@ -22,8 +22,9 @@ def can_give_up(spec: PodSpec, pod: Pod) -> bool:
     return is_half_restored(pod) and not spec.keeps_data and is_alone
 
 
-def give_up_command(name: str) -> str:
-    return f"holdfast plan force {RECOVERY} '{RESTORE} {name}'"
+def give_up_words(name: str) -> tuple[str, ...]:
+    """Return the arguments of `holdfast` that give the restore of the instance up."""
+    return ("plan", "force", RECOVERY, f"{RESTORE} {name}")
 
 
 def to_give_up(ledger: Ledger, phase: str) -> Pod | None:

@@ -1,9 +1,10 @@
 """Tells that a restore fails or takes long, and the commands that lead out of it."""
 
+import shlex
 from dataclasses import dataclass
 
 from holdfast.agent.backup.rules.trouble import Trouble
-from holdfast.core.backups.give_up import can_give_up, give_up_command
+from holdfast.core.backups.give_up import can_give_up, give_up_words
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.homes import former_data
 from holdfast.core.records.failures import FailureKind
@@ -31,6 +32,8 @@ class FailingRestore:
     text: str
     commands: tuple[str, ...]
     lasting: bool
+    cause: str
+    """The beginning of the text, without the commands."""
 
 
 def failing_restore(view: View, name: str) -> FailingRestore | None:
@@ -45,7 +48,8 @@ def failing_restore(view: View, name: str) -> FailingRestore | None:
     ways = _ways(view, pod, spec)
     told = ". ".join(f"{purpose}, type `{command}`" for command, purpose in ways.items())
     of = f" from backup {pod.source.snapshot}" if pod.source and pod.source.snapshot else ""
-    return FailingRestore(f"the restore of {name}{of} {why}. {told}", tuple(ways), lasting)
+    cause = f"the restore of {name}{of} {why}"
+    return FailingRestore(f"{cause}. {told}", tuple(ways), lasting, cause)
 
 
 def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
@@ -105,19 +109,20 @@ def _ways(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
         return {f"holdfast uninstall --confirm {name}": "To delete all and begin anew"}
     together = spec.min_serving_copies is not None
     ways = {}
-    if volume := _former_volume(view, pod, spec):
+    if volume := former_volume(view, pod, spec):
         who = f"all instances of {spec.type}" if together else pod.name
         ways[f"holdfast volumes restore {volume}"] = f"To return {who} to the former data"
     again = f"holdfast restore BACKUP{f' --confirm {spec.type}' if together else ''}"
     ways[again] = "To restore another backup of `holdfast backup list`"
     if can_give_up(spec, pod):
-        ways[give_up_command(pod.name)] = f"To give the restore up and start {pod.name} without it"
+        command = shlex.join(("holdfast", *give_up_words(pod.name)))
+        ways[command] = f"To give the restore up and start {pod.name} without it"
     if pod.source == MARKED and together:
         ways[f"holdfast pod replace {pod.name}"] = "To fill it from instances that serve"
     return ways
 
 
-def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
+def former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     """Return a volume with which the instance, and all that left with it, can return; or ""."""
     if spec.data_outlives_agent:
         return before_restore(view, pod, spec)

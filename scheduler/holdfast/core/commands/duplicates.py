@@ -33,7 +33,11 @@ class DuplicateCommands:
             answer = destroy_duplicate(self.ledger, duplicate, command, now)
         elif isinstance(command, od.RestoreVolume):
             offer, away = self.duplicates.last_offer(duplicate.id), self.unreachable.away
+            before = self.ledger.pods.get(duplicate.pod)
             answer = use_duplicate(self.ledger, duplicate, offer, command, away, now)
+            if before and before.wrong_volumes and duplicate.is_of(before.reservation):
+                assert before.reservation is not None
+                self.duplicates.note_wrong_data(before.reservation)
             self.duplicates.follow_records(now)
             self._decline_held_offers()
         else:

@@ -5,6 +5,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from holdfast.core.conditions.codes import Code, Severity
+from holdfast.core.conditions.remedies.remedy import Remedy
 
 
 class About(StrEnum):
@@ -57,6 +58,8 @@ class Condition:
     command: str
     data: str
     instances: tuple[str, ...] = ()
+    remedies: tuple[Remedy, ...] = ()
+    """The ways out of a fault that does not heal, those first that keep the most data."""
 
     @property
     def instance(self) -> str | None:

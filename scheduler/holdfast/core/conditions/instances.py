@@ -9,7 +9,9 @@ from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.checks import waits_for_health_check
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, instance
+from holdfast.core.conditions.crash_loop import crash_loop, failed_tasks
 from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.remedies.advice import RECOVER
 from holdfast.core.conditions.replicated_volumes import (
     damaged_volumes,
     failover_advice,
@@ -22,12 +24,11 @@ from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.records.step_status import is_stopped_for_backup, keeps_failing, planned_tasks
+from holdfast.core.records.step_status import is_stopped_for_backup, planned_tasks
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.backup_end import owing_after
@@ -35,10 +36,7 @@ from holdfast.core.tasks.cause import how_failed, instance_cause, why_agent_ende
 from holdfast.core.view import STALLED_SECONDS, View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import Goal, TaskSpec
-
-LOOP_SECONDS = 45.0
-"""A server that has failed twice in a row has left its crash loop when it has run for so long."""
+from holdfast.service.model import Goal
 
 REFUSED_SECONDS = 30.0
 """By then all agents have made an offer. An instance that fits none of them is stalled."""
@@ -49,8 +47,6 @@ and at least for these seconds. Failures within STALLED_SECONDS count as one."""
 
 STOPPED_SECONDS = 24 * 3600.0
 """An instance that is stopped on purpose for longer may have been forgotten."""
-
-RECOVER = "holdfast recover"
 
 _FAILS_TO_RUN = (
     Code.INSTANCE_CRASHING,
@@ -199,7 +195,7 @@ class _Instance:
             return self._made(Code.DECISION_NEEDED, str(self._decision), RECOVER)
         lacks_backup = pod and is_half_restored(pod) and pod.source and not pod.source.snapshot
         if lacks_backup and (restore := failing_restore(view, name)) is not None:
-            return self._made(Code.RESTORE_FAILING, restore.text, restore.commands[0], CRITICAL)
+            return self._made(Code.RESTORE_FAILING, restore.cause, self._explain, CRITICAL)
         return None
 
     def _stopped(self) -> Condition | None:
@@ -246,8 +242,11 @@ class _Instance:
 
     def _lost(self) -> Condition | None:
         view, name, decision = self._view, self._name, self._decision
-        if name in view.failing:
-            return self._made(Code.UPDATE_FAILING, view.failing[name], "holdfast plan show deploy")
+        is_lost = decision is not None and decision.cause is FailureCause.UNREACHABLE
+        if name in view.failing and not is_lost:
+            cause = instance_cause(self._pod) if self._pod else None
+            text = f"{view.failing[name]}: {cause.failed.text}" if cause else view.failing[name]
+            return self._made(Code.UPDATE_FAILING, text, "holdfast plan show deploy")
         if decision is None or decision.cause is FailureCause.DOWN:
             return None
         if decision.keeps_data:
@@ -260,40 +259,21 @@ class _Instance:
         restore = failing_restore(self._view, self._name)
         if restore is None or not restore.lasting:
             return None
-        return self._made(Code.RESTORE_FAILING, restore.text, self._explain)
-
-    def _tasks(self) -> Iterator[tuple[TaskSpec, Task]]:
-        """Yield the tasks that have failed, but not those of backups, which have their own."""
-        view, pod = self._view, self._pod
-        for task in pod.tasks if pod is not None else ():
-            assert pod is not None
-            if task.failures or task.failed:
-                specs = (each for each in view.launched_as(pod, task).tasks)
-                spec = next((each for each in specs if each.name == task.name), None)
-                if spec is not None and not (task.run and task.name in view.service.backups):
-                    yield spec, task
+        return self._made(Code.RESTORE_FAILING, restore.cause, self._explain)
 
     def _crashes(self) -> Condition | None:
-        """The first failure is tried again at once. A loop holds between two of its crashes."""
-        for spec, task in self._tasks():
-            young = task.running and self._view.at - task.since < LOOP_SECONDS
-            if has_code(task.stopping, CauseCode.PEER_REPLACED):  # which cures nothing
-                young = self._view.at - task.launched < LOOP_SECONDS
-            if task.failures < 2 or not (keeps_failing(spec, task) or young):
-                continue
-            vital = self._is_down or (spec.essential and spec.goal is Goal.RUNNING)
-            code = Code.INSTANCE_CRASHING if vital else Code.TASK_FAILING
-            since = self._since()
-            if task.failed is not None:
-                in_a_row = task.failed.times == task.failures
-                since = min(since, task.failed.first if in_a_row else task.failed.at)
-            view, subject = self._view, instance(self._name)
-            if vital and (cause := next(damaged_volumes(view, self._pod), None)):  # it has no log
-                text = f"{subject} cannot start, because {cause.subject} is damaged"
-                return affecting(view, code, subject, since, text, cause.command, data=cause.data)
-            text = f"{self._name}: {how_failed(task)}"
-            return self._made(code, text, f"{self._logs} {task.name}", since=since)
-        return None
+        """The first failure is tried again at once."""
+        view, subject = self._view, instance(self._name)
+        loop = crash_loop(view, self._pod)
+        if loop is None:
+            return None
+        code = Code.INSTANCE_CRASHING if loop.is_vital else Code.TASK_FAILING
+        since = min(self._since(), loop.since)
+        if loop.is_vital and (cause := next(damaged_volumes(view, self._pod), None)):  # no log
+            text = f"{subject} cannot start, because {cause.subject} is damaged"
+            return affecting(view, code, subject, since, text, cause.command, data=cause.data)
+        text = f"{self._name}: {how_failed(loop.task)}"
+        return self._made(code, text, f"{self._logs} {loop.task.name}", since=since)
 
     def _does_not_start(self) -> Condition | None:
         view, name = self._view, self._name
@@ -324,7 +304,10 @@ class _Instance:
             if waits_for_health_check(view, pod):
                 text = f"{name} runs again, and waits for its health check to pass"
             return self._made(Code.INSTANCE_RESTARTING, text, "")
-        failed = (t.failures and not t.stopping and not t.available for _, t in self._tasks())
+        failed = (
+            t.failures and not t.stopping and not t.available
+            for _, t in failed_tasks(self._view, self._pod)
+        )
         if self._decision is not None or any(failed):
             cause = instance_cause(pod)
             why = self._waits()  # which has the failure, too, of a task that runs again
@@ -358,7 +341,7 @@ class _Instance:
 
     def _unstable(self) -> Condition | None:
         """Return the condition of an instance that serves, and has a task that does not last."""
-        for spec, task in self._tasks():
+        for spec, task in failed_tasks(self._view, self._pod):
             failed = task.failed
             if failed is None or spec.goal is not Goal.RUNNING:
                 continue
@@ -366,6 +349,8 @@ class _Instance:
             if task.dead and task.stopping is None:
                 text = f"{self._name}: {task.name} does not run: {failed}{self._waits()}"
                 return self._made(Code.TASK_FAILING, text, command, WARNING, task.since)
+            if not _is_of_present_definition(self._view, task):
+                continue
             span = failed.at - failed.first
             if failed.times < UNSTABLE_TIMES or failed.kind is FailureKind.AGENT_LOST:
                 continue
@@ -395,6 +380,13 @@ class _Instance:
             command = f"{self._logs} {task.name}"
             return self._made(Code.TASK_FAILING, text, command, WARNING, task.since)
         return None
+
+
+def _is_of_present_definition(view: View, task: Task) -> bool:
+    """Return False if the task has not failed since an update, which may have fixed the cause."""
+    assert task.failed is not None
+    revisions = (each for each in view.revisions if each.config == task.config_id)
+    return all((each.at or 0.0) < task.failed.at for each in revisions)
 
 
 def _doing(pod: Pod) -> str:

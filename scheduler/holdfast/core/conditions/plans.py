@@ -42,6 +42,13 @@ def unfinished(view: View) -> list[Plan]:
     ]
 
 
+def next_leaving_step(view: View) -> Step | None:
+    """Return the first open step of the plan `decommission`, unless that plan is paused."""
+    plans = (plan for plan in view.plans if plan.name == DECOMMISSION and not plan.interrupted)
+    steps = (step for plan in plans for step in plan.steps())
+    return next((step for step in steps if step.status is not Status.COMPLETE), None)
+
+
 def of_definition(view: View) -> Iterator[Condition]:
     """Yield what keeps svc.yml from being carried out."""
     errors = view.refused or [e for plan in view.plans if not plan.has_runs for e in plan.errors]

@@ -6,8 +6,10 @@ from datetime import UTC, datetime
 
 from holdfast.agent.ceph.rules.claim import RESTORES
 from holdfast.agent.ceph.rules.faults import Fault
+from holdfast.agent.ceph.rules.state import Snapshot
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
+from holdfast.core.conditions.crash_loop import crash_loop
 from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
@@ -150,24 +152,36 @@ def damaged_volumes(view: View, pod: Pod | None) -> Iterator[Condition]:
 def _damaged(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
     if (found := work.damage(view, volume)) is None:
         return
-    (failed, why), image = found, view.replicas.image_of(volume)
-    kept = [each for each in (image.snapshots if image else ()) if each.name not in volume.drop]
-    # The schedule takes one only of a volume that works. So did one of which its executor told.
-    good = [each.at for each in kept if each.name.startswith(SCHEDULED) and each.at < failed.at]
-    if (known := view.evidence.volumes.get(volume.id)) is not None:
-        good.append(min(known.fault.since if known.fault else known.heard, failed.first))
-    snapshots = (each for each in kept if good and each.at <= max(good))
+    failed, why = found
     repair = "e2fsck" if volume.encryption else "xfs_repair"
-    ways = ["a backup (`holdfast restore`)", f"`{repair}`, as the runbook of volume-damaged says"]
-    if newest := max(snapshots, key=lambda each: each.at, default=None):
-        restore = shlex.join(["holdfast", "volumes", "restore", f"{volume.id}@{newest.name}"])
-        age = duration(max(0.0, view.at - newest.at))
-        ways.insert(0, f"its newest snapshot from when it worked, {age} old (`{restore}`)")
-    elif kept:
-        ways.insert(0, "a snapshot, though none is known to be from before the damage")
-    text = f"{_subject(volume)} is damaged. Ways out: {'; '.join(ways)}. Its agent says: {why}"
-    command = f"holdfast volumes snapshots {volume.pod}" if kept else LIST
+    text = f"{_subject(volume)} is damaged, and may need `{repair}`. Its agent says: {why}"
+    has_snapshots = bool(_kept_snapshots(view, volume))
+    if has_snapshots and last_good_snapshot(view, volume) is None:
+        text += ". It has snapshots, but none is known to be from before the damage"
+    command = f"holdfast volumes snapshots {volume.pod}" if has_snapshots else LIST
     yield affecting(view, Code.VOLUME_DAMAGED, _subject(volume), failed.first, text, command)
+
+
+def _kept_snapshots(view: View, volume: ReplicatedVolume) -> list[Snapshot]:
+    image = view.replicas.image_of(volume)
+    return [each for each in (image.snapshots if image else ()) if each.name not in volume.drop]
+
+
+def last_good_snapshot(view: View, volume: ReplicatedVolume) -> Snapshot | None:
+    """Return the newest snapshot from before the volume was damaged or its server crashed."""
+    damage, loop = work.damage(view, volume), crash_loop(view, view.pods.get(volume.pod))
+    kept = _kept_snapshots(view, volume)
+    good: list[float] = []
+    if damage is not None:
+        # The schedule takes one only of a volume that works. So did one of which its executor told.
+        failed = damage[0]
+        good = [e.at for e in kept if e.name.startswith(SCHEDULED) and e.at < failed.at]
+        if (known := view.evidence.volumes.get(volume.id)) is not None:
+            good.append(min(known.fault.since if known.fault else known.heard, failed.first))
+    elif loop is not None:
+        good.append(loop.since)
+    earlier = (each for each in kept if good and each.at <= max(good))
+    return max(earlier, key=lambda each: each.at, default=None)
 
 
 def _unsafe(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:

@@ -23,8 +23,11 @@ from holdfast.core.conditions.guardrails import of_guardrails
 from holdfast.core.conditions.images import of_image_volumes
 from holdfast.core.conditions.instances import of_instances, too_many_down
 from holdfast.core.conditions.labels import of_labels
+from holdfast.core.conditions.leaving import of_leaving
 from holdfast.core.conditions.moves import of_moves
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
+from holdfast.core.conditions.remedies.advice import with_remedies
+from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.conditions.replicated_volumes import of_replicated_volumes
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.shortages import of_shortages
@@ -84,6 +87,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     if view.uninstalling is not None:
         return _applied(of_uninstall, view)
     found = _applied(of_instances, view) + _applied(of_adoption, view)
+    found += _applied(of_leaving, view)
     planned = {each.subject.name for each in found if each.code in _ON_REQUEST}
     blocked = _applied(of_blocked_stops, view)
     found += _applied(partial(of_plans, others=[*found, *blocked]), view)
@@ -98,7 +102,19 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
     found += _applied(of_guardrails, view) + _applied(of_image_volumes, view)
     found += _applied(of_duplicates, view)
-    return found
+    return _with_remedies(view, found)
+
+
+def _with_remedies(view: View, found: list[Condition]) -> list[Condition]:
+    """A bug in the remedies adds one condition, and leaves the others without their advice."""
+    advised: list[Condition] = []
+
+    def advise(view: View) -> list[Condition]:
+        advised.extend(list(with_remedies(view, found)))
+        return []
+
+    bugs = _applied(advise, view)
+    return [*found, *bugs] if bugs else advised
 
 
 def _applied(rules: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:
@@ -107,8 +123,12 @@ def _applied(rules: Callable[[View], Iterable[Condition]], view: View) -> list[C
 
 def in_order(found: Iterable[Condition]) -> list[Condition]:
     """Return the conditions with the worst first, and with texts that are safe to show."""
-    safe = (replace(each, text=_safe(each.text)) for each in found)
+    safe = (replace(each, text=_safe(each.text), remedies=_safe_remedies(each)) for each in found)
     return sorted(safe, key=lambda each: (-each.severity, _ORDER[each.code]))
+
+
+def _safe_remedies(found: Condition) -> tuple[Remedy, ...]:
+    return tuple(replace(each, text=_safe(each.text)) for each in found.remedies)
 
 
 def _safe(text: str) -> str:

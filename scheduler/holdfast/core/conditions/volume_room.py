@@ -13,6 +13,7 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
+from holdfast.service.instance_names import type_of
 
 GROWTH = 1.5
 """The size that is proposed, as a multiple of the present one, or of the use if that is more."""
@@ -101,15 +102,27 @@ class Room:
 
     def _command(self, kind: Short) -> str:
         """Return the command that makes the volume larger, if that is possible and helps."""
-        volume = self._volume
-        wanted = GROWTH * max(volume.size_mb, self._used)
-        step = 10 ** max(int(math.log10(wanted)) - 1, 0)
-        size = math.ceil(wanted / step) * step  # rounded up to two digits
-        helps = kind in (Short.SIZE, Short.SIZE_SOON) and self._known.free >= size - self._used
-        if volume.grows_in_use or (helps and volume.can_grow and volume.path in self._rules):
-            named = ["--path", volume.path] if len(self._rules) > 1 else []
-            return shlex.join(["holdfast", "volumes", "grow", self._name, str(size), *named])
-        return LIST
+        helps = self._volume.grows_in_use or kind in (Short.SIZE, Short.SIZE_SOON)
+        words = growth_command(self._view, self._name, self._volume) if helps else ()
+        return shlex.join(("holdfast", *words)) if words else LIST
+
+
+def growth_command(view: View, name: str, volume: AnyVolume) -> tuple[str, ...]:
+    """Return the arguments that make the volume of that instance larger. Return none if the volume
+    cannot grow, or if its disk is known to lack the space."""
+    use, known = view.used.get(volume.id), view.evidence.volumes.get(volume.id)
+    used = use.used if use else 0.0
+    wanted = GROWTH * max(volume.size_mb, used)
+    step = 10 ** max(int(math.log10(wanted)) - 1, 0)
+    size = math.ceil(wanted / step) * step  # rounded up to two digits
+    specs = (spec for spec in view.service.pods if spec.type == type_of(name))
+    paths = {each.path for spec in specs for each in spec.all_volumes}
+    free = known.free if known else use.free if use else math.inf
+    fits = volume.can_grow and volume.path in paths and free >= size - used
+    if not (volume.grows_in_use or fits):
+        return ()
+    named = ("--path", volume.path) if len(paths) > 1 else ()
+    return ("volumes", "grow", name, str(size), *named)
 
 
 def _full_in(left_mb: float, rate: float) -> str:

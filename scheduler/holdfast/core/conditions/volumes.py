@@ -8,7 +8,6 @@ from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since, silence
 from holdfast.core.conditions.storage import LIST
 from holdfast.core.conditions.volume_room import Room
-from holdfast.core.disruption.advice import has_check, replace_command
 from holdfast.core.evidence.volumes import (
     OLD_EXECUTOR_SECONDS,
     SILENT_SECONDS,
@@ -142,10 +141,7 @@ def _fault_of_disk(view: View, pod: Pod, volume: AnyVolume, fault: Fault) -> Con
     if fault.kind == volume_use.DENIED:
         then = f"Set back its owner, mode or attributes on {host}"
     elif volume.vanished is not None:
-        then += (
-            ". Mount the disk or return the directory. If the data is lost, use `holdfast restore`"
-            f" or {replace_command(pod.name, has_check(view.service, pod.type))}"
-        )
+        then += ". Mount the disk or return the directory"
     return affecting(view, code, subject, fault.since, f"{subject}: {what}{error}. {then}", LIST)
 
 

@@ -1,6 +1,7 @@
 """Words the advice to replace an instance, so that it says what the command needs."""
 
-from holdfast.service.model import ServiceSpec
+WAYS_OUT = "`holdfast recover` shows the ways out"
+"""How a reason refers to the ranked remedies, instead of naming one of them."""
 
 
 def replace_command(name: str, is_checked: bool) -> str:
@@ -8,8 +9,3 @@ def replace_command(name: str, is_checked: bool) -> str:
     is down, and may say no for that very reason."""
     command = f"`holdfast pod replace {name}`"
     return f"{command} (with --force if its disruption check refuses)" if is_checked else command
-
-
-def has_check(service: ServiceSpec, pod_type: str) -> bool:
-    """Return whether svc.yml gives the pod type a disruption check."""
-    return any(spec.type == pod_type and spec.disruption_check for spec in service.pods)

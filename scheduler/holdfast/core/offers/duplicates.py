@@ -75,6 +75,11 @@ class Duplicates:
         self.known: dict[str, Duplicate] = {}
         self._offered: dict[str, _Offered] = {}
         self._orders_without_duplicate: dict[str, float] = {}
+        self._with_wrong_data: set[str] = set()
+
+    def note_wrong_data(self, held: Reservation) -> None:
+        """An instance leaves this host, whose duplicate must not be advised as the original."""
+        self._with_wrong_data.add(_duplicate_id(held.resource_id, held.agent_id))
 
     def screen(self, batch: OfferBatch, now: float) -> OfferBatch:
         """Return the offers without the resources that belong on other hosts."""
@@ -120,6 +125,7 @@ class Duplicates:
             duplicate = Duplicate(
                 id_, record.pod, host, record.host, offer.role, frozenset(), {}, now
             )
+            duplicate = replace(duplicate, had_wrong_data=id_ in self._with_wrong_data)
             self._offered[id_] = _Offered(offer, resource)
             self._messages.append(
                 f"{duplicate.where} offers a reservation of {record.pod} that is recorded on"

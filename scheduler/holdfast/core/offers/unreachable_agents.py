@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from immutables import Map
 
-from holdfast.core.disruption.advice import has_check, replace_command
+from holdfast.core.disruption.advice import WAYS_OUT
 from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import RESOURCE_ID
@@ -147,16 +147,11 @@ class UnreachableAgents:
         agent_id, pod = self.back.get(name), self._ledger.pods.get(name)
         if agent_id is None or pod is None or pod.reservation is None:
             return None
-        what, but = "its reservation", ""
-        if pod.reservation.volumes:
-            what, but = "its volumes", ", without its data"
-        command = replace_command(name, has_check(self._ledger.service, pod.type))
-        if pod.data_outlives_agent:
-            command, but = f"`holdfast pod failover {name}`", ", with its data"
+        what = "its volumes" if pod.reservation.volumes else "its reservation"
         return (
             f"agent {pod.reservation.hostname}, which is back with another id ({agent_id}) but"
             f" without {what}, offers {what} again. If the agent has lost its records, that never"
-            f" happens: {command} starts it elsewhere{but}"
+            f" happens: {WAYS_OUT}"
         )
 
     def _listen(self, now: float) -> None:

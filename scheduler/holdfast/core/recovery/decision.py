@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import islice
 
-from holdfast.core.disruption.advice import replace_command
+from holdfast.core.disruption.advice import WAYS_OUT, replace_command
 from holdfast.core.disruption.disruption_budget import exceeds
 from holdfast.core.disruption.outage import Loss, loss_with
 from holdfast.core.instances.copies import only_copy
@@ -120,11 +120,7 @@ def _with_duplicate(name: str, spec: PodSpec, situation: RecoveryInputs) -> Reco
     if failure.cause is FailureCause.DOWN:
         why = f"{_state(name, situation)}; {STARTS_AGAIN}. {why}"
         return RecoveryDecision(name, Choice.WAIT, why, failure.since)
-    command = replace_command(name, spec.disruption_check is not None)
-    why = (
-        f"{_state(name, situation)}. {why}. If that host is a clone, {command}"
-        f" {_elsewhere(spec, situation)}"
-    )
+    why = f"{_state(name, situation)}. {why}. If that host is a clone, {WAYS_OUT}"
     return RecoveryDecision(name, Choice.ASK, why, failure.since)
 
 
@@ -188,13 +184,13 @@ _STATES = {
 def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
     failure = situation.failures[name]
     host, since = failure.host, failure.since
-    command = replace_command(name, spec.disruption_check is not None)
     if name in situation.replicated:  # no policy gives it empty volumes
         return RecoveryDecision(name, Choice.ASK, situation.writers[name], since)
     if failure.cause is FailureCause.MARKED_GONE:
         why = f"agent {host} and its volumes were marked gone in Mesos"
         return RecoveryDecision(name, Choice.REPLACE, why, since, since)
     if failure.cause is FailureCause.DRAINED:
+        command = replace_command(name, spec.disruption_check is not None)
         then = f"{command} {_elsewhere(spec, situation)}"
         if name in situation.writers:
             then = f"But {situation.writers[name]}"
@@ -219,7 +215,6 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
     if policy is None and failure.cause is FailureCause.DOWN:
         return RecoveryDecision(name, Choice.WAIT, f"{state}; {STARTS_AGAIN}", since)
     if policy is None:
-        then = _elsewhere(spec, situation)
         waits = f"When that is back, {name} restarts there"
         if name in situation.duplicates:
             waits = f"Otherwise {name} waits for {host}"
@@ -227,14 +222,14 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
             waits = (
                 "It waits for that: mount a missing disk or work directory, and restart the agent"
             )
-        why = f"{state}. {waits}. If it never comes back, {command} {then}"
+        why = f"{state}. {waits}. If it never comes back, {WAYS_OUT}"
         return RecoveryDecision(name, Choice.WAIT, why, since)
     if situation.disaster:
         why = (
             f"{state}. There is no automatic replacement during a disaster: {situation.disaster}."
-            " Bring the agents back,"
+            f" Bring the agents back. Otherwise {WAYS_OUT}"
         )
-        return RecoveryDecision(name, Choice.ASK, f"{why} or {command}", since)
+        return RecoveryDecision(name, Choice.ASK, why, since)
     limit, down = spec.max_unavailable, situation.down.get(spec.type, ())
     if exceeds(limit, down, (name,)):  # although it is down: a timer must not replace a lost quorum
         others = list(islice((other for other in down if other != name), limit))
@@ -245,7 +240,7 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
             )
         why = (
             f"{state}. {', '.join(others)} failed, too: more than max-unavailable ({limit}) of this"
-            f" type. Bring the agents back, or type {command}"
+            f" type. Bring the agents back. Otherwise {WAYS_OUT}"
         )
         return RecoveryDecision(name, Choice.ASK, why, since)
     under_way = min((n for n in situation.replacing.get(spec.type, ()) if n != name), default="")
@@ -259,11 +254,11 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
     if alone is not None:
         why = (
             f"{state}. Its data may be the only copy, so there is no automatic replacement:"
-            f" {alone}. Bring the agent back, or type {command}, which {EMPTY}"
+            f" {alone}. Bring the agent back. Otherwise {WAYS_OUT}"
         )
         return RecoveryDecision(name, Choice.ASK, why, since)
     if is_held:
-        why = f"{state}. There is no automatic replacement: {AFTER_REBUILD}. {command} {EMPTY}"
+        why = f"{state}. There is no automatic replacement: {AFTER_REBUILD}. {WAYS_OUT}"
         return RecoveryDecision(name, Choice.ASK, why, since)
     deadline, why = since + policy.timeout, f"it will have been down for {policy.timeout} s"
     if failure.service_ends is not None:

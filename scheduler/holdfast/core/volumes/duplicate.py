@@ -69,6 +69,8 @@ class Duplicate:
     volumes: Mapping[str, Resource]
     """The volumes that the host has offered, by persistence id."""
     since: float
+    had_wrong_data: bool = False
+    """Whether the instance has left this host for its wrong data. A takeover forgets that."""
 
     @property
     def where(self) -> str:
@@ -98,7 +100,7 @@ class Duplicate:
         While an agent is unreachable, Mesos admits a clone that has its id. The clone then is the
         recorded host, and the original can only return with a new id.
         """
-        pod = pods.get(self.pod)
+        pod = pods.get(self.pod) if not self.had_wrong_data else None
         return pod is not None and any(each.id in self.volumes for each in pod.wrong_volumes)
 
 

@@ -209,12 +209,10 @@ class Adoption(Part):
         else:
             self.start()
 
-    def give_up_the_lost(self) -> None:
-        pods = self.world.newest.view.pods
-        for name in (
-            name for name in self._lost() if name in pods and name not in self.judge.begun_anew
-        ):
-            self.world.order(od.Verb.POD_REPLACE, name, force=True, empty=(name,))
+    def agrees(self, words, found):
+        if words[:2] == ["pod", "replace"] and "--force" in words:
+            return words[2] in self._lost() and words[2] not in self.judge.begun_anew
+        return None
 
     def prove(self) -> None:
         """The old scheduler is removed, and is offered every volume meanwhile."""

@@ -5,17 +5,14 @@ from concurrent.futures import Future
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.core import orders as od
-from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
 from holdfast.core.records.catalog import Backup, Found, Place, Unread, listing
 from holdfast.mesos.parse import parse_offer
 from holdfast.mesos.room import Room
 from tests.simulation import resources
-from tests.simulation.clock import START
 from tests.simulation.parts.backups import warning_judge
 from tests.simulation.parts.backups.repository import AtOnce, Restic
 from tests.simulation.parts.backups.services import BACK_UP, NAME, POD, REPOSITORY, VERIFY
@@ -46,7 +43,6 @@ class Operator:
         """The plans that were ever stopped or paused."""
         self._world = world
         self._starts = 0
-        self._tried: set[str] = set()
         self._deleting: dict[str, Process] = {}
         """By backup, its last deletion."""
 
@@ -211,71 +207,12 @@ class Operator:
             offers.append(parse_offer(offer_message("", known, free, "", self._world.spec.role)))
         return Room(tuple(offers))
 
-    def leave_failing_restores(self) -> None:
-        """Type a command that `explain` names for a restore that fails."""
-        world = self._world
-        for name in world.pod_names():
-            failing = failing_restore(world.newest.view, name)
-            if failing is None or not failing.lasting:
-                continue
-            _, noun, *_, volume = failing.commands[0].split()
-            if noun == "volumes" and volume not in self._tried:
-                self._tried.add(volume)
-                self._order(od.Verb.VOLUMES_RESTORE, volume)
-            elif not self._restore_another(name):
-                world.gives_up = True
-            return
-
-    def _restore_another(self, name: str) -> bool:
-        """Return whether there was a backup left to try."""
-        world, found = self._world, self.listing()
+    def restore_as_advised(self, given: str) -> None:
+        """`holdfast restore ID`, or `latest:POD`, which skips what the command line skips."""
+        found, (word, _, owner) = self.listing(), given.partition(":")
         for backup in found.backups:
-            if backup.id not in self._tried and (
-                world.backups.is_together or backup.instance == name
-            ):
-                self._tried.add(backup.id)
+            is_its = owner in (backup.instance, backup.instance.rpartition("-")[0])
+            is_good = backup.stored.good and backup.verified is not False
+            if backup.id == given or (word == "latest" and is_its and is_good):
                 self._restore(backup, found, force=False)
-                return True
-        return False
-
-    # -- deletion -------------------------------------------------------------------------------
-
-    def delete(self, pick: int) -> None:
-        def ask(backup: Backup, found: Found) -> None:
-            last = backup.instance if pick % 3 == 0 else ""
-            fields = {"instance": backup.instance, "last": last, "found": found}
-            then = partial(remove, backup, found, last)
-            self._order(od.Verb.BACKUP_DELETE, backup.id, then, **fields)
-
-        def remove(backup: Backup, found: Found, last: str) -> None:
-            if backup.stored.good and not last:
-                self._world.backups.repository.deleted_unconfirmed(
-                    backup.id, [b.id for b in found.backups]
-                )
-            self._deleting[backup.id] = _Deletion(self._world, backup)
-            self.processes.append(self._deleting[backup.id])
-
-        self._with_backup(pick, ask)
-
-
-class _Deletion(Process):
-    """The API removes a backup, and ends with its scheduler."""
-
-    def __init__(self, world: "World", backup: Backup) -> None:
-        scheduler, self._world = world.newest, world
-        self.password = world.backups.site.password
-        super().__init__(world.clock, lambda: self._remove(backup), lambda: scheduler.alive)
-
-    def now(self) -> float:
-        return START + self._world.clock.now
-
-    def _remove(self, backup: Backup) -> None:
-        world = self._world
-        try:
-            upkeep.remove(
-                Restic(world.backups.site.storage, backup.stored.folder, self), [backup.stored]
-            )
-        except Failed as error:
-            world.log(f"backup {backup.id} was not deleted: {error}")
-        else:
-            world.backups.repository.deleted(backup.id)
+                return

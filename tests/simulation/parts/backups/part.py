@@ -256,9 +256,6 @@ class Backups(Part):
         site.defects.clear()
         self._hanging = hanging[:1] if len(self.world.pod_names()) > 1 else []
 
-    def give_up_the_lost(self) -> None:
-        self.operator.leave_failing_restores()
-
     def prove(self) -> None:
         """Each instance gets a backup, and each backup is restored."""
         for step in (self._back_up_all, self._restore_all):

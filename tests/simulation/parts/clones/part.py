@@ -85,19 +85,14 @@ class Clones(Part):
             if agent.original is not None:
                 self.announce(agent)
 
-    def let_go(self) -> None:
+    def agrees(self, words, found):
         """The operator destroys what clones have, and chooses the machines that were renamed."""
         for service, duplicate in self._duplicates():
-            view = service.newest.view
-            is_renamed = duplicate.host.hostname.startswith("renamed-")
-            verb = od.Verb.VOLUMES_RESTORE if is_renamed else od.Verb.VOLUMES_DESTROY
-            is_lost = duplicate.recorded.agent_id in self.world.master.gone
-            if is_lost and duplicate.may_be_the_original(view.pods):  # it is not destroyed before
-                service.order(
-                    od.Verb.POD_REPLACE, duplicate.pod, force=True, empty=(duplicate.pod,)
-                )
-            elif duplicate.id not in view.intents:
-                service.order(verb, duplicate.id)
+            if duplicate.id == words[-1]:
+                is_renamed = duplicate.host.hostname.startswith("renamed-")
+                is_offered = duplicate.may_be_the_original(service.newest.view.pods)
+                return (is_renamed or is_offered) == (words[1] == "restore")
+        return None
 
     def missing(self):
         return [f"{each.where} has {each.id}" for _, each in self._duplicates()]

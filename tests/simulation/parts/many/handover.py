@@ -91,10 +91,10 @@ class Party(Tenant):
     def containers(self, agent: Agent) -> list[Executor]:
         return [e for e in (*agent.executors.values(), *agent.orphans) if self._is_ours(e.id)]
 
-    def help(self, patience_is_over: bool) -> None:
+    def help(self) -> None:
         if not self.uninstalling or not self.is_as_ordered:
-            super().help(patience_is_over)
-        elif self.newest.alive and patience_is_over:
+            super().help()
+        elif self.newest.alive and self._is_patience_over():
             for step in self.newest.view.plans[0].steps():
                 self.follow(step.message or "")
 

@@ -48,11 +48,7 @@ class Many(Part):
 
     def let_go(self) -> None:
         for tenant in self.world.tenants:
-            tenant.help(patience_is_over=False)
-
-    def give_up_the_lost(self) -> None:
-        for tenant in self.world.tenants:
-            tenant.help(patience_is_over=True)
+            tenant.help()
 
     def close_the_books(self) -> None:
         for tenant in self.world.tenants:

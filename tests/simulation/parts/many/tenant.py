@@ -112,8 +112,11 @@ class Tenant(World):
         self.judge.target(self.target)
         self.host()
 
-    def _go_back(self) -> None:
+    _next_giving_up = 0.0
+
+    def fix_the_version(self) -> bool:
         """None of its versions crashes."""
+        return False
 
     update_badly = update
     """What is hosted has one version after the other."""
@@ -150,19 +153,24 @@ class Tenant(World):
             return [f"{self.name} is another version"]
         return [f"{self.name}: {text}" for text in self._missing()]
 
-    def help(self, patience_is_over: bool) -> None:
+    def help(self) -> None:
         """Whatever an operator does who wants it to be as it was asked for."""
         if self.uninstalling:
             if self.newest.alive and self.newest.view.uninstalling is None:
                 self.uninstall(by_order=True)
-            elif self.newest.alive and patience_is_over:
+            elif self.newest.alive and self._is_patience_over():
                 forget_the_lost(self)
         elif not self.newest.alive or self.newest.view.target_id != config_id(self.target):
             self.host()
         else:
-            self._let_go()
-            if patience_is_over:
-                self._replace_the_lost()
+            super().help()
+
+    def _is_patience_over(self) -> bool:
+        """Every 400 s, the operator gives up the machines that an uninstall waits for in vain."""
+        if self.clock.now < max(self._next_giving_up, self.healed_at + 240.0):
+            return False
+        self._next_giving_up = self.clock.now + 400.0
+        return True
 
     def note_what_stays(self) -> None:
         """What is quarantined, and the hosts an operator gave up, may have something in the end."""

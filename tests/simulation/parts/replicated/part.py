@@ -148,48 +148,26 @@ class Storage(Part):
             agent.wake()
             agent.is_cut_from_storage, agent.has_driver, agent.stall = False, True, 0.0
 
-    def let_go(self) -> None:
-        """The operator gives up what is lost, and decides about volumes of other installations."""
-        view = self.world.newest.view
-        for id_, volume in sorted(view.replicas.volumes.items()):
-            if id_ not in self.damaged and not self._lacks_its_source(id_):
-                continue
-            if volume.left is None:
-                self.world.order(od.Verb.POD_REPLACE, volume.pod, empty=(volume.pod,), force=True)
-            elif not volume.destroy and not volume.foreign:
-                self.world.order(od.Verb.VOLUMES_FORGET, id_)
-        used = {id_ for pod in view.pods.values() for id_ in pod.replicated}
-        for id_, (_, image) in sorted(view.replicas.foreign().items()):
-            name = image.claim.owner.pod
-            told = view.explanations[name].reason if name in view.explanations else ""
-            if f"volumes restore {id_}` continues" in told and self._has_later_twin(image.claim):
-                self.judge.violate("LATEST", f"{name} is to continue with {id_}, an older volume")
-            if f"volumes forget {id_}" in told and (self.world.seed % 2 or not image.usable):
-                self.world.order(od.Verb.VOLUMES_FORGET, id_)
-            elif f"volumes restore {id_}" in told or id_ in used:
-                self.world.order(od.Verb.VOLUMES_RESTORE, id_, force=True)
-        for name, pod in sorted(view.pods.items()):
-            if any(
-                id_ in self.damaged and id_ not in view.replicas.volumes for id_ in pod.replicated
-            ):
-                self.world.order(od.Verb.POD_REPLACE, name, empty=(name,), force=True)
+    def agrees(self, words, found):
+        """The operator decides about volumes of other installations, and forgets lost ones."""
+        id_, foreign = words[-1], self.world.newest.view.replicas.foreign()
+        if words[0] != "volumes" or id_ not in foreign:
+            return id_ in self.damaged if words[:2] == ["volumes", "forget"] else None
+        image = foreign[id_][1]
+        if (
+            words[1] == "restore"
+            and "continues" in found.text
+            and self._has_later_twin(image.claim)
+        ):
+            self.judge.violate("LATEST", f"{found.instance} is to continue with the older {id_}")
+        may_forget = f"volumes forget {id_}" in found.text
+        forgets = may_forget and bool(self.world.seed % 2 or not image.usable)
+        return forgets == (words[1] == "forget")
 
     def _has_later_twin(self, claim: Claim) -> bool:
         images = (image for _, image in self.world.newest.view.replicas.foreign().values())
         twins = (each.claim for each in images if each.claim.owner == claim.owner)
         return any(each.formatted and each.epoch > claim.epoch for each in twins)
-
-    def _lacks_its_source(self, id_: str) -> bool:
-        volume = self.world.newest.view.replicas.volumes[id_]
-        source = volume.source
-        return not volume.created and source is not None and source.volume_id in self.damaged
-
-    def give_up_the_lost(self) -> None:
-        here = {agent.id for agent in self.world.agents if not agent.removed}
-        for name in self.names():
-            pod = self.world.newest.view.pods.get(name)
-            if pod and pod.replicated and pod.reservation and pod.reservation.agent_id not in here:
-                self.world.order(od.Verb.POD_FAILOVER, name)
 
     def missing(self) -> Iterator[str]:
         """Yield what the storage does not have as it was asked for."""

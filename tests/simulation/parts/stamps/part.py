@@ -75,9 +75,11 @@ class StampFaults(Part):
             volume, volume.folder = self._set_aside.pop()
             self.log(f"volume {volume.id} has its folder again")
 
-    def let_go(self) -> None:
+    def fix_by_hand(self) -> bool:
+        """Half of the operators still have the right folders. Return whether some are back."""
         if self.world.seed % 2:
             self.put_back()
+        return bool(self.world.seed % 2)
 
     # -- what the schedulers know -------------------------------------------------------------
 

@@ -72,21 +72,16 @@ class Triggers(Part):
         for agent in self.world.agents:
             agent.hangs = 0
 
-    def let_go(self):
-        for name, record in sorted(self.world.newest.view.triggers.items()):
-            if record.suspended is not None:
-                self.world.order(od.Verb.PLAN_CONTINUE, name)
-
     def prove(self):
         """All work that is owed gets done. Then the schedule becomes rare, and all is silent."""
         deadline = self.clock.now + CATCH_UP_SECONDS
-        self.let_go()
+        self.world.on_call.act()
         while not self.judge.violations and (undone := list(self._undone())):
             if self.clock.now > deadline:
                 self.judge.violate("OWED", "; ".join(undone))
                 return
             self.clock.run_until(self.clock.now + 10.0)
-            self.let_go()
+            self.world.on_call.act()
             self.world._become_whole()
         self.world.define(with_rare_repairs(self.world.target))
         self.clock.run_until(self.clock.now + 30.0)

@@ -22,7 +22,7 @@ def test_the_advice_for_an_unreachable_instance_names_force_if_a_check_is_asked(
     world.lose(1)
     world.settle(3)
     found = conditions(world.core.view(world.now))
-    (text,) = (each.text for each in found if each.code is Code.AGENT_UNREACHABLE)
+    (text,) = (str(each.remedies[-1]) for each in found if each.code is Code.AGENT_UNREACHABLE)
     assert "`holdfast pod replace db-0`" in text
     assert ("--force" in text) == (check is not None)
     assert world.order(Verb.POD_REPLACE, "db-0", force="--force" in text) == 200

@@ -319,7 +319,7 @@ def test_an_agent_that_is_back_with_nothing_is_not_called_out_of_reach() -> None
     )
     reason = view.explanations["db-0"].reason
     assert "back with another id (agent-101) but without its volumes" in reason
-    assert "`holdfast pod replace db-0`" in reason
+    assert "`holdfast recover`" in reason
     world.step(ev.AgentFailed("agent-101", None))
     world.step(ev.Tick(), after=1.0)
     assert "is unreachable" in world.core.view(world.now).explanations["db-0"].reason

@@ -116,14 +116,15 @@ def test_without_a_policy_it_waits_and_says_so() -> None:
     found = verdict("db-0", replace(SPEC, replacement=None), RecoveryInputs({"db-0": HIDDEN}))
     assert (found.choice, found.deadline) == (Choice.WAIT, None)
     assert "never comes back" in found.reason
-    assert "`holdfast pod replace db-0`" in found.reason
+    assert "`holdfast recover`" in found.reason
 
 
 def test_it_is_told_whether_the_others_have_the_data_of_one_that_is_replaced() -> None:
     node = replace(NODE, volumes=(VolumeSpec("data", 100),))
     spec = replace(SPEC, tasks=(node,), replacement=None, min_serving_copies=2)
     for serving, others_fill in ((2, True), (1, False)):
-        situation = RecoveryInputs({"db-0": HIDDEN}, serving={"db": serving})
+        drained = replace(HIDDEN, cause=FailureCause.DRAINED)
+        situation = RecoveryInputs({"db-0": drained}, serving={"db": serving})
         told = verdict("db-0", spec, situation).reason
         assert "EMPTY volume" in told
         assert ("which the others fill" in told) == others_fill
@@ -199,7 +200,7 @@ def test_no_policy_gives_up_the_only_copy(least: int, serving: int, choice: Choi
     situation = RecoveryInputs({"db-0": HIDDEN}, serving={"db": serving})
     found = verdict("db-0", spec, situation)
     assert found.choice is choice
-    assert ("EMPTY volume" in found.reason) is (choice is Choice.ASK)
+    assert ("only copy" in found.reason) is (choice is Choice.ASK)
     down = replace(situation, failures={"db-0": replace(HIDDEN, cause=FailureCause.DOWN)})
     waits = verdict("db-0", spec, down)
     assert waits.choice is (Choice.WAIT if choice is Choice.ASK else choice)

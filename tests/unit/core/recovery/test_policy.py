@@ -7,6 +7,7 @@ from holdfast.api.routes.recover import recover_body
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import orders as od
+from holdfast.core.conditions.summary import conditions
 from holdfast.core.orders import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.recovery.decision import Choice
@@ -64,7 +65,8 @@ def test_one_without_volumes_waits_as_well_and_is_not_said_to_have_data() -> Non
     assert choices(world) == {"db-0": Choice.WAIT}
     view = world.core.view(world.now)
     texts = view.verdicts["db-0"].reason, view.explanations["db-0"].reason
-    assert "starts it elsewhere, as it has no volumes" in texts[0]
+    (found,) = (each for each in conditions(view) if each.remedies)
+    assert str(found.remedies[-1]) == "Start it on another agent: `holdfast pod replace db-0`"
     assert texts[1] == "it waits until agent host-1, which is unreachable, is back"
     assert not any("data" in text for text in texts)
 

@@ -129,7 +129,8 @@ def damage(world, *tasks, later=0):
     """Return the text of volume-damaged if node-0 had these tasks; "" without it."""
     view, pod = world.core.view(world.now), replace(world.pod("node-0"), tasks=tasks)
     found = conditions(replace(view, at=view.at + later, pods={**view.pods, pod.name: pod}))
-    return "".join(each.text for each in found if each.code is Code.VOLUME_DAMAGED)
+    damaged = (each for each in found if each.code is Code.VOLUME_DAMAGED)
+    return "".join(" ".join([each.text, *map(str, each.remedies)]) for each in damaged)
 
 
 def test_a_file_system_that_an_executor_finds_corrupt_is_damaged(world):

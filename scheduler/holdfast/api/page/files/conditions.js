@@ -70,7 +70,7 @@ export function conditionList(conditions, page, url) {
   );
 }
 
-function condition({ code, severity, service, subject, instance, since, text, data, command: line }, url) {
+function condition({ code, severity, service, subject, instance, since, text, data, command: line, remedies }, url) {
   return el(
     "li.condition",
     { key: `${code} ${subject}`, "data-code": code, "data-severity": severity, "data-subject": subject, "data-service": service },
@@ -83,6 +83,10 @@ function condition({ code, severity, service, subject, instance, since, text, da
     ),
     el("p.text", prose(sentence(text))),
     data && el("p.data", el("b", "Data: "), prose(sentence(data))),
-    line && command(addressed(line, url)),
+    remedies && [el("p.data", el("b", "Ways out, best first:")), el("ol.remedies", remedies.map((one) => remedy(one, url)))],
+    line && !remedies?.some((one) => one.command === line) && command(addressed(line, url)),
   );
 }
+
+const remedy = ({ way, text, command: line }, url) =>
+  el("li", { "data-way": way }, el("p", prose(sentence(text))), line && command(addressed(line, url)));

@@ -14,10 +14,15 @@ export async function load(_argument, page, status) {
   const shown = status.left_out ? about(status.instances.map((one) => one.name)) : "";
   measure(page.draw, shown);
   const { pods } = await ask(`explain?agents=0&${shown}`);
-  const actions = pods.length && page.caller.role === "operator" ? (await ask(`recover?${shown}`)).actions : [];
+  const { actions = [], remedies = {} } = pods.length && page.caller.role === "operator" ? await ask(`recover?${shown}`) : {};
+  // A button must not stand out for a way that keeps less data than another one.
+  const isBest = ({ action, loss }) => {
+    const best = remedies[loss?.pod]?.find((one) => one.command);
+    return !remedies[loss?.pod] || best?.command === `holdfast ${action}`;
+  };
   return {
     explained: new Map(pods.map((one) => [one.name, one])),
-    replaceable: new Set(actions.map((one) => one.loss?.pod)),
+    replaceable: new Set(actions.filter(isBest).map((one) => one.loss?.pod)),
     proposed: new Set(actions.map((one) => one.action)),
   };
 }

@@ -1,0 +1,118 @@
+"""Decides which fault an instance has that does not heal by itself."""
+
+from collections.abc import Sequence
+from enum import Enum, auto
+
+from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.condition import Condition
+from holdfast.core.conditions.crash_loop import crash_loop
+from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.recovery.failure import FailureCause
+from holdfast.core.view import View
+
+CRASHES, CRASHING_SECONDS = 3, 60.0
+"""A crash loop does not heal once it has had so many crashes, and has lasted for so long."""
+
+NOT_READY_SECONDS = 300.0
+"""A server that runs, and is not ready for so long, is not expected to become ready."""
+
+
+class Fault(Enum):
+    """What keeps an instance from serving until somebody acts."""
+
+    AGENT_LOST = auto()
+    SECOND_WRITER = auto()
+    """A task on an unreachable agent may still write to its external volume."""
+    WRONG_DATA = auto()
+    DISK_FAULTY = auto()
+    IMAGE_UNUSABLE = auto()
+    """Its replicated volume is damaged or missing."""
+    VOLUME_FULL = auto()
+    RESTORE_FAILS = auto()
+    UPDATE_FAILS = auto()
+    CANNOT_START = auto()
+    """It fails for a reason that has nothing to do with its data, such as its memory limit."""
+    CRASHES = auto()
+    NEVER_READY = auto()
+    NO_LONGER_READY = auto()
+    CANNOT_LEAVE = auto()
+    """It is being removed, and its last steps fail."""
+
+
+_OF_CODES = {
+    Code.VOLUME_MISMATCH: Fault.WRONG_DATA,
+    Code.VOLUME_VANISHED: Fault.DISK_FAULTY,
+    Code.VOLUME_DAMAGED: Fault.IMAGE_UNUSABLE,
+    Code.VOLUME_FULL: Fault.VOLUME_FULL,
+    Code.RESTORE_FAILING: Fault.RESTORE_FAILS,
+}
+"""The conditions that never end by themselves. The first one that an instance has is its fault."""
+
+_MAY_BE_THE_DATA = (FailureKind.CRASHED, FailureKind.ENDED, FailureKind.HEALTH_CHECK)
+
+
+def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | None:
+    """Return the fault of an instance that has these conditions. Return None while it may heal."""
+    by_code = {each.code: each for each in found}
+    if Code.PLAN_STUCK in by_code:
+        return Fault.CANNOT_LEAVE
+    if _has_lost_its_agent(view, pod):
+        return Fault.AGENT_LOST
+    if not pod.has_live_tasks and unreachable_writers(view, pod.name, view.away):
+        return Fault.SECOND_WRITER
+    for code, fault in _OF_CODES.items():
+        if code in by_code:
+            return fault
+    if Code.VOLUME_MISSING in by_code:
+        # A task that still runs may hold the last way to the image, so it must not be stopped.
+        return Fault.IMAGE_UNUSABLE if running_since(pod) is None else None
+    has_disk_error = Code.VOLUME_READ_ONLY in by_code or Code.VOLUME_IO_ERROR in by_code
+    if has_disk_error and not pod.data_outlives_agent:
+        return Fault.DISK_FAULTY
+    return _fault_of_server(view, pod, by_code)
+
+
+def _has_lost_its_agent(view: View, pod: Pod) -> bool:
+    """An agent that is drained, or serviced as scheduled, is expected back."""
+    decision = view.verdicts.get(pod.name)
+    if decision is not None and decision.cause is not FailureCause.DOWN:
+        return decision.cause is FailureCause.UNREACHABLE
+    held = pod.reservation
+    is_away = held is not None and held.agent_id in view.away and pod.name not in view.link.silent
+    return is_away and not pod.has_live_tasks and pod.name not in view.upkeep.going
+
+
+def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fault | None:
+    loop = crash_loop(view, pod)
+    if loop is not None and loop.is_vital and loop.task.failed is not None:
+        kind = loop.task.failed.kind
+        if kind is FailureKind.DISK_FULL:
+            return Fault.VOLUME_FULL
+        if pod.name in view.failing or _runs_unproven_update(view, pod):
+            return Fault.UPDATE_FAILS
+        if loop.task.failures < CRASHES or view.at - loop.since < CRASHING_SECONDS:
+            return None
+        return Fault.CRASHES if kind in _MAY_BE_THE_DATA else Fault.CANNOT_START
+    if Code.INSTANCE_STALLED in by_code and pod.has_live_tasks:
+        if _runs_unproven_update(view, pod):
+            return Fault.UPDATE_FAILS
+        since = view.starting.get(pod.name, view.at)
+        return Fault.NEVER_READY if view.at - since >= NOT_READY_SECONDS else None
+    if (lost := by_code.get(Code.READINESS_LOST)) and view.at - lost.since >= NOT_READY_SECONDS:
+        return Fault.NO_LONGER_READY
+    return None
+
+
+def _runs_unproven_update(view: View, pod: Pod) -> bool:
+    """Return whether the instance was launched with a change that is not deployed everywhere."""
+    deployed = view.configs.get(view.deployed) if view.deployed else None
+    if deployed is None or view.deployed == view.target_id:
+        return False
+    before = next((each for each in deployed.pods if each.type == pod.type), None)
+    if before is None or pod.index >= before.count:
+        return True
+    failing = (task for task in pod.tasks if not task.available and not task.run)
+    return any(view.launched_as(pod, task).tasks != before.tasks for task in failing)

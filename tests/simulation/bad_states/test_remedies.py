@@ -1,0 +1,159 @@
+"""Each fault that does not heal has ranked ways out, and typing what is printed ends it."""
+
+import json
+import re
+
+import pytest
+
+from holdfast.core.conditions.codes import CRITICAL, ERROR, Code
+from holdfast.core.conditions.remedies.remedy import Way
+from tests.simulation.bad_states.test_stamps import BY_HAND
+
+WITH_COPIES = {"min-serving-copies": 2}
+
+
+def ways(stage, name="db-0"):
+    found = (each for each in stage.conditions() if each.instance == name and each.remedies)
+    return next(([remedy.way for remedy in each.remedies] for each in found), [])
+
+
+def first_command(operator):
+    return re.search(r"Type: (holdfast .*)", operator.run("holdfast status").output)[1]
+
+
+def lose(stage, name="db-0"):
+    stage.agent(name).cut_off()
+    stage.until(lambda: ways(stage, name))
+
+
+def damage(stage, name="db-0"):
+    stage.world.damaged_data.add(stage.volume(name))
+    stage.agent(name).end_task(stage.task(name), "TASK_FAILED")
+
+
+def retired(stage):
+    return [each.pod for each in stage.scheduler.view.retired.values()]
+
+
+def test_a_lost_instance_is_offered_its_backup_everywhere_before_an_empty_volume(stage, operator):
+    stage.install_with_backups(BY_HAND)
+    lose(stage)
+    assert ways(stage) == [Way.WAIT, Way.RESTORE, Way.EMPTY]
+    stage.until(lambda: stage.told)
+    shown = [operator.run(f"holdfast {each}").output for each in ("status", "explain", "recover")]
+    for text in (*shown, stage.told[-1].text):
+        assert re.search(r"Restore the backup from \d+ (s|min) ago", text), text
+        assert text.index("holdfast restore latest:db-0") < text.rindex("holdfast pod replace db-0")
+    assert first_command(operator) == "holdfast recover"
+
+
+def test_a_script_that_agrees_to_all_is_told_the_better_way_and_loses_nothing(stage, operator):
+    stage.install_with_backups(BY_HAND)
+    lose(stage)
+    service = stage.scheduler.view.service.name
+    refused = operator.run(f"holdfast recover --confirm {service}")
+    assert (refused.exit_code, "--confirm db-0:restore" in refused.output) == (5, True)
+    dry_run = json.loads(operator.run("holdfast recover --dry-run --json").stdout)
+    assert dry_run["confirm"] == ["db-0:restore"]
+    assert not retired(stage)
+
+
+def test_a_member_that_crashes_on_its_own_data_is_refilled(stage, operator):
+    stage.install(pod=WITH_COPIES)
+    damage(stage)
+    stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
+    assert (stage.codes()[Code.INSTANCE_CRASHING], ways(stage)) == (ERROR, [])
+    stage.until(lambda: ways(stage))
+    assert stage.codes()[Code.INSTANCE_CRASHING] is CRITICAL
+    assert ways(stage) == [Way.BY_HAND, Way.REFILL]
+    operator.type("holdfast recover --confirm sim")  # as in a script of an earlier release
+    assert operator.run("holdfast recover", "n").exit_code == 1
+    assert not retired(stage)
+    operator.type(first_command(operator))
+    stage.until(lambda: not stage.codes())
+    assert retired(stage) == ["db-0"]
+
+
+def test_a_script_names_the_way(stage, operator):
+    stage.install(pod=WITH_COPIES)
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    assert operator.run("holdfast recover --confirm db-1:refill").exit_code == 2
+    assert (
+        "pod replace db-0"
+        in operator.run("holdfast recover --confirm db-0:refill --dry-run").output
+    )
+    assert not retired(stage)
+    assert "message" in json.loads(
+        operator.run("holdfast recover --confirm db-0:refill --json").stdout
+    )
+    stage.until(lambda: not stage.codes())
+
+
+def test_nothing_is_given_up_while_the_peers_are_only_restarting(stage, operator):
+    stage.install(pod={**WITH_COPIES, "min-ready-secs": 200})
+    operator.type("holdfast pod restart db-1")
+    lose(stage)
+    assert ways(stage) == [Way.WAIT, Way.WAIT]
+    operator.run("holdfast recover", "db-0")
+    assert not retired(stage)
+    stage.until(lambda: ways(stage) == [Way.WAIT, Way.REFILL])
+
+
+def test_after_a_move_the_volume_that_was_left_comes_before_an_empty_one(stage, operator):
+    stage.install(pod={"count": 1})
+    first = stage.volume()
+    operator.type("holdfast pod replace db-0 --confirm db-0")
+    stage.until(lambda: retired(stage) and not stage.codes())
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    assert ways(stage) == [Way.BY_HAND, Way.RETURN, Way.EMPTY]
+    operator.type("holdfast recover")
+    stage.until(lambda: not stage.codes())
+    assert stage.volume() == first
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    assert ways(stage) == [Way.BY_HAND, Way.EMPTY]  # the other one was left in a crash loop
+
+
+def test_a_declined_way_is_followed_by_the_next(stage, operator):
+    stage.install(pod={"count": 1})
+    first = stage.volume()
+    operator.type("holdfast pod replace db-0 --confirm db-0")
+    stage.until(lambda: retired(stage) and not stage.codes())
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    operator.type("holdfast recover", "n\ndb-0")
+    stage.until(lambda: len(retired(stage)) == 2 and not stage.codes())
+    assert stage.volume() != first
+
+
+@pytest.mark.parametrize(("updates", "rollback"), [(1, "rollback"), (2, "rollback 1")])
+def test_a_failing_update_names_the_error_and_the_last_revision_that_ran(
+    stage, operator, updates, rollback
+):
+    slow = {"min-ready-secs": 15}
+    stage.install(pod=slow)
+    for number in range(updates):
+        stage.update(pod=slow, task={"env": {"CRASHES_AFTER": str(number + 1)}})
+        stage.until(lambda: Way.ROLL_BACK in ways(stage))
+    assert first_command(operator) == f"holdfast update {rollback}"
+    (found,) = (each for each in stage.conditions() if each.remedies)
+    assert stage.scheduler.view.pods["db-0"].task("server").failed.text in found.text
+
+
+def test_an_update_that_ends_the_crashes_ends_their_warning(stage):
+    stage.install()
+    stage.world.worn["db-0", "db-0-server"] = ""
+    stage.agent().end_task(stage.task(), "TASK_FAILED")
+    stage.wait(300.0)
+    stage.update(task={"env": {"VERSION": "fixed"}})
+    stage.until(lambda: not stage.codes(), seconds=200.0)
+
+
+def test_a_paused_recovery_is_resumed_first(stage, operator):
+    stage.install(pod=WITH_COPIES)
+    operator.type("holdfast plan pause recovery")
+    lose(stage)
+    operator.type(first_command(operator))
+    stage.until(lambda: ways(stage) == [Way.WAIT, Way.REFILL])

@@ -1,0 +1,241 @@
+"""The operator on call, who ends the faults of a run by typing only what is printed.
+
+The operator reads the conditions, types the first command that changes something, answers its
+questions, and repeats that. A command that has not helped twice is passed over for a while. The
+answers are true: the operator can look at a machine, and see whether it is lost for good.
+
+BEST: the way that the operator takes gives no data up while a better way exists in the world.
+"""
+
+import re
+import shlex
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from holdfast.core import orders as od
+from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.condition import Condition
+from holdfast.core.conditions.remedies.advice import RECOVER
+from holdfast.core.conditions.remedies.remedy import Remedy, Way
+from holdfast.core.conditions.summary import conditions
+from holdfast.core.plans.derive import DECOMMISSION, RECOVERY
+from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.recovery.proposal import proposal
+from tests.simulation.advice_judge import better_way
+
+if TYPE_CHECKING:
+    from tests.simulation.world import World
+
+PRINTED = re.compile(r"`(holdfast [^`]+)`")
+TRIES, AGAIN_SECONDS = 2, 400.0
+
+_SIMPLE = {
+    ("pod", "resume"): od.Verb.POD_RESUME,
+    ("pod", "failover"): od.Verb.POD_FAILOVER,
+    ("plan", "resume"): od.Verb.PLAN_CONTINUE,
+    ("plan", "continue"): od.Verb.PLAN_CONTINUE,
+    ("plan", "restart"): od.Verb.PLAN_RESTART,
+    ("plan", "force"): od.Verb.PLAN_FORCE_COMPLETE,
+    ("plan", "force-complete"): od.Verb.PLAN_FORCE_COMPLETE,
+    ("volumes", "restore"): od.Verb.VOLUMES_RESTORE,
+    ("volumes", "destroy"): od.Verb.VOLUMES_DESTROY,
+    ("volumes", "forget"): od.Verb.VOLUMES_FORGET,
+}
+"""The commands whose arguments are those of the order."""
+
+_OTHERS = {
+    ("pod", "restart"),
+    ("pod", "replace"),
+    ("pod", "move"),
+    ("volumes", "grow"),
+    ("update", "rollback"),
+}
+
+
+class OnCall:
+    """The operator of one service."""
+
+    def __init__(self, world: "World") -> None:
+        self._world = world
+        self._typed: dict[str, list[float]] = {}
+
+    def lasting_faults(self) -> list[str]:
+        """Return the instances that crash again and again, also if they run at this moment."""
+        world = self._world
+        if not world.is_healed:
+            return []
+        pods = world.newest.view.pods.values()
+        return [f"{pod.name} keeps crashing" for pod in pods if world.will_crash(pod)]
+
+    def act(self) -> None:
+        """Read the conditions, and do the first thing that they ask for."""
+        if self._world.newest.alive:
+            for found in conditions(self._world.newest.view):
+                if self._follow(found):
+                    return
+
+    def _follow(self, found: Condition) -> bool:
+        """Return whether the operator has done something about the condition."""
+        if found.remedies:
+            return self._recover(found)
+        if found.severity is INFO and found.code is not Code.INSTANCE_STOPPED:
+            return False
+        lines = dict.fromkeys((found.command, *PRINTED.findall(found.text)))
+        return any(self._try(line, found) for line in lines if line and line != RECOVER)
+
+    def _recover(self, found: Condition) -> bool:
+        """Go through the ways out as `recover` offers them, until one is taken."""
+        world, name = self._world, found.instance
+        for remedy in found.remedies:
+            if not remedy.words:
+                if self._is_enough(remedy, found):
+                    return False
+            elif self._agrees(list(remedy.words), found) and self._is_due(remedy.command):
+                if why := better_way(world, name, remedy):
+                    world.judge.violate("BEST", f"{name}: `{remedy.command}` is advised, but {why}")
+                world.seen.add(f"way out: {remedy.way}")
+                world.judge.counts[f"way out: {remedy.way}"] += 1
+                self._type(list(remedy.words), remedy.confirm)
+                return True
+            elif self._agrees(list(remedy.words), found):
+                return False  # it was refused, which is no reason to take a worse way
+        return False
+
+    def _is_enough(self, remedy: Remedy, found: Condition) -> bool:
+        """Return whether waiting or a step by hand ends the fault, and take that step."""
+        world, name = self._world, found.instance
+        pod = world.newest.view.pods[name]
+        if remedy.text.startswith("Bring "):
+            return self._comes_back(name)
+        if remedy.way is Way.WAIT:
+            return False
+        if remedy.text.startswith("Correct the definition"):
+            can_roll_back = any(each.way is Way.ROLL_BACK for each in found.remedies)
+            is_fresh = not self._typed.keys() & {each.command for each in found.remedies}
+            return not (can_roll_back and is_fresh) and world.fix_the_version()
+        if pod.wrong_volumes:
+            return self._put_back(name)
+        if remedy.text.startswith("Fix the cause"):
+            if not world.will_crash(pod) and found.code is not Code.RESTORE_FAILING:
+                return True  # the log shows a cause that is over
+            return not world.has_damaged_data(pod) and world.fix_the_version()
+        return False
+
+    def _comes_back(self, name: str) -> bool:
+        """Return whether a machine that runs will offer what the instance holds."""
+        world = self._world
+        pod = world.newest.view.pods[name]
+        held = pod.reservation
+        agents = [each for each in world.agents if not each.removed]
+        if held is None or any(each.id == held.agent_id for each in agents):
+            return True
+        same = (each for each in agents if each.hostname == held.hostname)
+        return not pod.replicated and any(world.holds(each, held) for each in same)
+
+    def _put_back(self, name: str) -> bool:
+        world = self._world
+        if world.stamps is not None:
+            world.stamps.fix_by_hand()
+        pod, judge = world.newest.view.pods[name], world.agents[0].world.judge.stamps
+        there = [each for each in world.agents if each.id == pod.reservation.agent_id]
+        is_back = all(
+            judge.has_all_data(volume.id, agent.volumes[volume.id].folder)
+            for volume in pod.wrong_volumes
+            for agent in there
+            if volume.id in agent.volumes
+        )
+        is_of_records = any(each.stamp.wrong.verdict == "moved-away" for each in pod.wrong_volumes)
+        return is_back and not is_of_records
+
+    def _try(self, line: str, found: Condition) -> bool:
+        words = shlex.split(line)[1:]
+        is_order = tuple(words[:2]) in _SIMPLE or tuple(words[:2]) in _OTHERS
+        if not (is_order and self._agrees(words, found) and self._is_due(line)):
+            return False
+        self._type(words, "")
+        return True
+
+    def _is_due(self, line: str) -> bool:
+        """Return whether the command may be typed now, and note that it is."""
+        now = self._world.clock.now
+        times = [time for time in self._typed.get(line, ()) if now - time < AGAIN_SECONDS]
+        if len(times) >= TRIES:
+            return False
+        self._typed[line] = [*times, now]
+        return True
+
+    def _agrees(self, words: list[str], found: Condition) -> bool:
+        """Answer the question of the command."""
+        world = self._world
+        parts = dict.fromkeys((*world.parts, *world.agents[0].world.parts))
+        answers = (part.agrees(words, found) for part in parts)
+        if (answer := next((each for each in answers if each is not None), None)) is not None:
+            return answer
+        if words[:2] in (["pod", "replace"], ["pod", "restart"]) and self._may_write(words[2]):
+            return False
+        # Only a ranked way out, or what a part knows to be right, may give data up.
+        gives_up = (words[0] == "volumes" and words[1] != "grow") or words[:2] == ["pod", "replace"]
+        return bool(found.remedies) or not (gives_up or "--force" in words)
+
+    def _may_write(self, name: str) -> bool:
+        """Return whether a container that may write to its external volumes is still there."""
+        world = self._world
+        executors = (e for a in world.agents for e in (*a.executors.values(), *a.orphans))
+        there = {id_ for executor in executors for id_ in executor.tasks}
+        writers = unreachable_writers(world.newest.view, name, world.newest.view.away)
+        return any(not there.isdisjoint(writer.tasks) for writer in writers)
+
+    def _type(self, words: list[str], confirm: str) -> None:
+        """Send the order that the command line sends for these words, and for that answer."""
+        world, command = self._world, tuple(words[:2])
+        world.log(f"on call: holdfast {shlex.join(words)}")
+        plain = list(_until_options(words[2:]))
+        if words[0] == "restore":
+            world.restore_as_advised(words[1])
+        elif command == ("update", "rollback"):
+            revisions = world.newest.view.revisions
+            chosen = revisions[-2] if not plain else revisions[int(plain[0]) - revisions[0].number]
+            world.roll_back(world.judge._configs[chosen.config])
+        elif command == ("volumes", "grow"):
+            path = words[-1] if "--path" in words else ""
+            world.order(od.Verb.VOLUMES_GROW, plain[0], size=int(plain[1]), path=path)
+        elif command == ("pod", "move"):
+            self._move(plain[0], words)
+        elif command == ("pod", "replace"):
+            self._replace(plain[0], words)
+        elif command == ("pod", "restart"):
+            name = plain[0]
+            named = {risk: (name,) for risk in ("accept", "stopped") if f"{name}:{risk}" in words}
+            world.order(od.Verb.POD_RESTART, name, **named)
+        else:
+            if _SIMPLE[command] is od.Verb.PLAN_FORCE_COMPLETE and plain[0] == DECOMMISSION:
+                world.judge.replacements.skips(plain[1])
+            force = {"force": True} if "--force" in words else {}
+            world.order(_SIMPLE[command], *plain, **force)
+
+    def _replace(self, name: str, words: list[str]) -> None:
+        """`recover` sends a replacement that it proposes itself. Each asks for the name."""
+        world, view = self._world, self._world.newest.view
+        proposed = proposal(view.verdicts.values(), view.orders.get(RECOVERY))
+        if (action := f"pod replace {name}") in (each.name for each in proposed):
+            world.order(od.Verb.RECOVER, "all", seen=(action,), empty=(name,))
+        else:
+            world.order(od.Verb.POD_REPLACE, name, empty=(name,), force="--force" in words)
+
+    def _move(self, name: str, words: list[str]) -> None:
+        if "--cancel" in words:
+            self._world.order(od.Verb.POD_MOVE_CANCEL, name)
+            return
+        options = {key: words[words.index(f"--{key}") + 1] for key in _given(words)}
+        self._world.order(od.Verb.POD_MOVE, name, **options)
+
+
+def _until_options(words: list[str]) -> Iterator[str]:
+    for word in words:
+        if word.startswith("--"):
+            return
+        yield word
+
+
+def _given(words: list[str]) -> list[str]:
+    return [key for key in ("to", "storage") if f"--{key}" in words]
