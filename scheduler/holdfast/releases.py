@@ -274,6 +274,7 @@ DECLARED: Mapping[str, Feature] = {
         ),
     ),
     "hostname": Feature(13, ("PodSpec.hostnames",)),
+    "cancellable": Feature(13, ("PhaseSpec.cancellable",)),
 }
 """Declare each new feature here."""
 

@@ -612,7 +612,7 @@ plans:
       {{/DOWNGRADE}}
   decommission:
     phases:
-      data: {pod: data, steps: [default: [[leave]]]}
+      data: {pod: data, cancellable: true, steps: [default: [[leave]]]}
   finalize-upgrade:
     phases:
       client: {pod: client, steps: [default: [[finalize-upgrade]]]}

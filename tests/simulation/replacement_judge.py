@@ -2,7 +2,8 @@
 
 I11: a replaced instance goes by the steps of `replace`, and others are restarted after it. One
 that gets a backup runs the restore, and then only its servers.
-I12: an instance that leaves has run first what it should.
+I12: an instance that leaves has run first what it should. It is not taken back once it has begun
+to hand its data over, unless that has failed or is `cancellable`.
 """
 
 from collections.abc import Callable, Mapping
@@ -12,6 +13,7 @@ from holdfast.core.records.adoption import ADOPTION_PATH
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
+from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, backup_task
 from holdfast.state.store import Writes
 from tests.simulation.machine import Task, label_of
@@ -52,6 +54,7 @@ class ReplacementJudge:
 
     def stored(self, writes: Writes) -> None:
         """The scheduler has stored these records, and may act on them now."""
+        former, before = self._target, dict(self._pods)
         for path, data in writes:
             if path == "target" and data is not None:
                 self._target = self._configs[data["id"]]
@@ -76,6 +79,28 @@ class ReplacementJudge:
                 self._gone(name, ran=name not in replaced and not goes_back)
             else:
                 self._changed(records.pod_from_json(data), name in restored)
+        if former is not None and former is not self._target:
+            self._taken_back(former, before)
+
+    def _taken_back(self, former: ServiceSpec, before: Mapping[str, Pod]) -> None:
+        assert self._target is not None
+        had = {f"{spec.type}-{index}" for spec, index in former.instances()}
+        plans = (*former.plans, *self._target.plans)
+        cancellable = {phase.pod for plan in plans for phase in plan.phases if phase.cancellable}
+        for spec, index in self._target.instances():
+            name = f"{spec.type}-{index}"
+            if (
+                spec.type in cancellable
+                or name in had
+                or name not in before
+                or name not in self._pods
+            ):
+                continue
+            begun = {t.id for t in before[name].tasks if t.run == "decommission"}
+            tasks = [t for t in self._pods[name].tasks if t.id in begun and spec.ends(t.name)]
+            has_failed = any(t.dead and t.state is not TaskState.FINISHED for t in tasks)
+            if any(not task.paused for task in tasks) and not has_failed:
+                self._violate("I12", f"{name} stays, although it hands its data over")
 
     def _changed(self, pod: Pod, restored: bool) -> None:
         before = self._pods.get(pod.name)

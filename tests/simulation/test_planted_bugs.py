@@ -295,6 +295,10 @@ def lets_go_without_the_last_steps(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(stopping, "leaving_steps", lambda *arguments: ())
 
 
+def takes_back_an_emptied_instance(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(updates, "refused_returns", lambda *arguments: ())
+
+
 def uninstalls_without_orders(patch: pytest.MonkeyPatch) -> None:
     """What is retired is destroyed, and no intent that names the volume is stored."""
 
@@ -417,6 +421,7 @@ STORIES = {
     "lost kill": ("serial", "40:pod_restart:1,40:call_lost:1,40:call_lost:0", 30.0),
     "rejected accept": ("serial", "40:task_crash:0,40:call_rejected:2,40:call_rejected:0", 30.0),
     "crash loop": ("serial", "40:wears_out:0", 60.0),
+    "scale-in undone": ("cassandra", "300:update:0,303:update:140", 30.0),
     "maintenance": ("replacing", "60:schedule:996", 300.0),
 }
 """The service, the faults, and the seconds after which all is mended."""
@@ -453,6 +458,7 @@ PLANTED: list[tuple[Plant, set[str], int | str, str | None]] = [
     (launches_at_once_what_is_replaced, {"I11"}, 2, "hdfs"),
     (forgets_what_others_owe, {"I11"}, 3, "cassandra"),
     (lets_go_without_the_last_steps, {"I12"}, 5, "cassandra"),
+    (takes_back_an_emptied_instance, {"I12"}, "scale-in undone", None),
     (asks_nobody_before_it_stops, {"I13"}, 37, None),
     (keeps_a_yes_for_ever, {"I13"}, 102, None),
     (runs_again_what_has_finished, {"RERUN"}, 80, None),
@@ -480,6 +486,7 @@ QUICK = (
     *("destroys_what_nobody_named", "frees_nothing", "ignores_max_unavailable", "kills_but_once"),
     *("ignores_unique_hosts", "skips_steps", "makes_missing_volumes_anew", "tears_down_at_once"),
     *("updates_to_whatever_leads", "gives_back_an_empty_volume", "stops_without_looking_for_room"),
+    "takes_back_an_emptied_instance",
 )
 
 

@@ -83,7 +83,12 @@ def _plan(plan: Section, name: str, types: Mapping[str, PodSpec]) -> PlanSpec:
                     )
         strategy = _strategy(phase, vocabulary.PHASE_STRATEGIES)
         reverse = phase.choice("order", vocabulary.ORDERS, "forward") == "reverse"
-        phases.append(PhaseSpec(entry.name, type_, strategy, steps, reverse))
+        cancellable = phase.boolean("cancellable", False)
+        if cancellable and name != "decommission":
+            phase.error("cancellable", "applies only to the plan `decommission`; remove it")
+        phases.append(
+            PhaseSpec(entry.name, type_, strategy, steps, reverse, cancellable=cancellable)
+        )
         by_pod.setdefault(type_, []).append(phases[-1])
     strategy = _strategy(plan, vocabulary.PLAN_STRATEGIES)
     missed = {DEPLOY: "will not be deployed", UPDATE: "updates will not change it"}

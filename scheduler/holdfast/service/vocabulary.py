@@ -186,7 +186,7 @@ PLAN = Keys(
     ),
     synonyms={"cron": "schedule"},
 )
-PHASE = Keys(("strategy", "pod", "steps", "order"))
+PHASE = Keys(("strategy", "pod", "steps", "order", "cancellable"))
 PLAN_STRATEGIES = ("serial", "parallel")
 ORDERS = ("forward", "reverse")
 PHASE_STRATEGIES = ("serial", "parallel", "serial-canary", "canary", "parallel-canary")

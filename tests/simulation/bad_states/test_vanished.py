@@ -91,3 +91,18 @@ def test_a_planted_bug_is_found(stage, monkeypatch, module, name, bug):
     exchange(stage)
     stage.wait(60.0)
     assert "EMPTIED" in str(stage.world.judge.violations)
+
+
+def test_a_server_whose_open_files_may_be_the_last_copy_stops_only_by_force(stage, operator):
+    stage.install(pod={"count": 1})
+    server = stage.task()
+    stage.wait(30.0)
+    gone = VolumeState(fault=VANISHED, error="its folder was deleted")
+    stage.world.reports.states[stage.volume()] = gone
+    stage.until(lambda: has_vanished(stage))
+    assert "LAST COPY" in operator.run("holdfast pod restart db-0").output
+    stage.update(pod={"count": 1}, task={"cpus": 0.4})
+    stage.wait(60.0)
+    assert server.alive
+    operator.type("holdfast pod restart db-0 --force")
+    stage.until(lambda: not server.alive)

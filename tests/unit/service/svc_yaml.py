@@ -445,6 +445,7 @@ def _phase(phase: PhaseSpec) -> Yaml:
         "pod": phase.pod,
         "strategy": str(phase.strategy),
         "order": "reverse" if phase.reverse else "forward",
+        "cancellable": phase.cancellable,
         "steps": [
             {("default" if each.instance is None else each.instance): [list(s) for s in each.steps]}
             for each in phase.steps

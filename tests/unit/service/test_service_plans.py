@@ -216,7 +216,7 @@ def test_faults_of_phases() -> None:
         ),
         (
             "plans.deploy.phases.b",
-            "expected a mapping with strategy, pod, steps, order, found nothing",
+            "expected a mapping with strategy, pod, steps, order, cancellable, found nothing",
         ),
         ("plans.deploy.strategy", containing("'canary'")),
     ]

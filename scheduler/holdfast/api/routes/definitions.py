@@ -38,6 +38,7 @@ from holdfast.core.framework.view import FrameworkView
 from holdfast.core.triggers.preview import with_runs
 from holdfast.core.updates.existing import launched_as
 from holdfast.core.updates.leader_preview import with_leaders_last
+from holdfast.core.updates.risks import risks
 from holdfast.core.updates.update import as_ordered, order_refused
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
@@ -49,7 +50,6 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.recipe import Recipe
 from holdfast.service.redact import shown_pairs
 from holdfast.service.update_preview import InstancePreview, preview_update, refused_update
-from holdfast.service.update_warnings import update_warnings
 
 router = new_router("configurations")
 shared = new_router("configurations")
@@ -150,7 +150,7 @@ async def check_definition(
         paths = [problem.path for problem in refused]
         body = _check_body(refused, pods=refused_update(view.service, paths))
     else:
-        on_data = update_warnings(view.service, spec, view.deployed is not None)
+        on_data = risks(view, spec, view.roles)
         pods = with_leaders_last(preview_update(launched_as(view), spec), view, spec)
         body = _check_body((), on_data, in_adoption(with_runs(pods, view, spec), view))
     new = Recipe(spec, hosted.yaml, hosted.environment, None if hosted.yaml else settings)

@@ -61,6 +61,11 @@ def command_plan(
                     " `interrupt`",
                 )
             text = f"{what} was marked as complete, whatever its tasks do"
+            if plan.name == DECOMMISSION and step is not None:
+                text += (
+                    f". {step.pod} is removed without this step, so the other instances may LACK"
+                    " its data. Its volumes are kept"
+                )
         case od.StartPlan() | od.StopPlan() if not custom:
             return _steer(ledger, known, plan, command)
         case od.StartPlan():

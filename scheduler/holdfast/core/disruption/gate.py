@@ -39,7 +39,7 @@ from holdfast.service.model import PodSpec
 class Rule(Enum):
     """What must hold before an instance stops."""
 
-    FILES = auto()  # the stop erases no files in a `VOLUME` of its image that no volume covers
+    FILES = auto()  # the stop erases no files that only the running tasks have
     REACHABLE = auto()  # no unreachable task may write to its external volumes
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had

@@ -171,6 +171,9 @@ class Activity(Enum):
     AUTOMATIC_PLAN = Row(
         "automatic plan", does={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
     )
+    GROWTH_RUN = Row(
+        "`plan start` of an `after-growth` plan", does={WAIT: "LAST_STEPS RESTORE", GO: REST}
+    )
     CHANGE_PLAN = Row(
         "plan with only `after-change` that stops no server",
         does={WAIT: "DECOMMISSION RESTORE UPDATE", GO: REST},

@@ -117,6 +117,8 @@ class _Plan:
         # Only a cleanup would remove data that is handed over. `_obstacle` judges an update.
         but = [Activity.UPDATE, *([] if self.triggers.after_growth else [Activity.LAST_STEPS])]
         self._under_way = Anywhere(ledger, self._row, but)
+        cleans_up = self.triggers.after_growth and not self._stops_servers
+        self._holds_operator = Anywhere(ledger, Activity.GROWTH_RUN) if cleans_up else None
         self._seen: object = None
         self._calm_at = self._look_at = 0.0
 
@@ -240,6 +242,9 @@ class _Plan:
         if run is not None and run.trigger is not Trigger.OPERATOR and not self._stops_servers:
             held = self.waits = self._obstacle(run.trigger, now)
             repairs = self._repairs(now) and not self._under_way_for(stalled=True)
+        elif run is not None and self._holds_operator is not None:
+            self.waits = self._holds_operator.obstacle()
+            held = self.waits or None
         self._ledger.hold(self.name, held, repairs)
 
     def _end_overdue(self, run: PlanRun, now: float) -> None:

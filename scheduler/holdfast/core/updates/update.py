@@ -13,7 +13,9 @@ from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning, 
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
 from holdfast.core.updates.guardrails import lost_spread
+from holdfast.core.updates.hand_over import refused_returns
 from holdfast.core.updates.images import as_started, unproven_images
+from holdfast.core.updates.risks import risks
 from holdfast.inputs.problems import Problem
 from holdfast.service.admission.admit import Source
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
@@ -22,7 +24,6 @@ from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id
 from holdfast.service.image_pins import without_pins
 from holdfast.service.model import ServiceSpec
-from holdfast.service.update_warnings import update_warnings
 
 MOST_NAMED = 6
 """Differences that a message names, at the most."""
@@ -39,6 +40,7 @@ def forbidden(
         return ()
     problems = existing(known).refusals(definition, source, policy)
     problems = problems or tuple(refused_update(known, definition))
+    problems = problems or tuple(refused_returns(known, definition))
     if policy.site is not None:
         problems += tuple(lost_spread(known, definition, policy.site))
     return problems or unproven_images(known, definition, policy.site)
@@ -222,7 +224,7 @@ def _ordered(
     definition, of_images = as_started(ledger, start)
     refusals = refusals or start.refused or _listed(of_images)
     name, changed = ledger.service.name, named(ledger.service, definition)
-    warnings = update_warnings(ledger.service, definition, ledger.deployed is not None)
+    warnings = risks(ledger, definition, {})
     refused = refusals or update(ledger, definition, Source.FILE, policy)
     ledger.put_start(replace(start, refused=refused))
     if refused:

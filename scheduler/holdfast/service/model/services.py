@@ -41,6 +41,7 @@ class PhaseSpec:
 
     Without `steps` each instance is one step that starts all its tasks except backups. `reverse`
     begins with the highest index. If it `passes` failing instances, the others do not wait.
+    If a phase of `decommission` is `cancellable`, its instances may be asked for again in mid-run.
     """
 
     name: str
@@ -49,6 +50,7 @@ class PhaseSpec:
     steps: tuple[InstanceSteps, ...] = ()
     reverse: bool = False
     passes: bool = False
+    cancellable: bool = False
 
     def indexes(self, pod: PodSpec) -> Sequence[int]:
         """Return the indexes of the instances, in the order of the phase."""

@@ -79,6 +79,7 @@ class TriggerJudge(Judge):
                 pod = self.plans.pods[path.removeprefix("pods/")]
                 self._of_server(before, pod)
                 self._of_leaving(before, pod)
+                self._of_cleanup(before, pod)
                 self._of_launches(pod, was_calm, left_users_alone)
 
     def _new_target(self, id_):
@@ -154,6 +155,14 @@ class TriggerJudge(Judge):
             )
             if was and task and was.id == task.id and was.live and task.live:
                 self.violate("APART", f"{pod.name} hands its data over while {name} cleans up")
+
+    def _of_cleanup(self, before, pod):
+        if (cleanup := pod.task("cleanup")) is None or not self._is_launch(cleanup):
+            return
+        for name, other in self.plans.pods.items():
+            was, task = before.get(name) and before[name].task("leave"), other.task("leave")
+            if was and task and was.id == task.id and was.live and task.live and not task.paused:
+                self.violate("APART", f"{pod.name} cleans up while {name} hands its data over")
 
     def _wanted(self):
         return [f"db-{n}" for n in range(self._editions(self._target_id)["count"])]

@@ -39,6 +39,8 @@ def svc_yml():
         name: {**running(name), "parameters": ["RUN"], "timeout": TIMEOUT, **keys}
         for name, keys in triggers.items()
     }
+    decommission = running("leave")
+    decommission["phases"]["db"]["cancellable"] = True
     db = {
         "count": 3,
         "placement": "hostname:UNIQUE",
@@ -51,7 +53,7 @@ def svc_yml():
         "name": "sim",
         "scheduler": {"principal": "sim-principal", "user": "nobody", "zookeeper": "zk:2181"},
         "pods": {"db": db},
-        "plans": {"deploy": running("server"), "decommission": running("leave"), **plans},
+        "plans": {"deploy": running("server"), "decommission": decommission, **plans},
     }
 
 

@@ -96,6 +96,15 @@ def hands_over_during_a_cleanup(patch):
     patch.setattr(runner, "growth_at_work", lambda ledger, pod_type: "")
 
 
+def cleans_up_by_hand_during_a_hand_over(patch):
+    _after(
+        patch,
+        runner._Plan,
+        "__init__",
+        lambda _, plan, *rest: setattr(plan, "_holds_operator", None),
+    )
+
+
 def overlooks_the_instance_that_left(patch):
     patch.setattr(runs, "discount", lambda *_: None)
 
@@ -126,6 +135,7 @@ PLANTED = [
     (counts_skipped_steps_as_proof, "PROVEN", "80:start_by_hand:0,81:skip_steps:0"),
     (goes_on_during_an_update, "CALM", f"80:secret_changes:0,85:{OTHER_BOTH}"),
     (hands_over_during_a_cleanup, "APART", f"80:hangs:0,81:{GROW},115:{SHRINK}"),
+    (cleans_up_by_hand_during_a_hand_over, "APART", f"150:{SHRINK},155:start_by_hand:1"),
     (overlooks_the_instance_that_left, "PROVEN", f"80:hangs:0,81:start_by_hand:0,90:{SHRINK}"),
     (forgets_the_pause, "PAUSED", "80:pause_triggers:2,90:kill:0,110:secret_changes:0"),
     (restarts_the_server_for_a_file, "BESIDE", f"80:{OTHER_FILE}"),
@@ -137,6 +147,7 @@ PLANTED = [
 BUGS = {row[0].__name__: row for row in PLANTED}
 QUICK = ("hands_over_during_a_cleanup", "goes_on_during_an_update", "stores_a_digest_of_the_secret")
 QUICK += ("counts_skipped_steps_as_proof", "forgets_the_pause", "overlooks_an_empty_volume")
+QUICK += ("cleans_up_by_hand_during_a_hand_over",)
 
 
 @pytest.mark.parametrize("name", sample(BUGS, *QUICK))

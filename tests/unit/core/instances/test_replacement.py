@@ -349,6 +349,10 @@ def test_an_instance_that_stays_after_all_is_drained_anew_when_it_leaves() -> No
     world.order(od.Verb.PLAN_INTERRUPT, "decommission")
     world.settle(3)
     world.start(leaver(3))
+    assert world.core.ledger.service.pod("db").count == 2, "it has handed its data over"
+    (last_steps,) = leaver().plans
+    phases = tuple(replace(phase, cancellable=True) for phase in last_steps.phases)
+    world.start(replace(leaver(3), plans=(replace(last_steps, phases=phases),)))
     world.settle(10)
     assert world.running() == {"db-0-node", "db-1-node", "db-2-node"}
     world.start(leaver(2))

@@ -1,0 +1,116 @@
+"""The commands check what could cost data in a scale-in, and when it is undone."""
+
+import re
+
+import pytest
+
+from holdfast.service.problems import ServiceError
+from tests.simulation.bad_states.of_instances import WITH_ROLE
+from tests.simulation.bad_states.of_scheduler import with_job, with_triggers
+from tests.simulation.bad_states.stage import definition, definition_text
+
+SHRINKS = {"allow-decommission": True}
+
+
+def leaving(count, command="run", **phase):
+    keys = with_job("decommission", command, count=count, **SHRINKS)
+    keys["plans"]["decommission"]["phases"]["db"] |= phase
+    return keys
+
+
+def hands_over(stage, command="run", **phase):
+    stage.install(**leaving(2, command, **phase))
+    stage.update(**leaving(1, command, **phase))
+    stage.until(lambda: stage.scheduler.view.pods["db-1"].task("job"))
+
+
+def count(stage):
+    return stage.scheduler.view.service.pod("db").count
+
+
+@pytest.fixture
+def update(stage, operator):
+    """Return a function that starts an update to these keys, and returns what was printed."""
+
+    def start(keys, option="--confirm sim"):
+        path = stage.folder / "svc.yml"
+        path.write_text(definition_text(**keys))
+        return " ".join(operator.run(f"holdfast update start {path} {option}").output.split())
+
+    return start
+
+
+def test_a_scale_in_is_undone_only_after_the_instance_is_removed(stage, update):
+    hands_over(stage)
+    former = stage.volume("db-1")
+    assert "db-1 is handing its data over in the task job" in update(leaving(2))
+    stage.update(**leaving(2))  # a scheduler's start
+    assert count(stage) == 1
+    stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FINISHED")
+    stage.until(lambda: "db-1" not in stage.scheduler.view.pods)
+    assert "is being updated" in update(leaving(2))
+    stage.until(lambda: not stage.codes())
+    assert stage.volume("db-1") != former
+
+
+def test_the_printed_commands_give_up_a_hand_over_that_cannot_end(stage, operator, update):
+    hands_over(stage)
+    former = stage.volume("db-1")
+    way_out = update(leaving(2)).partition("If the task cannot end")[2]
+    for command in re.findall("`(holdfast [^`]*)`", way_out)[:2]:
+        operator.type(command)
+    stage.wait(30.0)
+    assert "db-1 may LACK DATA" in update(leaving(2))
+    stage.until(lambda: stage.scheduler.view.pods["db-1"].task("server").available)
+    assert (count(stage), stage.volume("db-1")) == (2, former)
+
+
+def test_a_hand_over_that_fails_does_not_hold_up_the_former_count(stage, update):
+    hands_over(stage, "needs PEER")
+    stage.until(
+        lambda: (job := stage.scheduler.view.pods["db-1"].task("job")).failures > 3 and job.dead
+    )
+    assert "db-1 may LACK DATA" in update(leaving(2, "needs PEER"))
+    assert count(stage) == 2
+
+
+def test_a_cancellable_hand_over_is_cancelled_without_a_warning(stage, update):
+    hands_over(stage, cancellable=True)
+    assert "LACK" not in update(leaving(2, cancellable=True))
+    assert count(stage) == 2
+
+
+def test_only_a_decommission_is_cancellable():
+    keys = with_job("job", "run")
+    keys["plans"]["job"]["phases"]["db"]["cancellable"] = True
+    with pytest.raises(ServiceError, match="applies only to the plan `decommission`"):
+        definition(**keys)
+
+
+def test_a_scale_in_warns_until_the_plan_after_the_growth_has_finished(stage, update):
+    def sized(number):
+        return with_triggers({"after-growth": ["db"]}, "run", count=number, **SHRINKS)
+
+    stage.install(**sized(1))
+    stage.update(**sized(2))
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].task("job"))
+    assert "before plan job has finished" in update(sized(1), "--dry-run")
+    stage.type("holdfast plan force job db")
+    stage.wait(20.0)
+    assert "before plan job has finished" not in update(sized(1), "--dry-run")
+
+
+def test_a_scale_to_zero_warns(stage, update):
+    stage.install(pod={"count": 2, **SHRINKS})
+    assert "they start EMPTY" not in update({"pod": {"count": 1, **SHRINKS}}, "--dry-run")
+    assert "they start EMPTY" in update({"pod": {"count": 0, **SHRINKS}}, "--dry-run")
+
+
+def test_a_scale_in_warns_if_it_removes_the_leader(stage, update):
+    def sized(number):
+        return {"pod": {"count": number, **SHRINKS}, **WITH_ROLE}
+
+    stage.roles = {"db-1": True}
+    stage.install(**sized(3))
+    assert "removes the leader" not in update(sized(2), "--dry-run")
+    assert "removes the leader db-1" in update(sized(1), "--dry-run")
