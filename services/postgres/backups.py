@@ -53,8 +53,8 @@ import programs
 import upgrade_record
 import wal
 import wal_rules
-from backrest import archives, sets
-from backrest.repository import OWN, Failed, Repository
+from backrest import archives, info_files, sets
+from backrest.repository import OWN, Broken, Failed, Repository
 from backrest.rules import LABEL
 from instance import say
 from member import (
@@ -299,6 +299,8 @@ def check(until: str) -> None:
     require_archive(until)
     as_owner()
     libraries.require(settings_in_force(), DATABASE)
+    if repository := archives.of_backup():
+        require_stanza(repository, notes.get("SYSTEM_ID") or wal.system_of(DATABASE))
     if LABEL in notes:
         sets.require(notes, major_in(notes))
     if not has_source_archive():
@@ -312,6 +314,17 @@ def check(until: str) -> None:
             archive.history(2)  # each restore asks it for a timeline that is not used yet
         if "FIRST_POSITION" in notes:
             print(f"RESTORABLE: {restorable(archive, notes)}")
+
+
+def require_stanza(repository: Repository, system: str) -> None:
+    """Raise Refused if recovery could not read the stanza. Only this service's own is repaired."""
+    try:
+        if str(repository) == str(OWN):
+            info_files.repair(repository, system)
+        else:
+            repository.backups(system)
+    except Broken as broken:
+        raise Refused(f"{broken.problem}, and the restore needs its key. Put it back") from None
 
 
 def major_in(notes: Mapping[str, str]) -> int:

@@ -508,6 +508,7 @@ pods:
           backrest-init: {template: backrest/__init__.py, dest: backrest/__init__.py, render: false}
           backrest-archiver: {template: backrest/archiver.py, dest: backrest/archiver.py, render: false}
           backrest-archives: {template: backrest/archives.py, dest: backrest/archives.py, render: false}
+          backrest-info-files: {template: backrest/info_files.py, dest: backrest/info_files.py, render: false}
           backrest-replica: {template: backrest/replica.py, dest: backrest/replica.py, render: false}
           backrest-repository: {template: backrest/repository.py, dest: backrest/repository.py, render: false}
           backrest-rules: {template: backrest/rules.py, dest: backrest/rules.py, render: false}

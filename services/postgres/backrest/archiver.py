@@ -20,8 +20,8 @@ from typing import Collection
 import wal
 import wal_rules
 
-from backrest import archives, rules
-from backrest.repository import DATA, OWN, PROGRAM, SANDBOX, WORK, Failed, Repository
+from backrest import archives, info_files, rules
+from backrest.repository import DATA, OWN, PROGRAM, SANDBOX, WORK, Broken, Failed, Repository
 
 LEADER_SECONDS = 60.0  # so long a standby leaves a file to the leader
 POLL_SECONDS = 2.0
@@ -54,6 +54,8 @@ def push(repository: Repository, file: Path) -> None:
     may_lack_stanza = wal.LAST_ERROR.exists() or not (WORK / "archive" / system).exists()
     if may_lack_stanza and not follows():
         repository.create(system)
+    if wal.LAST_ERROR.exists():
+        _repair(repository, system)
     if file.suffix == ".history" and is_archived(repository, system, file):
         return  # pgBackRest would overwrite it
     try:
@@ -61,6 +63,16 @@ def push(repository: Repository, file: Path) -> None:
     except Failed:  # pgBackRest also refuses a copy that differs only in its unused end
         if not is_archived(repository, system, file):
             raise
+
+
+def _repair(repository: Repository, system: str) -> None:
+    """Repair the stanza. Raises Broken only for archive.info: WAL needs no backup.info."""
+    try:
+        info_files.repair(repository, system)
+    except Broken as broken:
+        if broken.kind == "archive":
+            raise
+        print(f"WAL archive: {broken}", file=sys.stderr)
 
 
 def is_archived(repository: Repository, system: str, file: Path) -> bool:
@@ -132,6 +144,7 @@ def main(action: str, *words: str) -> int:
             wal.LAST_ERROR.write_text(str(error))
         return 2
     wal.LAST_ERROR.unlink(missing_ok=True)
+    info_files.keep(OWN, wal.system_of(DATA))
     return 0
 
 

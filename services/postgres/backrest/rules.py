@@ -1,7 +1,7 @@
 """Decides pgBackRest's options, the type of a backup, and what may be deleted. It does no I/O."""
 
 import re
-from typing import Any, Collection, Dict, List, Mapping, Optional, Sequence
+from typing import Any, Collection, Dict, List, Mapping, Optional, Sequence, Tuple
 from urllib.parse import urlsplit
 
 import wal_rules
@@ -24,6 +24,19 @@ PASSED_ON = re.compile(
 """The options that the env-file can set. With others pgBackRest could drop WAL or files, and still
 report success."""
 AMAZON_REGION = re.compile(r"[.-]([a-z]{2}(?:-[a-z]+)+-\d+)\.(?:vpce\.)?amazonaws\.com")
+MISSING, DAMAGED = "missing", "damaged, or has another password"
+OF_CONTENT = {"FileMissingError", "CryptoError", "FormatError", "JsonFormatError", "ChecksumError"}
+"""The errors of pgBackRest that are about a file itself, and not about the way to it."""
+
+
+def lost_info_file(message: str) -> Optional[Tuple[str, str]]:
+    """Return the kind and the state of an info file, if an error says that it and its copy are
+    lost. Return None for an error that may pass. The message has a line for each of the two."""
+    file = re.search(r"unable to load info file '[^']*/(archive|backup)\.info'", message)
+    errors = set(re.findall(r"^(\w+Error): ", message, re.MULTILINE))
+    if not file or not errors or errors - OF_CONTENT:
+        return None
+    return file[1], MISSING if errors == {"FileMissingError"} else DAMAGED
 
 
 def storage_options(folder: Mapping[str, Any]) -> Dict[str, str]:

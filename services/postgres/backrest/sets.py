@@ -14,8 +14,8 @@ import wal_rules
 from member import DAMAGED, DATABASE, here, psql
 from wal_rules import Refused
 
-from backrest import archives, rules, version
-from backrest.repository import Repository
+from backrest import archives, info_files, rules, version
+from backrest.repository import Broken, Repository
 from backrest.rules import LABEL
 
 BLOCKS = "PGBACKREST_BLOCKS"
@@ -38,6 +38,7 @@ def make(repository: Repository, archive: wal.Archive, wait_seconds: float) -> D
         raise Refused("a database with tablespaces cannot be restored. Move their tables back")
     system, has_blocks = archive.system, version.installed() >= version.WITH_BLOCKS
     repository.create(system)
+    info_files.repair(repository, system)
     _add_histories(repository, archive)
     days = int(os.environ["BACKUP_FULL_DAYS"])
     release = version.as_text(version.installed())
@@ -54,6 +55,7 @@ def make(repository: Repository, archive: wal.Archive, wait_seconds: float) -> D
         *_log_in(),
     )
     made = repository.backups(system)[-1]
+    info_files.keep(repository, system, at_once=True)
     _require_sound(repository, system, made)
     print(json.dumps({"stanza": system, **made}))
     return {
@@ -117,6 +119,9 @@ def require(notes: Mapping[str, str], major: int) -> rules.Backup:
     other = "Choose another one from `holdfast backup list`"
     if label not in backups:
         raise Refused(f"pgBackRest no longer has the backup {label} of stanza {system}. {other}")
+    for part in (label, *(backups[label]["reference"] or ())):  # backup.info outlives their files
+        if not repository.names(f"backup/{system}/{part}", "--filter=^backup.manifest"):
+            raise Refused(f"the repository lacks the files of {part}, which are needed. {other}")
     needed = {each.name for each in rules.own_wal(backups[label])}
     if missing := needed - set(repository.files(system)):
         raise Refused(f"the WAL archive lacks {min(missing)}, which the backup needs. {other}")
@@ -138,7 +143,13 @@ def expire(repository: Repository, kept: Sequence[Mapping[str, Any]]) -> None:
     """Delete the backups that have no receipt any more. `kept` is $BACKUPS_KEPT."""
     wal_rules.unneeded((), kept, "")  # refuses if a receipt cannot be read
     named = {each["notes"].get(LABEL) for each in kept}
-    for system, backups in repository.stanzas().items():
+    for system in repository.systems():
+        try:
+            info_files.repair(repository, system)
+            backups = repository.backups(system)
+        except Broken as broken:  # the stanza of a former database must not hold up the others
+            instance.say(f"no backup of stanza {system} is removed: {broken}")
+            continue
         for label in rules.expired(backups, named):
             repository.write(system, "expire", f"--set={label}")
             instance.say(f"removed the backup {label} of stanza {system}")

@@ -52,11 +52,11 @@ def test_two_azure_accounts_are_two_repositories(azure):
     assert str(azure(AZURE_ACCOUNT_NAME="east")) != str(azure(AZURE_ACCOUNT_NAME="west"))
 
 
-@pytest.mark.parametrize(("others", "removals"), [([], ["repo-rm"]), (["15-1"], [])])
-def test_half_a_stanza_is_made_again_unless_wal_needs_its_key(repository, others, removals):
+@pytest.mark.parametrize(("others", "run"), [([], ["repo-rm", "stanza-create"]), (["15-1"], [])])
+def test_half_a_stanza_is_made_again_unless_wal_needs_its_key(repository, others, run):
     repository.folders = {"archive/7": ["archive.info", *others]}
     repository.create("7")
-    assert commands(repository) == [*removals, "stanza-create"]
+    assert commands(repository) == run
 
 
 def test_a_restore_follows_no_timeline_and_leaves_no_target(repository, tmp_path):
@@ -114,3 +114,23 @@ def test_a_history_is_never_overwritten(archiver, repository, tmp_path):
 def test_a_repaired_standby_gets_no_settings_of_the_backup(program):
     files = ("postgresql.auto.conf", program("postgres", "patroni_settings").FILE)
     assert all(f"'{each}'" in program("postgres", "backrest.replica").OF_LEADER for each in files)
+
+
+def test_a_standby_keeps_wal_for_a_stanza_without_backup_info(repository):
+    repository.folders = {"archive/7": ["archive.info", "15-1"]}
+    assert repository.has("7")
+
+
+@pytest.mark.parametrize(
+    ("errors", "lost"),
+    [
+        (("FileMissingError", "FileMissingError"), ("archive", "missing")),
+        (("ChecksumError", "CryptoError"), ("archive", "damaged, or has another password")),
+        (("FileMissingError", "FileOpenError"), None),
+        (("HostConnectError", "HostConnectError"), None),
+    ],
+)
+def test_only_errors_of_the_files_themselves_break_a_stanza(archiver, errors, lost):
+    head = "[FileOpenError] unable to load info file '/a/archive.info' or '/a/archive.info.copy':"
+    message = "\n".join([head, *(f"{each}: cause" for each in errors)])
+    assert archiver.rules.lost_info_file(message) == lost
