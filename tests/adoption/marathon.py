@@ -4,6 +4,7 @@ import json
 import threading
 import uuid
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, unquote, urlsplit
 
@@ -17,7 +18,10 @@ from tests.adoption.framework import ACTIVE, OldFramework
 
 @dataclass
 class Instance:
-    """It is to run unless it is `stopped`. `volumes` are the persistence ids by path."""
+    """It is to run unless it is `stopped`. `volumes` are the persistence ids by path.
+
+    `health` has the result of the health check for each version of the app that it has run.
+    """
 
     id: str
     stopped: bool = False
@@ -27,6 +31,8 @@ class Instance:
     ports: list = field(default_factory=list)
     incarnation: int = 0
     state: str = "TASK_UNKNOWN"
+    version: int = 0
+    health: dict = field(default_factory=dict)
 
     @property
     def task_id(self):
@@ -39,6 +45,7 @@ class Marathon(OldFramework):
     def __init__(self, cluster, folder, app, principal="dcos_marathon", access=None, login=None):
         super().__init__(cluster, folder, "slave_public", principal, access)
         self.app, self.login, self.instances = dict(app), login, []
+        self.version, self._starting = 0, []
         self.prefix = app["id"].strip("/").replace("/", "_")
         self.container = app.get("container", {})
         self._server = ThreadingHTTPServer((cluster.zookeeper_address.split(":")[0], 0), Handler)
@@ -82,7 +89,7 @@ class Marathon(OldFramework):
         if self.app is None or app_id != self.app["id"]:
             return 404, {"message": f"App '{app_id}' does not exist"}
         if method == "GET":
-            tasks = [self._shown(each) for each in self.instances if each.volumes]
+            tasks = [self._shown(each) for each in self.instances if each.incarnation]
             return 200, {"app": self.app | {"deployments": self._deployments(), "tasks": tasks}}
         if self._deployments() and query.get("force") != ["true"]:
             return 409, {"message": "App is locked by one or more deployments."}
@@ -111,12 +118,14 @@ class Marathon(OldFramework):
 
     def _deployments(self):
         ends = any(each.stopped and each.state in ACTIVE for each in self.instances)
-        self._grows = self._grows and not self.is_deployed()  # TaskStartActor waits for all
-        return [{"id": "scaling"}] if ends or self._grows else []
+        # It waits only for the instances that it has started, not for one that was missing before.
+        self._starting = [e for e in self._starting if e.state != "TASK_RUNNING" and not e.stopped]
+        return [{"id": "scaling"}] if ends or self._starting else []
 
     def _scale(self, count, first=()):
         """Any stopped instance is revived, the youngest first (LaunchQueueActor)."""
-        self._grows, self.app["instances"] = count > self.app["instances"], count
+        self.app["instances"] = count
+        self.version += 1
         meant = [each for each in self.instances if not each.stopped]
         for each in sorted(meant, key=lambda e: (e in first, e.state != "TASK_RUNNING"))[count:]:
             each.stopped = True
@@ -127,9 +136,16 @@ class Marathon(OldFramework):
                 stopped.pop(0).stopped = False
             else:
                 self.instances.append(Instance(f"{self.prefix}.instance-{uuid.uuid1()}"))
+        self._starting = [e for e in self.instances if not (e.stopped or e in meant)]
+
+    def report_health(self, instance, alive):
+        """Note a result of a check that Mesos runs. Those of earlier versions stay, also after a
+        stop: HealthCheckActor purges only for checks that Marathon runs itself."""
+        now = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        result = {"alive": alive, "lastSuccess" if alive else "lastFailure": now}
+        instance.health[instance.version] = instance.health.get(instance.version, {}) | result
 
     def _shown(self, instance):
-        runs = instance.state == "TASK_RUNNING"
         volumes = [
             {"runSpecId": self.app["id"], "containerPath": path}
             | {"uuid": id_.rpartition("#")[2], "persistenceId": id_}
@@ -138,7 +154,7 @@ class Marathon(OldFramework):
         return {
             "appId": self.app["id"],
             "healthCheckResults": [
-                {"alive": True} for _ in self.app.get("healthChecks", ()) if runs
+                each for each in instance.health.values() for _ in self.app.get("healthChecks", ())
             ],
             "host": instance.host,
             "id": instance.task_id,
@@ -155,6 +171,8 @@ class Marathon(OldFramework):
         for each in self.instances:
             if each.task_id == status.task_id:
                 each.state = str(status.state)
+                if each.state == "TASK_RUNNING":
+                    self.report_health(each, status.healthy is not False)
 
     def on_offer(self, offer):
         known = {each.id for each in self.instances}
@@ -210,6 +228,7 @@ class Marathon(OldFramework):
         if any(own[name].amount < self.app[name] for name in ("cpus", "mem")):
             return []
         instance.incarnation += 1
+        instance.version = self.version
         instance.state = "TASK_STAGING"
         env = {f"PORT{n}": str(port) for n, port in enumerate(instance.ports)}
         launch = TaskLaunch(self.app.get("cmd", ""), env | self.app.get("env", {}))

@@ -1,5 +1,6 @@
 """`holdfast adopt`: takes a running service over from dcos-commons or Marathon, in place."""
 
+from functools import partial
 from typing import Any
 
 import click
@@ -80,7 +81,9 @@ def _next_command(body: Plan) -> list[str]:
     return [body["message"], f"To go on, type `{body['command']}`."] if body.get("command") else []
 
 
-def watched_adoption(api: Connection, **_options: object) -> Watched:
+def watched_adoption(api: Connection, staying: str = "old", **_options: object) -> Watched:
+    """An instance that is to remain at the stage `staying` is no step."""
+
     def read() -> Plan:
         body = api.get(PATH, "status").data
         first = next((each for each in body["instances"] if not each["done"]), None)
@@ -91,6 +94,7 @@ def watched_adoption(api: Connection, **_options: object) -> Watched:
                 "message": body["message"] if each is first else "",
             }
             for each in body["instances"]
+            if not (each["done"] and each["stage"] == staying)
         ]
         state = "IN_PROGRESS" if body["busy"] else "COMPLETE"
         both = {"strategy": "serial", "status": state, "interrupted": False}
@@ -127,7 +131,7 @@ def start(api: Connection, source: str | None, pause_after_first: bool) -> Reply
 )
 @confirmation.dry_run_option
 @click.pass_obj
-@watched.orders(watched_adoption)
+@watched.orders(partial(watched_adoption, staying="adopted"))
 def undo(api: Connection, instance: str | None, force: bool) -> Reply:
     """Give INSTANCE, or all, back to the old scheduler, with all that they have written."""
     which = instance or "Each adopted instance"

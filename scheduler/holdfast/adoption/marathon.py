@@ -150,14 +150,13 @@ def _instance(app: Json, task: Json, info: Json) -> OldInstance:
     docker = container.get("docker", {})
     mapped = container.get("portMappings") or docker.get("portMappings") or ()
     ports = [each for each in mapped if "hostPort" in each] or app.get("portDefinitions", ())
-    results = [each["alive"] for each in task.get("healthCheckResults", ())]
     user = app.get("user") or info["marathon_config"].get("mesos_user") or ""
     return OldInstance(
         _TASK_OF_INSTANCE.sub("", task["id"]),
         task["slaveId"],
         frozenset(volume["persistenceId"] for volume in task["localVolumes"]),
         ports=tuple(zip((p.get("name", "") for p in ports), task.get("ports", ()), strict=False)),
-        healthy=all(results) and len(results) >= len(app.get("healthChecks", ())),
+        healthy=_is_healthy(app, task),
         user="" if container.get("type") == "DOCKER" else user,  # only Docker obeys an image's USER
         image=docker.get("image", ""),
         mounts={
@@ -172,6 +171,22 @@ def _instance(app: Json, task: Json, info: Json) -> OldInstance:
         ),
         stopped=task["state"] not in ACTIVE,
     )
+
+
+def _is_healthy(app: Json, task: Json) -> bool:
+    """Return whether the newest results say that each health check passes.
+
+    For a check that Mesos runs, Marathon keeps a result from each version of the app that the
+    instance has run, and scaling makes a version. Its times are in UTC, and of the same length.
+    """
+
+    def age(result: Json) -> tuple[str, bool]:
+        at = max(result.get("lastSuccess") or "", result.get("lastFailure") or "")
+        return at, not result["alive"]
+
+    checks = len(app.get("healthChecks", ()))
+    newest = sorted(task.get("healthCheckResults", ()), key=age, reverse=True)[:checks]
+    return len(newest) == checks and all(each["alive"] for each in newest)
 
 
 def _obstacles(app: Json, tasks: Sequence[Json]) -> Iterator[str]:

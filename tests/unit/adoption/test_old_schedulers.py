@@ -280,6 +280,18 @@ def test_each_health_check_must_have_passed(alive, healthy):
     assert app_with(tasks=[task], healthChecks=[{}]).instances[FIRST].healthy is healthy
 
 
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(("failed", "healthy"), [("38:09.177Z", True), ("39:00.000Z", False)])
+def test_a_health_result_of_an_earlier_version_of_the_app_does_not_count(order, failed, healthy):
+    at = "2027-01-04T05:"
+    results = [
+        {"alive": False, "lastSuccess": f"{at}36:49.017Z", "lastFailure": at + failed},
+        {"alive": True, "lastSuccess": f"{at}38:35.863Z"},
+    ]
+    task = MARATHON["running"]["tasks"][0] | {"healthCheckResults": results[::order]}
+    assert app_with(tasks=[task], healthChecks=[{}]).instances[FIRST].healthy is healthy
+
+
 @pytest.mark.parametrize(
     ("state", "deployments", "query"),
     [

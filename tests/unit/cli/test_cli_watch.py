@@ -4,6 +4,7 @@ import io
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from types import SimpleNamespace
 
 import click
 import pytest
@@ -24,6 +25,7 @@ from holdfast_cli.display.watch import Plan as ShownPlan
 from holdfast_cli.display.watch import Watched
 from holdfast_cli.errors import NotFound, Trouble, Unreachable
 from holdfast_cli.operate import update
+from holdfast_cli.start.adopt import watched_adoption
 from tests.unit.api.pictures import (
     NOW,
     Source,
@@ -396,3 +398,11 @@ def test_an_update_that_another_replaces_is_no_success(url, source, tmp_path):
     source.view = replace(showing(DONE), target_id="config-0")
     with pytest.raises(Trouble, match="Another update has replaced"):
         started.read()
+
+
+def test_an_adoption_counts_only_the_instances_that_move():
+    stages = {"db-0": ("between", False), "db-1": ("old", True), "db-2": ("old", True)}
+    instances = [{"name": n, "stage": stage, "done": done} for n, (stage, done) in stages.items()]
+    body = {"instances": instances, "busy": True, "command": "", "message": ""}
+    api = SimpleNamespace(get=lambda *_: SimpleNamespace(data=body))
+    assert watch.finished(watched_adoption(api).read()) == (0, 1)

@@ -1,10 +1,11 @@
 """Reads Marathon's JSON, validates its translation, and only then writes svc.yml."""
 
 import shlex
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import click
 
@@ -48,10 +49,26 @@ def import_marathon(source: Path | str, folder: Path, user: str | None, ca: str 
     definition.show_problems(svc_yml, [*_merged(report.warnings), *warnings])
     start = shlex.join(["holdfast", "service", "add", str(svc_yml)])
     start += "".join(f" -o {name}=..." for name in required)
+    way = f"To start the service, type: {start}"
+    if "ROLE" in service["settings"] and (role := _role_of_volumes(origins["name"][0].values)):
+        way = (
+            "The app has volumes with data. To adopt them instead of starting empty, type:"
+            f" {start} --adopt -o {shlex.quote(f'ROLE={role}')}"
+        )
     click.echo(
         f"Wrote {svc_yml}. No data was copied. The import reads no images, scripts or config files,"
-        f" so check that the server keeps its data on a volume. To start the service, type: {start}"
+        f" so check that the server keeps its data on a volume. {way}"
     )
+
+
+def _role_of_volumes(app: Mapping[Any, Any]) -> str:
+    """Return the role in which the tasks of an app have volumes; "" if the JSON shows none."""
+    tasks = app.get("tasks")
+    for task in tasks if isinstance(tasks, list) else ():
+        if isinstance(task, dict) and task.get("localVolumes"):
+            role = task.get("role") or app.get("role")  # Marathon tells it from 1.9 on
+            return role if isinstance(role, str) and role.isprintable() else "..."
+    return ""
 
 
 def _validate(text: str, required: list[str], origins: Origins) -> list[Problem]:

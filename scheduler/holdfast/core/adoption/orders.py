@@ -5,7 +5,8 @@ from dataclasses import replace
 
 from holdfast.core import orders as od
 from holdfast.core.adoption.compare import Match, compare, why_forgotten
-from holdfast.core.adoption.labels import amount_of
+from holdfast.core.adoption.labels import amount_of, holding_of
+from holdfast.core.adoption.old_tasks import as_seen
 from holdfast.core.adoption.twins import why_not_finished
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.availability import is_down
@@ -135,7 +136,10 @@ def _begin(
         resources = tuple(plain(each.raw) for each in match.resources)
         its = Adopting(match.old.name, resources, match.old.servers, since=now)
         held = _reservation(match, ledger.framework_id, new_id)
-        ledger.put_pod(on_data(ledger, Pod(match.spec.type, match.index, held, adoption=its)))
+        pod = on_data(ledger, Pod(match.spec.type, match.index, held, adoption=its))
+        if (there := holding_of(pod, match.agent)) is not None:  # or all would count as down
+            pod = replace(pod, adoption=as_seen(ledger, pod, there, old, now))
+        ledger.put_pod(pod)
     return Adoption(source, old.scheduler, old.framework_id, was_running=old.count > 0)
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.service.external_volumes import external_volume_name
 from holdfast.service.problems import ServiceError
+from tests.adoption import recorded
 
 DISK = {"containerPath": "data", "mode": "RW", "persistent": {"size": 600}}
 MAPPED = {"containerPath": "/var/lib/db", "hostPath": "data", "mode": "RW"}
@@ -506,3 +507,8 @@ def test_only_an_app_that_had_its_agents_name_gets_no_hostname(importer, documen
 
 def test_a_host_name_that_cannot_be_kept_is_refused(importer):
     assert "may need this name" in importer.refusal(app(options={"hostname": "$HOST"}))
+
+
+def test_a_running_app_with_volumes_is_told_to_adopt_them(importer):
+    assert importer.run(recorded("marathon")["running"]) == 0, importer.output
+    assert importer.output.rstrip().endswith("svc.yml --adopt -o ROLE=slave_public")

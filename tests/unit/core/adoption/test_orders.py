@@ -14,8 +14,9 @@ from holdfast.core.instances.replace import replace_pod
 from holdfast.core.records.adoption import Adoption
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.pods import Stage, Task
+from holdfast.core.records.survey import OldTask
 from holdfast.mesos.messages import TaskState
-from tests.unit.core.adoption.made_up import DATA, SOURCE, service, survey
+from tests.unit.core.adoption.made_up import DATA, SOURCE, reserved, service, survey
 
 OLD, BETWEEN, ADOPTED = Stage
 NEW_ID = map(str, count()).__next__
@@ -95,6 +96,13 @@ def test_the_only_instance_to_adopt_is_one_that_is_down():
     ledger = adopting(OLD, OLD)
     change(ledger, "db-0", tasks=(Task("server", "a", "", TaskState.RUNNING, True),))
     orders.start(ledger, od.StartAdoption("", first=True), NEW_ID, 0.0)
+    assert wanted(ledger) == ["db-1"]
+
+
+def test_the_first_order_knows_already_which_instance_is_down():
+    ledger, labels = adopting(), tuple(each.labels for each in reserved("a"))
+    only_first_runs = survey(agent={"tasks": (OldTask("a.1", labels, ready=True),)})
+    orders.start(ledger, od.StartAdoption(SOURCE, only_first_runs, first=True), NEW_ID, 0.0)
     assert wanted(ledger) == ["db-1"]
 
 
