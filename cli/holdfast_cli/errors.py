@@ -40,11 +40,8 @@ class ManyServices(NotFound):
     are named in paths."""
 
     def __init__(self, services: Sequence[str]) -> None:
-        text = "This scheduler runs many services; choose one."
-        if services:
-            text = f"{text} For {services[0]}, add `-s {services[0]}`."
-        if services[1:]:
-            text = f"{text}\nThe others are {', '.join(services[1:])}."
+        options = " or ".join(f"`-s {name}`" for name in services)
+        text = f"This scheduler runs many services. To choose one, add {options}."
         if not services:
             text = "This scheduler runs many services, but has none yet: `holdfast service add`."
         super().__init__(text)

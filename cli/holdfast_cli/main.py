@@ -20,6 +20,7 @@ from holdfast_cli.data.restore import restore
 from holdfast_cli.data.storage import storage
 from holdfast_cli.data.volumes import volumes
 from holdfast_cli.dcos_commons import our_name
+from holdfast_cli.display.addressing import addressing_commands
 from holdfast_cli.display.conditions import conditions_command
 from holdfast_cli.display.terminal import (
     accept_all_characters,
@@ -46,7 +47,7 @@ from holdfast_cli.operate.rebalance import rebalance
 from holdfast_cli.operate.recover import recover
 from holdfast_cli.operate.switchover import switchover
 from holdfast_cli.operate.update import update
-from holdfast_cli.options import connection_of, reminding_of_options
+from holdfast_cli.options import connection_of
 from holdfast_cli.root import Root, service_option
 from holdfast_cli.start.adopt import adopt
 from holdfast_cli.start.completion import completes_context, completion
@@ -69,7 +70,8 @@ class _Root(Root):
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
-        with full_disk_explained(), reminding_of_options(ctx):
+        accept_all_characters()
+        with full_disk_explained(), addressing_commands(ctx):
             return super().invoke(ctx)
 
     def resolve_command(
@@ -139,7 +141,6 @@ class _Root(Root):
 @click.pass_context
 def main(context: click.Context, /, verbose: bool, **_connection: str | None) -> None:
     """Run stateful services on Apache Mesos. Each command's --help has examples."""
-    accept_all_characters()
     accept_closed_input()
     if verbose:
         show_exchanges(paths=context.invoked_subcommand != notify.name)

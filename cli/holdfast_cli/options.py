@@ -19,7 +19,7 @@ from holdfast_cli.client.connection import (
 )
 from holdfast_cli.contexts import store
 from holdfast_cli.contexts.store import Saved
-from holdfast_cli.display import output
+from holdfast_cli.display import addressing, output
 from holdfast_cli.earlier_releases.schedulers import AnyRelease
 from holdfast_cli.errors import Failure
 
@@ -34,8 +34,8 @@ def connection_of(root: click.Context) -> Connection:
     service = root.params["service"]
     if (name := context_of(root)) is not None:
         saved = store.load(name)
-        url, *standbys = saved.urls.split()
-        api = AnyRelease(url, _of_context(root, name, saved), standbys)
+        api = scheduler_of(root, name, saved)
+        root.meta[addressing.DEFAULT_SERVICE] = saved.service
         if service is None and root.invoked_subcommand not in FOR_ALL_SERVICES:
             service = saved.service or None
     else:
@@ -43,9 +43,15 @@ def connection_of(root: click.Context) -> Connection:
     return api if service is None else api.named(service)
 
 
+def scheduler_of(root: click.Context, name: str, saved: Saved) -> Connection:
+    """Return the scheduler of a context."""
+    url, *standbys = saved.urls.split()
+    return AnyRelease(url, _of_context(root, name, saved), standbys)
+
+
 @contextmanager
-def reminding_of_options(root: click.Context, reminder: str = "") -> Iterator[None]:
-    """Surround a command. Warn if what it suggests, pasted as it is, would go somewhere else."""
+def reminding_of_options(root: click.Context, reminder: str) -> Iterator[None]:
+    """Surround a command. If it suggests commands, remind the user how `dcos` spells them."""
     try:
         yield
     except Failure as error:
@@ -53,17 +59,8 @@ def reminding_of_options(root: click.Context, reminder: str = "") -> Iterator[No
         raise
     finally:
         suggests = root.meta.get(output.SUGGESTED, root.invoked_subcommand in SUGGEST_COMMANDS)
-        if suggests and (text := reminder or _reminder(root)):
-            click.echo(text, err=True)
-
-
-def _reminder(root: click.Context) -> str:
-    if root.obj is None or (name := context_of(root)) is None:
-        return ""
-    typed = ["--context", name] if is_typed(root, "context_name") else []
-    if (service := root.params["service"]) and service != store.load(name).service:
-        typed += ["-s", service]
-    return f"Add `{' '.join(typed)}` to any suggested command." if typed else ""
+        if suggests:
+            click.echo(reminder, err=True)
 
 
 def context_of(root: click.Context) -> str | None:

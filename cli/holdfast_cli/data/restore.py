@@ -274,7 +274,7 @@ def _until_it_fails(api: Connection, work: Watched, ours: _Ours | None) -> Watch
                 return {**plan, "errors": [each["restored"]["text"]]}
         return plan
 
-    return replace(work, read=read)
+    return replace(work, read=read, is_brief=True)
 
 
 def with_results(api: Connection, deploy: Watched) -> Watched:

@@ -1,6 +1,5 @@
 """Prints the conditions of an answer, and tells the exit code for its verdict."""
 
-import shlex
 import textwrap
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -8,9 +7,10 @@ from typing import Any
 
 import click
 
+from holdfast.printed_commands import of_its_service
 from holdfast_cli.client import clock
 from holdfast_cli.client.connection import Connection, Reply
-from holdfast_cli.display import output, paging
+from holdfast_cli.display import addressing, output, paging
 from holdfast_cli.errors import EXIT_ATTENTION, EXIT_TROUBLE, NotFound, Trouble
 
 Body = Mapping[str, Any]
@@ -113,17 +113,9 @@ def lines(
         yield from () if own else _command(group[0], "  ")
 
 
-def addressed(body: Body, api: Connection) -> Body:
-    """Return the answer of a framework of many, with commands that name their service: the same
-    name of an instance may be in several."""
-    from holdfast.service.instance_names import service_key
-
-    def of_its_service(condition: Body) -> Body:
-        if not condition["service"]:
-            return condition
-        url = shlex.quote(api.of_service(service_key(condition["service"])).url)
-        return {**condition, "command": condition["command"].replace(" ", f" --url {url} ", 1)}
-
+def with_services(body: Body) -> Body:
+    """Return the answer of a framework of many, with commands that name their service. A scheduler
+    before 0.18.0 leaves that out."""
     found = [of_its_service(each) for each in body.get("conditions", ())]
     return {**body, "services": (), "conditions": found}
 
@@ -170,7 +162,7 @@ def ask(api: Connection, path: str, query: Mapping[str, str] | None = None) -> R
 
 def folded(text: str, width: int, first: str = "", rest: str = "") -> list[str]:
     """Return the text in lines. A command in backquotes stays in one, so that it can be copied."""
-    parts = text.split("`")
+    parts = addressing.addressed(text).split("`")
     parts[1::2] = [
         each.replace(" ", "\0") if len(each) < width - 8 else each for each in parts[1::2]
     ]
@@ -198,5 +190,5 @@ def conditions_command(
     else:
         click.echo(coloured(body["summary"], body["verdict"]))
         many = any(each["service"] not in ("", body["service"]) for each in body["conditions"])
-        show(addressed(body, context.obj) if many else body, all_of_them=True)
+        show(with_services(body) if many else body, all_of_them=True)
     context.exit(exit_code(body))

@@ -209,6 +209,7 @@ def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Call
                     unknown.append(problem)
                 except click.exceptions.Exit as no:  # which is about this service alone
                     declined = no
+            del click.get_current_context().meta[SERVICE]
             if len(unknown) == len(names):
                 raise unknown[0] from None
             if declined is not None:

@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from holdfast.printed_commands import in_all_texts
 from holdfast_cli.client.outage import Outage, reading
 from holdfast_cli.display import output
+from holdfast_cli.display.addressing import addressed
 from holdfast_cli.errors import (
     NotAllowed,
     NotFound,
@@ -60,6 +62,7 @@ class Watched:
     """Something to watch: `read` returns its progress, `look` names the commands that say more.
 
     `hints` returns what waits for an operator, and `work` the bytes, rate and time left.
+    `hopeless` returns why a person should not wait any longer, or "".
     With `is_brief`, a pipe gets only the complete steps, and the reasons of long waits.
     """
 
@@ -69,6 +72,7 @@ class Watched:
     hints: Callable[[Plan], Iterable[str]]
     work: Callable[[], Work] = tuple
     is_brief: bool = False
+    hopeless: Callable[[], str] = str
 
 
 def steps_of(plan: Plan) -> dict[tuple[str, str], str]:
@@ -136,7 +140,10 @@ class Lines:
                 self._print(line)
         self._print_notes(first_reason(plan), note)
         self.last = plan
-        # The lines above have the steps of a plan already.
+        self._print_work(seconds, work)
+
+    def _print_work(self, seconds: float, work: Work) -> None:
+        # The other lines have the steps of a plan already.
         news = [each["text"] for each in work if each["instance"] or each["seconds_left"]]
         if news and seconds >= self.work_at:
             for text in news:
@@ -170,6 +177,7 @@ class BriefLines(Lines):
         self._print_notes(
             first_reason(plan) if seconds - self.told_at > BRIEF_SECONDS else "", note
         )
+        self._print_work(seconds, work)
 
 
 @dataclass(slots=True)
@@ -279,6 +287,7 @@ def watch(
         while True:
             seconds = monotonic() - begun
             work: Work = ()
+            hopeless = ""
             try:
                 with reading():
                     latest = watched.read()
@@ -286,6 +295,7 @@ def watch(
                     plan, trouble = latest, ""
                     if not as_json and plan["status"] != "COMPLETE":
                         work = watched.work()
+                        hopeless = watched.hopeless()
             except NotFound:
                 if name != VANISHES or plan is NOT_KNOWN:
                     raise
@@ -301,7 +311,10 @@ def watch(
                 trouble = f"{failure.message} Retrying."
             if as_json:  # its documents have no place for a note
                 outage.failed(trouble) if trouble else outage.over()
-            shown.update(plan, trouble or "\n".join(watched.hints(plan)), seconds, work)
+            note = addressed(trouble or "\n".join(watched.hints(plan)))
+            shown.update(plan if as_json else _addressed(plan), note, seconds, work)
+            if hopeless:
+                raise Trouble(hopeless)
             done = not trouble and _over(name, plan)
             if done and was_done:
                 return
@@ -314,6 +327,10 @@ def watch(
                 )
             left = EVERY_SECONDS if timeout is None else timeout - seconds
             sleep(min(EVERY_SECONDS, left))
+
+
+def _addressed(plan: Plan) -> Plan:
+    return plan if plan is NOT_KNOWN else in_all_texts(plan, addressed)
 
 
 def _over(name: str, plan: Plan) -> bool:

@@ -11,6 +11,7 @@ from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
 from holdfast_cli.client.connection import Connection, Reply
 from holdfast_cli.display import output, watch
+from holdfast_cli.display.crash_loops import CrashLoops
 from holdfast_cli.display.trees import PLAN_STATUSES, hints, tree
 from holdfast_cli.display.watch import Plan, Watched, Work
 from holdfast_cli.errors import NotFound
@@ -57,17 +58,20 @@ def plan(api: Connection, name: str, *below: str, with_due: bool = False) -> Wat
     are named at its end. `with_due` also waits for a run that a growth or a change has made due.
     """
     others: list[str] = []
+    names: set[str] = set()
+    loops = CrashLoops(api, below)
     holdfast = f"holdfast --url {api.of_service(below[-1]).url}" if below else "holdfast"
 
     def read() -> Plan:
         others.clear()
         found: Plan = api.get(*below, "plans", name, good=PLAN_STATUSES).data
+        names.clear()
+        names.update(pod_of(step) for phase in found["phases"] for step in phase["steps"])
         if with_due and found["status"] == COMPLETE and _is_due(found):
             phases = [_with_status(phase, "PENDING") for phase in found["phases"]]
             return {**found, "status": "PENDING", "phases": phases}
         if found["status"] != COMPLETE or name.startswith(BACKUPS):
             return found
-        names = {pod_of(step) for phase in found["phases"] for step in phase["steps"]}
         body = api.get(*below, "instances").data
         instances = [
             instance
@@ -91,8 +95,13 @@ def plan(api: Connection, name: str, *below: str, with_due: bool = False) -> Wat
     def work() -> Work:
         return [each for each in work_of(api, *below) if each["plan"] == name]
 
+    def hopeless() -> str:
+        return loops.why_hopeless(names) if name in watch.DEFINES else ""
+
     look = f"`{holdfast} explain` and `{holdfast} logs`"
-    return Watched(name, read, look, lambda body: [*hints(name, body), *others], work)
+    return Watched(
+        name, read, look, lambda body: [*hints(name, body), *others], work, hopeless=hopeless
+    )
 
 
 def _is_due(plan: Plan) -> bool:

@@ -98,7 +98,7 @@ def _health_of_many(api: Connection, body: dict[str, Any]) -> None:
         _states(body["services"])
     else:
         click.echo("There is no service yet. To add one, type `holdfast service add SVC_YML`.")
-    conditions.show(conditions.addressed(body, api))
+    conditions.show(conditions.with_services(body))
 
 
 def _states(bodies: list[dict[str, Any]]) -> None:

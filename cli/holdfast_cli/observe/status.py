@@ -12,6 +12,7 @@ import click
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.client.outage import reading
 from holdfast_cli.display import conditions, output, paging, replicated
+from holdfast_cli.display.addressing import addressed
 from holdfast_cli.display.conditions import WIDTH, Body, coloured, folded
 from holdfast_cli.errors import Failure, Trouble, Unreachable
 
@@ -148,11 +149,13 @@ def screen(body: Body) -> Iterator[str]:
     backups = [_backup(each, body["at"]) for each in body["backups"]]
     entries = list(_some(backups, "holdfast backup runs"))
     if without := body.get("without_backups"):  # before 0.7.0 a scheduler does not tell
-        pods = ", ".join(without)
+        pods, why = ", ".join(without), "svc.yml has no `backups` for its volumes"
+        if setting := body.get("backup_setting"):
+            why = f"to turn them on, name a repository: `holdfast update start -o {setting}=NAME`"
         entries.append(
             f"none runs in {pods}: data there is saved only if a backup above reads it"
             if backups  # a `command` can read the data of other pods, as a client does
-            else f"none of {pods}: svc.yml has no `backups` for its volumes"
+            else f"none of {pods}: {why}"
         )
     yield from _section("Backups", entries)
     restored = [text for each in body["backups"] for text in each.get("restored", ())]
@@ -344,7 +347,8 @@ def _some(entries: Sequence[str], command: str) -> Sequence[str]:
 
 def _ways_to_connect(body: Body) -> Iterator[str]:
     if clients := body["clients"]:
-        yield f"holdfast connect [{' | '.join(clients)}]" if clients[1:] else "holdfast connect"
+        connect = addressed("`holdfast connect").removeprefix("`")
+        yield f"{connect} [{' | '.join(clients)}]" if clients[1:] else connect
     yield from _some([_endpoint(each) for each in body["endpoints"]], "holdfast endpoints")
 
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import click
 
-from holdfast_cli.client.connection import Connection, reply_of, sendable
+from holdfast_cli.client.connection import PROBE_SECONDS, Connection, reply_of, sendable
 from holdfast_cli.contexts import store
 from holdfast_cli.display import output
-from holdfast_cli.errors import Refused
-from holdfast_cli.options import check_authority, overriding_variable
+from holdfast_cli.errors import Failure, NotFound, Refused
+from holdfast_cli.options import check_authority, overriding_variable, scheduler_of
 from holdfast_cli.start.completion import completes_context, completes_service
 
 _name = click.argument("name", shell_complete=completes_context)
@@ -97,6 +97,20 @@ def use(name: str, service: str | None) -> None:
         saved = replace(saved, service=service)
         store.save(name, saved)
     _use(name, saved)
+    if service:
+        _check_service(name, saved)
+
+
+def _check_service(name: str, saved: store.Saved) -> None:
+    """Warn of a service that the scheduler lacks. It is no error: a script may add it next."""
+    try:
+        api = scheduler_of(click.get_current_context().find_root(), name, saved)
+        api.read_seconds = PROBE_SECONDS
+        api.named(saved.service).get("version")
+    except NotFound as error:
+        output.warn(error.message)
+    except Failure as error:
+        output.warn(f"The name of the service was not checked. {error.message}")
 
 
 def _use(name: str, saved: store.Saved) -> None:

@@ -26,7 +26,7 @@ from holdfast_cli.errors import Failure, Invalid, NotFound, Refused, Unreachable
 from holdfast_cli.operate import preview
 from holdfast_cli.options import context_of, is_typed, names_scheduler, overriding_variable
 from holdfast_cli.start import definition, setting_options
-from holdfast_cli.start.run_image import ImageOptions, WithImage, svc_yml_of
+from holdfast_cli.start.run_image import ImageOptions, WithImage, svc_yml_of, used_ports
 
 if TYPE_CHECKING:
     from holdfast.service.model import ServiceSpec
@@ -50,7 +50,7 @@ DRILLS = "DRILLS"
     metavar="SECONDS",
     default=900.0,
     show_default=True,
-    help="Stop waiting after this time. The deployment continues.",
+    help="Stop waiting after this time, not at a crash loop. The deployment continues.",
 )
 @click.option(
     "--directory",
@@ -153,6 +153,9 @@ def _run_image(
         )
     if folder is not None and given.found and given.found.spec.pods[0].networks:
         _refuse(["The playground cannot map a port to another number. Give only the image's port."])
+    if folder is not None and given.found:
+        hosts = [agent["host"] for agent in api.get_built_in("agents").data["agents"]]
+        _refuse(used_ports(given.found.spec, hosts))
     _refuse(preview.check_images(api, given))
     if not (image.volume or image.scratch):  # not every image declares a VOLUME
         output.warn("Without --volume, all that the server writes is LOST at each restart.")

@@ -1,16 +1,21 @@
 """Turns the options of `holdfast run --image` into a svc.yml."""
 
+import errno
 import os
 import re
+import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import CPUS, MEGABYTES
+
+if TYPE_CHECKING:
+    from holdfast.service.model import ServiceSpec
 
 _PORT = re.compile(r"(?:([0-9]{1,5}):)?([1-9][0-9]{0,4})(?:/(tcp|udp))?")
 _SIZE = Amount(MEGABYTES, least=1)
@@ -129,6 +134,30 @@ def svc_yml_of(given: ImageOptions) -> tuple[str, dict[str, str]]:
     service = with_usual_settings({"settings": settings, "name": name, "pods": pods})
     # An empty value means the default. So no variable of this shell overrides an option.
     return svc_yml_text(service), dict.fromkeys(service["settings"], "") | passwords
+
+
+def used_ports(service: "ServiceSpec", hosts: Sequence[str]) -> list[str]:
+    """Return an error for each TCP port of the service at which a program listens already.
+
+    `hosts` are the agents of a playground. That program would answer the readiness check.
+    """
+    ports = (port for pod in service.pods for t in pod.tasks for port in pod.resources(t).ports)
+    return [
+        f"Port {port.port} is in use on this machine, whose network all services of the playground"
+        " share. Let the server listen at another port, and give that with --port."
+        for port in ports
+        if "tcp" in port.protocols and any(_is_used(host, port.port) for host in hosts)
+    ]
+
+
+def _is_used(host: str, port: int) -> bool:
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind((host, port))
+        except OSError as error:  # only root may try a low port
+            return error.errno == errno.EADDRINUSE
+    return False
 
 
 def _last_part(name: str) -> str:

@@ -49,7 +49,7 @@ class ImagePull(Step):
         name, self._is_pulling = _image(first)["name"], True
         image = first.plan.launch.pull
         assert image is not None
-        first.report(f"pulling the image {name}")
+        first.report(f"preparing the image {name}, which is downloaded unless the agent has it")
         attempt = Attempt(self._executor, image, name, ended)
         attempt.start(first.plan.image_login, first.plan.address)
 

@@ -86,6 +86,7 @@ class Unknown(HTTPException):
         if kind in ("agent", "host") and _ADDRESS.fullmatch(name):
             text = out_of_reach(name)  # a similar address is another machine, not a spelling
         super().__init__(404, text)
+        self.kind, self.name = kind, name
 
 
 def out_of_reach(host: str) -> str:

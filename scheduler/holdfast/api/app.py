@@ -238,6 +238,12 @@ async def _http_error(request: Request, error: Exception) -> Response:
                 " --multi: it has no list of services, and none can be added. To change its"
                 " service, type `holdfast update start`. Another one needs its own scheduler."
             )
+    elif isinstance(error, Unknown) and error.kind == "pod instance":
+        context = await context_of(request)
+        others = services.having(context.source.view, error.name)
+        if others and context.service not in others:
+            options = " or ".join(f"`-s {name.strip('/')}`" for name in others)
+            text = f"{error.name} is an instance of another service. Add {options}."
     elif error.status_code == 405:
         text = f"{request.url.path} does not support {request.method}."
     return _message(text, error.status_code, error.headers, more)

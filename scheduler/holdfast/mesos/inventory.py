@@ -38,7 +38,8 @@ class NoInventory(Exception):
 class Running:
     """A task or an executor; `since` is in seconds since the epoch, if known.
 
-    `volumes` are the ids of the persistent volumes that it holds.
+    `volumes` are the ids of the persistent volumes that it holds. Of an `unreachable` task the
+    master has heard nothing since it lost the agent.
     """
 
     kind: str
@@ -49,6 +50,7 @@ class Running:
     roles: frozenset[str]
     since: float | None = None
     volumes: frozenset[str] = frozenset()
+    unreachable: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,4 +173,5 @@ def _one(kind: str, id_: str, body: Any, hosts: dict[str, str], since: float | N
         roles=frozenset(resource.role for resource in resources if resource.role),
         since=since,
         volumes=frozenset(each.persistence_id for each in resources if each.persistence_id),
+        unreachable=agent_id not in hosts,
     )

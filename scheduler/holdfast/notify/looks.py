@@ -64,6 +64,8 @@ class Looks:
         self._store(before.incidents, watch.incidents)
         for change in changes:
             title, text = words.title(change, found), words.text(change, found, view, now)
+            if len(services := {each.service for each in change.incident.subjects} - {""}) == 1:
+                text = words.addressed(text, services.pop(), view)
             self._note_change(before.incidents, change, title, text, now)
 
     def _look_at_drill(

@@ -145,7 +145,7 @@ class Notifier:
         self._drop_sent()
         for effect in effects:
             if isinstance(effect, ef.Journalled):
-                self._note_command(effect)
+                self._note_command(effect, view)
         drill = drills.under_way(view)
         # However short the failure is that a drill has noticed, it is seen here, too.
         seen = (drill[1].id, drill[1].noticed_at) if drill else None
@@ -202,7 +202,7 @@ class Notifier:
 
     # -- what is told -------------------------------------------------------------------------
 
-    def _note_command(self, command: ef.Journalled) -> None:
+    def _note_command(self, command: ef.Journalled, view: FrameworkView) -> None:
         for route in self._routes.routes:
             if Kind.COMMAND in route.events and route.concerns(command.service):
                 id_ = self._new_id()
@@ -216,7 +216,7 @@ class Notifier:
                         status=None,
                         at=command.at,
                         title=words.command_title(command),
-                        text=command.text,
+                        text=words.addressed(command.text, command.service, view),
                         services=(command.service,) if command.service else (),
                         instances=(),
                     )

@@ -20,6 +20,7 @@ from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import LONGEST, SHOWN, Kind, Status
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 from holdfast.printable import printable
+from holdfast.printed_commands import with_service
 from holdfast.service.model import ServiceSpec, backup_task, trial_plan
 
 NAMED = 3
@@ -71,18 +72,23 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
     parted = {each.whole for each in incident.left if each != each.whole and each in found}
     subjects = _sorted(incident.left - parted)
     told = [(subject, each) for subject in subjects[:SHOWN] for each in found.get(subject, ())]
-    lines = [_line(subject, each) for subject, each in told]
+    lines = [addressed(_line(subject, each), subject.service, view) for subject, each in told]
     if len(subjects) > SHOWN:
         lines.append(f"and {len(subjects) - SHOWN} more")
-    remedies = {each.instance: each.remedies for _, each in told if each.remedies}
-    for name, ways in islice(remedies.items(), NAMED):
+    remedies = {(s.service, each.instance): each.remedies for s, each in told if each.remedies}
+    for (service, name), ways in islice(remedies.items(), NAMED):
         ranked = " ".join(f"({number}) {way}." for number, way in enumerate(ways, 1))
-        lines.append(f"Ways out for {name}, best first: {ranked}")
-    first = {each.code: each for _, each in reversed(told) if each.severity > INFO}
-    for code, each in reversed(first.items()):
+        lines.append(addressed(f"Ways out for {name}, best first: {ranked}", service, view))
+    first = {each.code: (subject, each) for subject, each in reversed(told) if each.severity > INFO}
+    for code, (subject, each) in reversed(first.items()):
         then = f" Type `{each.command}`." if each.command else ""
-        lines.append(f"{code}: {each.data}{then}")
+        lines.append(addressed(f"{code}: {each.data}{then}", subject.service, view))
     return "\n".join(lines)
+
+
+def addressed(line: str, service: str, view: FrameworkView) -> str:
+    """Return the line with commands that name their service, if the scheduler has several."""
+    return with_service(line, service.strip("/")) if service in view.hosted else line
 
 
 def _line(subject: Subject, condition: Condition) -> str:

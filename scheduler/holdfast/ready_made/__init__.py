@@ -4,6 +4,7 @@
 """
 
 import hashlib
+import shlex
 from pathlib import Path
 
 import click
@@ -88,7 +89,8 @@ class SvcYml(click.ParamType[Path]):
             return SERVICES / value / FILE
         known = f"the ready-made services are {', '.join(names())}"
         if self._only_names:
-            self.fail(f"{str(value)!r} is none of them: {known}.", param, ctx)
+            way = f"For a Docker image, type `holdfast run --image {shlex.quote(str(value))}`"
+            self.fail(f"{str(value)!r} is none of them: {known}. {way}.", param, ctx)
         if given.is_dir():
             why = f"{str(value)!r} is a folder without a file {FILE}; give the path of the file."
             self.fail(why, param, ctx)

@@ -1,6 +1,6 @@
 """Predicts what an update does to each pod instance."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 
 from holdfast.service.changes import executor_changed, pod_changed, running_part, volume_identity
@@ -31,16 +31,18 @@ class InstancePreview:
     reason: str
 
 
-def preview_update(there: Mapping[str, PodSpec], new: ServiceSpec) -> Iterator[InstancePreview]:
+def preview_update(
+    there: Mapping[str, PodSpec], new: ServiceSpec, idle: Container[str] = ()
+) -> Iterator[InstancePreview]:
     """Yield the instances of `new` in their order, then those that are removed.
 
-    `there` has the pod that each existing instance was launched with.
+    `there` has the pod that each existing instance was launched with. In the `idle` ones no
+    server runs, so a stop erases nothing.
     """
     wanted = set()
     for pod in new.pods:
-        changes: dict[
-            int, tuple[str, str]
-        ] = {}  # instances with the same configuration share one object
+        # Instances with the same configuration share one object.
+        changes: dict[tuple[int, bool], tuple[str, str]] = {}
         for index in range(pod.count):
             name = f"{pod.type}-{index}"
             wanted.add(name)
@@ -48,9 +50,10 @@ def preview_update(there: Mapping[str, PodSpec], new: ServiceSpec) -> Iterator[I
             if old is None:
                 yield InstancePreview(name, START, "new instance on a suitable agent")
                 continue
-            if id(old) not in changes:
-                changes[id(old)] = _change(old, pod)
-            yield InstancePreview(name, *changes[id(old)])
+            key = id(old), name in idle
+            if key not in changes:
+                changes[key] = _change(old, pod, name in idle)
+            yield InstancePreview(name, *changes[key])
     for name in sorted(there.keys() - wanted, key=type_and_index):
         reason = "removed; its volumes are kept and can be restored"
         yield InstancePreview(name, DECOMMISSION, reason)
@@ -66,7 +69,7 @@ def refused_update(old: ServiceSpec, paths: Sequence[str]) -> Iterator[InstanceP
             yield InstancePreview(f"{pod.type}-{index}", REFUSED if its else NOTHING, reason)
 
 
-def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
+def _change(old: PodSpec, new: PodSpec, is_idle: bool) -> tuple[str, str]:
     if not any(
         pod_changed(old, new) if task.backup or task.reruns else task_changed(old, new, task.name)
         for task in new.tasks
@@ -76,7 +79,7 @@ def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
             return NOTHING, OTHER_STORAGE.format(storages_of(new)[0])
         return NOTHING, OTHER_DISK if _needs_other_disk(old, new) else _growth(old, new)
     changed, data = ", ".join(_changes(old, new)), "with its data"
-    if paths := erased_by_stop(old, new):
+    if not is_idle and (paths := erased_by_stop(old, new)):
         data = f"WITHOUT its files in {paths}"
         if relies_on_image(old):
             data += ", so it waits for `holdfast pod restart --force`"

@@ -97,6 +97,11 @@ def test_the_update_that_mounts_the_path_waits_for_a_forced_restart(stage, opera
     stage.until(lambda: not task.alive and stage.task().alive and not stage.codes())
 
 
+def test_the_preview_says_that_nothing_waits_for_an_instance_that_is_down():
+    (shown,) = preview_update({"db-0": service(WRONG).pods[0]}, service(RIGHT), idle={"db-0"})
+    assert "with its data" in shown.reason
+
+
 def test_scratch_lets_a_waiting_update_go_on(stage):
     task = begin(stage)
     update(stage, WRONG, task={"cmd": "run again"})

@@ -311,3 +311,11 @@ def test_an_idle_volume_of_marathon_in_a_shared_role_is_left_to_marathon():
     (item,) = client_of(Source(view), ask_master=lambda _: told).get("/v1/orphans").json()["items"]
     assert (item["class"], item["applicable"]) == ("foreign", False)
     assert item["hint"].startswith("another scheduler")
+
+
+def test_a_task_of_a_lost_agent_is_not_said_to_run(source):
+    away = [task(id_, OURS) | {"agent_id": {"value": "gone"}} for id_ in (HELD.tasks[0].id, "lost")]
+    told = state([], []) | {"get_tasks": {"unreachable_tasks": away}}
+    client = client_of(source, ask_master=lambda roles: parse_state(told, frozenset(roles)))
+    items = client.get("/v1/orphans").json()["items"]
+    assert ["its agent is unreachable" in item["hint"] for item in items] == [True, True]

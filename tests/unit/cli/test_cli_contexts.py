@@ -170,8 +170,14 @@ def test_a_scheduler_of_one_service_checks_the_name(url, source):
 
 def test_suggested_commands_need_the_same_options(url, source):
     holdfast(f"context add a --url {url}")
-    assert "Add `--context a` to any suggested" in holdfast("explain --context a")
-    assert "suggested" not in holdfast("explain")
+    assert "Type: holdfast --context a " in holdfast("explain --context a")
+    assert "--context" not in holdfast("explain")
+
+
+def test_a_misspelt_default_service_is_pointed_out(many):
+    holdfast(f"context add a --url {many}")
+    assert "Did you mean" in holdfast("context use a -s team/etdc.prod")
+    assert "Warning" not in holdfast("context use a -s team/etcd.prod")
 
 
 def test_the_default_service_does_not_narrow_maintenance(many):
@@ -261,11 +267,11 @@ def test_the_token_of_dcos_does_not_go_to_a_standby_outside_its_cluster(servers,
 
 
 @pytest.mark.parametrize("words", ["status", "volumes grow none 1 --dry-run -s"])
-def test_a_suggestion_for_another_than_the_default_service_says_so(many, words):
+def test_a_suggestion_for_another_than_the_default_service_names_it(many, words):
     for default, is_told in (("other", True), ("team/etcd.prod", False)):
         holdfast(f"context add a --replace --url {many} -s {default}")
         said = CliRunner().invoke(main, [*words.split(), "team/etcd.prod"]).output
-        assert ("Add `-s team/etcd.prod` to any suggested" in said) == is_told
+        assert ("holdfast -s team/etcd.prod " in said) == is_told
 
 
 def test_the_command_that_confirms_for_one_of_many_services_chooses_it(many, monkeypatch):

@@ -192,7 +192,7 @@ def test_at_the_framework_a_command_shows_each_service(run: Run, command: str) -
     assert below.exit_code == 0, below.output
     all_ = run(*command.split())
     assert "== team__web\n" in all_.output
-    assert below.output.splitlines()[-1] in all_.output
+    assert below.output.splitlines()[-1] in all_.output.replace(" -s team__web", "")
 
 
 def test_a_no_for_one_service_is_none_for_the_next(run: Run, engine: Engine) -> None:
@@ -217,13 +217,13 @@ def test_an_instance_is_found_in_its_service(run: Run) -> None:
     assert run("explain", "nodes-0").exit_code == 4
 
 
-def test_services_with_instances_of_one_name_are_not_mixed(run: Run, url: str) -> None:
+def test_services_with_instances_of_one_name_are_not_mixed(run: Run) -> None:
     Path("two.yml").write_text(re.sub("(?m)^name: .*", "name: two", SVC_YML))
     for file in ("svc.yml", "two.yml"):
         assert run("service", "add", file).exit_code == 0
     assert len(re.findall("(?m)^== ", run("explain", "node-0").output)) == 2
     for command in ("conditions", "health"):
-        assert re.search(f"Type: holdfast --url {url}/v1/service/\\S+ plan", run(command).output)
+        assert re.search(r"Type: holdfast -s \S+ plan", run(command).output)
 
 
 def test_the_health_of_many_finds_the_conditions_of_a_service_once(run: Run, monkeypatch) -> None:
@@ -251,7 +251,7 @@ def test_the_service_that_has_the_instance_is_named_first(run: Run, command: str
     refused = run(*command.split())
     assert refused.exit_code == 4
     assert "add `-s team__web`" in refused.stderr
-    assert "The others are another." in refused.stderr
+    assert "or `-s another`." in refused.stderr
 
 
 @pytest.mark.parametrize("command", ["update start svc.yml", "service remove team/wob"])
@@ -332,3 +332,11 @@ def test_passwords_are_not_shown(run: Run, url: str, engine: Engine) -> None:
     page = requests.get(f"{url}/v1/service/team__web/v1/plans", timeout=5)
     assert page.json() == requests.get(f"{url}/v1/service/team__web/plans", timeout=5).json()
     engine.post(ev.Tick())
+
+
+def test_an_instance_of_another_service_is_told_that_service(run: Run) -> None:
+    Path("other.yml").write_text(SVC_YML.replace("/team/web", "another").replace("node:", "other:"))
+    for file in ("svc.yml", "other.yml"):
+        assert run("service", "add", file).exit_code == 0
+    refused = run("-s", "another", "exec", "node-0", "--", "ls")
+    assert (refused.exit_code, "Add `-s team/web`" in refused.stderr) == (4, True)

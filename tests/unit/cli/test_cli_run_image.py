@@ -1,6 +1,7 @@
 """`holdfast run --image`."""
 
 import shlex
+import socket
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +11,7 @@ from holdfast.service.image_pins import CheckedImages
 from holdfast.service.model import ImageConfig, ImagePin
 from holdfast_cli.display import watched
 from holdfast_cli.main import main
+from holdfast_cli.start.run_image import used_ports
 from tests.unit.api.many import ManySource
 from tests.unit.api.serving import multi_app, serving
 
@@ -126,3 +128,14 @@ def test_a_mistake_installs_and_writes_nothing(holdfast, tmp_path, words, code, 
     assert message in output
     assert "hunter2" not in output
     assert (added, list(tmp_path.iterdir())) == (None, [])
+
+
+def test_an_image_in_place_of_a_name_is_told_the_option(holdfast):
+    assert "`holdfast run --image redis:8`" in holdfast("run redis:8", 2)[0]
+
+
+def test_a_port_at_which_another_program_listens_is_found(holdfast):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        spec = holdfast(f"run --image db -p {other.getsockname()[1]}")[1].spec
+        assert "is in use" in used_ports(spec, ["127.0.0.1"])[0]
+        assert used_ports(spec, ["127.0.0.2"]) == []

@@ -3,6 +3,7 @@
 import json
 import os
 from dataclasses import replace
+from types import SimpleNamespace
 
 import click
 import pytest
@@ -137,7 +138,8 @@ def test_a_zone_with_the_majority_is_a_warning_that_keeps_the_exit_code(run, sou
 
 
 def test_the_service_can_be_named(run):
-    assert run("status", "/team/etcd.prod").stdout == run("status").stdout
+    named = run("status", "/team/etcd.prod").stdout
+    assert named.replace(" -s /team/etcd.prod", "") == run("status").stdout
     wrong = run("status", "redis")
     assert (wrong.exit_code, "etcd.prod" in wrong.stderr) == (4, True)
 
@@ -310,3 +312,9 @@ def test_a_backup_in_a_client_may_have_the_data_of_other_pods(run, source):
 def test_connect_says_if_only_some_of_the_addresses_are_ready():
     endpoint = {"name": "db", "addresses": ["a:1", "b:1"], "count": 2, "ready": 1}
     assert status._endpoint(endpoint) == "db: a:1, b:1 (1 of them ready)"
+
+
+def test_backups_names_the_setting_that_turns_them_on(run, source, monkeypatch):
+    recipe = SimpleNamespace(yaml="{{#BACKUP_REPOSITORY}}\nbackups: {}\n{{/BACKUP_REPOSITORY}}")
+    monkeypatch.setattr("holdfast.api.routes.status.recipe_of", lambda _: recipe)
+    assert "`holdfast update start -o BACKUP_REPOSITORY=NAME`" in run("status").stdout

@@ -131,3 +131,9 @@ def test_the_next_failure_can_hit_a_pod_type_that_is_complete():
     view = running("hdfs", down="journal-2")
     beside = replace(view.pods["name-1"], reservation=view.pods["name-0"].reservation)
     assert said(view, pods={**view.pods, "name-1": beside}).endswith("stops the service")
+
+
+def test_an_instance_that_is_ready_but_not_counted_is_named():
+    view = running("etcd")
+    silent = affecting(view, Code.ROLE_UNANSWERED, instance("etcd-1"), NOW, "", "")
+    assert "serving with 2 of 3 (etcd-1 in doubt: role-unanswered)" in said(view, silent)

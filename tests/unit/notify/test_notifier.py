@@ -25,6 +25,7 @@ from holdfast.notify.notifier import Notifier
 from holdfast.notify.routes import Route, Routes, Target
 from holdfast.notify.sender import Sender
 from holdfast.notify.targets import open_routes
+from holdfast.service.hosted import Hosted
 from holdfast.state.memory import MemoryStore
 from tests.unit.api.pictures import NOW, SERVICE, all_well, framework
 from tests.web_server import WebServer, answering
@@ -286,3 +287,11 @@ def test_a_message_that_is_refused_holds_up_no_other(tmp_path: Path) -> None:
         receiver.wait_for("id-1")
         assert len(server.asked) == 1
         receiver.sender.stop()
+
+
+def test_with_many_services_a_command_names_its_service():
+    view = replace(
+        framework(lost("etcd-0")), hosted={SERVICE.name: Hosted(SERVICE.name, "", {}, {})}
+    )
+    (told,) = Process(MemoryStore()).run(view, 0, 70)
+    assert told.text.count("`holdfast ") == told.text.count("`holdfast -s team/etcd.prod ") > 0

@@ -19,6 +19,7 @@ from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import Verdict, in_order, of_service, verdict
+from holdfast.printed_commands import of_its_service
 
 router = new_router("monitoring")
 
@@ -198,4 +199,6 @@ def _all(context: Context, page: Page) -> Response:
         "conditions": [_body(*found[number]) for number in shown],
         "severities": Counter(str(each.severity) for _, each in found),
     }
+    if context.service is None:
+        body["conditions"] = [of_its_service(each) for each in body["conditions"]]
     return counted(body, sum(map(len, by_code.values())))

@@ -36,8 +36,8 @@ from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.triggers.preview import with_runs
-from holdfast.core.updates.existing import launched_as
 from holdfast.core.updates.leader_preview import with_leaders_last
+from holdfast.core.updates.present_preview import preview_now
 from holdfast.core.updates.risks import risks
 from holdfast.core.updates.update import as_ordered, order_refused
 from holdfast.core.view import View
@@ -151,7 +151,7 @@ async def check_definition(
         body = _check_body(refused, pods=refused_update(view.service, paths))
     else:
         on_data = risks(view, spec, view.roles)
-        pods = with_leaders_last(preview_update(launched_as(view), spec), view, spec)
+        pods = with_leaders_last(preview_now(view, spec), view, spec)
         body = _check_body((), on_data, in_adoption(with_runs(pods, view, spec), view))
     new = Recipe(spec, hosted.yaml, hosted.environment, None if hosted.yaml else settings)
 

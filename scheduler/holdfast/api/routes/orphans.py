@@ -426,6 +426,9 @@ def _running_body(framework_id: str | None, users: Users, item: Running, now: fl
             OrphanClass.FOREIGN,
             (f"belongs to framework {item.framework_id}, which can end it"),
         )
+    if item.unreachable and item.id not in users.failed_over:
+        whose = f"of {pod}" if pod else "not in the records" if ours else f"of {item.framework_id}"
+        hint = f"{whose}; its agent is unreachable, so it has ended unless that machine still runs"
     frees = kind is OrphanClass.FORGOTTEN and item.kind == "task"
     if kind is OrphanClass.FORGOTTEN and item.kind == "executor":
         hint = "ends with its tasks"

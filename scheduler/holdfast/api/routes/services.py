@@ -277,6 +277,12 @@ async def show_all_endpoints(context: Current, format: Format = None) -> Respons
     )
 
 
+def having(view: FrameworkView, instance: str) -> list[str]:
+    """Return the names of the services that have this pod instance."""
+    services = view.services.items()
+    return sorted(name for name, its in services if instance in pod_bodies.instance_names(its))
+
+
 def suggested(view: FrameworkView, path: str) -> list[str]:
     """Return the services as they are named in paths, first the one whose instance is in `path`."""
     parts = set(path.split("/"))

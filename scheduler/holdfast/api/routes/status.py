@@ -22,6 +22,7 @@ from holdfast.api.routes.drill_bodies import DrillStatusBody, drill_status
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.hosts import Targets, ask_for_machines, move_targets
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
+from holdfast.api.routes.revisions import recipe_of
 from holdfast.api.routes.services import path_of
 from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
 from holdfast.api.routes.trigger_bodies import TriggersBody, trigger_bodies
@@ -174,8 +175,10 @@ class StatusBody(ServiceSummaryBody, StoragesBody, TriggeredBody, DrilledBody):
     """`left_out` is the number of instances that are not listed, and `states` counts all by their
     state in `/v1/instances`. `clients` are the names for `holdfast connect`. `storages` is present
     if the service has replicated volumes, `triggers` if it has plans that start by themselves,
-    `drills` if it has drills or runs of them."""
+    `drills` if it has drills or runs of them. `backup_setting` is present if there are pods
+    `without_backups`, and that setting takes the name of a repository for them."""
 
+    backup_setting: NotRequired[Annotated[str, Example("BACKUP_REPOSITORY")]]
     instances: list[InstanceStatusBody]
     left_out: Annotated[int, Example(0)]
     states: Annotated[dict[str, int], Example({"running": 2, "starting": 1})]
@@ -236,6 +239,8 @@ def status_body(context: Context, page: Page, agents: Targets) -> tuple[StatusBo
         **plans,
         **drills,
     }
+    if body["without_backups"] and "#BACKUP_REPOSITORY" in (recipe_of(view).yaml or ""):
+        body["backup_setting"] = "BACKUP_REPOSITORY"
     return body, len(ranked)
 
 

@@ -1,6 +1,7 @@
 """Carries out operators' commands and answers each."""
 
 from collections.abc import Callable, Container, Iterable, Sequence
+from math import ceil
 from typing import Any, TypeVar
 
 from holdfast.core import orders as od
@@ -42,6 +43,7 @@ from holdfast.core.replicated import orders as replicated
 from holdfast.core.replicated.failover import agent_to_leave, fail_over
 from holdfast.core.replicated.near_copy import pass_over
 from holdfast.core.stamps.mismatches import accept_data, require_wrong_data
+from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_volume
 from holdfast.core.volumes.give_back import GiveBack, Keeper
@@ -68,8 +70,8 @@ DENIED = {
     " command with --force",
     Rule.STOPPABLE: "{name} was left as it is: {why}. To go on all the same, repeat the command"
     " with --force",
-    Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up, or repeat the command with"
-    " --force",
+    Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up{wait}, or repeat the command"
+    " with --force",
     Rule.READY: "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
     " instance first, or repeat the command with --force",
     Rule.ACTIVITY: "{name} was not stopped, because {why}. Repeat the command when that has"
@@ -445,7 +447,17 @@ class CommandHandler:
             if denial.reason.until is None:
                 raise _Deferred
             why = self._gate.checks.forget(name, action.value.kind, ORDERED.code)
-        raise Conflict(DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why))
+        wait = self._time_to_wait(pod.type, now) if denial.rule is Rule.BUDGET else ""
+        raise Conflict(DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why, wait=wait))
+
+    def _time_to_wait(self, pod_type: str, now: float) -> str:
+        """Return how long the budget is used up, if only min-ready-secs uses it; "" otherwise."""
+        down, readiness = self._gate.down.current(pod_type), Readiness(self._ledger)
+        pods = (self._ledger.pods[name] for name in down)
+        due = [readiness.due(p, t) for p in pods for t in p.servers if t.proving is not None]
+        if not due or not all(down.values()):
+            return ""
+        return f" for long enough, in about {max(ceil(max(due) - now), 1)} s"
 
     def _recover(self, command: od.Recover, now: float) -> str:
         self._recovery.assessment.renew(now, whole=True)

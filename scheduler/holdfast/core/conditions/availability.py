@@ -155,6 +155,10 @@ def _of_type(view: View, spec: PodSpec, doubts: Mapping[str, Code], named: bool)
     count = f"of {spec.count} {spec.type} instances" if named else f"of {spec.count}"
     result = _judged(view, spec, ready.difference(doubted), count)
     if result.next_failure is not None:
+        # `holdfast status` counts these as ready, so the difference needs a reason.
+        if still := [name for name in doubted if doubts[name] is not Code.TASKS_UNCONFIRMED]:
+            why = f"{some(still)} in doubt: {doubts[still[0]]}"
+            return replace(result, reason=f"{result.reason} ({why})")
         return result
     if view.deployed is None and not (view.updating or view.adoption):
         return Availability(State.STARTING, f"{len(ready)} {count} ready")

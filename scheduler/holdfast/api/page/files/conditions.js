@@ -81,12 +81,12 @@ function condition({ code, severity, service, subject, instance, since, text, da
       el("code.quiet", code),
       since > 0 && el("span.since", "since ", moment(since), ` (${age(since)})`),
     ),
-    el("p.text", prose(sentence(text))),
-    data && el("p.data", el("b", "Data: "), prose(sentence(data))),
+    el("p.text", prose(sentence(text), url)),
+    data && el("p.data", el("b", "Data: "), prose(sentence(data), url)),
     remedies && [el("p.data", el("b", "Ways out, best first:")), el("ol.remedies", remedies.map((one) => remedy(one, url)))],
     line && !remedies?.some((one) => one.command === line) && command(addressed(line, url)),
   );
 }
 
 const remedy = ({ way, text, command: line }, url) =>
-  el("li", { "data-way": way }, el("p", prose(sentence(text))), line && command(addressed(line, url)));
+  el("li", { "data-way": way }, el("p", prose(sentence(text), url)), line && command(addressed(line, url)));

@@ -80,7 +80,7 @@ export function remarks({ reason, cause, decision, advice = [] }, conditions) {
     reason && isNew(reason) && prose(reason),
     cause && isNew(cause.text) && !reason?.includes(cause.text) && failure(cause),
     decision?.deadline && [decision.keeps_data ? "It fails over with its data at " : "It is replaced at ", moment(decision.deadline), ", if it is not back by then."],
-    ...advice.map(prose),
+    ...advice.map((text) => prose(text)),
   ].filter(Boolean);
 }
 

@@ -2,7 +2,7 @@
 import { el } from "./dom.js";
 import { card, instanceLink, row, table } from "./layout.js";
 import { buttons, destroySnapshot, restoreSnapshot } from "./orders.js";
-import { ago, count, prose, quiet, state } from "./words.js";
+import { ago, count, prose, quiet, state, volumeId } from "./words.js";
 
 const zones = (storage) =>
   Object.entries(storage.zones)
@@ -22,7 +22,7 @@ export function replicatedCard(volumes, use, conditions) {
     const { storage, holder, nearest_copy } = one.replicated;
     return row(
       one.id,
-      el("code", one.id),
+      volumeId(one.id),
       [instanceLink(one.pod), " ", quiet(one.path)],
       holder,
       use(one),
@@ -36,7 +36,7 @@ export function replicatedCard(volumes, use, conditions) {
 
 export function snapshotsCard({ snapshots, doubts }, page) {
   const snapshotRow = (one) =>
-    row(one.id, el("code", one.id), state(one.state), [instanceLink(one.pod), " ", quiet(one.path)], one.at && ago(one.at), [
+    row(one.id, volumeId(one.id), state(one.state), [instanceLink(one.pod), " ", quiet(one.path)], one.at && ago(one.at), [
       one.state === "taken" && buttons([restoreSnapshot(one), destroySnapshot(one)], page),
       prose(one.reason),
     ]);

@@ -6,7 +6,7 @@ import { buttons, destroy, restore } from "./orders.js";
 import { about, filter, pageQuery, pager, ROWS } from "./paging.js";
 import { replicatedCard, snapshotsCard } from "./storage.js";
 import { recall, volumeUse } from "./usage.js";
-import { count, duration, megabytes, prose, quiet, state } from "./words.js";
+import { count, duration, megabytes, prose, quiet, state, volumeId } from "./words.js";
 
 export async function load(_argument, page) {
   const volumes = await ask(`volumes?${pageQuery("volumes", page)}`);
@@ -19,7 +19,7 @@ export function show({ volumes, snapshots }, page) {
   const left = volumes.filter((one) => one.state !== "in-use");
   const used = volumes.filter((one) => one.state === "in-use" && !one.replicated);
   const replicated = volumes.filter((one) => one.state === "in-use" && one.replicated);
-  const id = (one) => el("code", one.id);
+  const id = (one) => volumeId(one.id);
   const owner = (one) => one.pod && [instanceLink(one.pod), " ", quiet(one.path)];
   const use = (one) =>
     volumeUse({ id: one.id, path: one.path, size_mb: one.size, used_mb: one.used, used_as_of: one.used_as_of }, one.state === "in-use" && one.pod, page.status.conditions);

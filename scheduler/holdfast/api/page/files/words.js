@@ -1,4 +1,5 @@
 // Puts states, times and sizes into words.
+import { addressed } from "./copy.js";
 import { el } from "./dom.js";
 
 // The page does not judge a state: it has a colour only with the `severity` of a condition, or as "good".
@@ -8,8 +9,11 @@ export const quiet = (...content) => el("span.quiet", content);
 
 export const sentence = (text) => (/[.!?]$/.test(text) ? text : `${text}.`);
 
-// Messages have commands between backticks.
-export const prose = (text) => (text ?? "").split(/`([^`]+)`/).map((piece, index) => (index % 2 ? el("code", piece) : piece));
+// Messages have commands between backticks. `url` is that of their service, if this is not its page.
+export const prose = (text, url) => (text ?? "").split(/`([^`]+)`/).map((piece, index) => (index % 2 ? el("code", addressed(piece, url)) : piece));
+
+// A short id stays in one line. That of an adopted volume can be wider than a phone.
+export const volumeId = (id) => el(id.length > 36 ? "code" : "code.whole", id);
 
 export const count = (number, one, many = `${one}s`) => `${number} ${number === 1 ? one : many}`;
 
