@@ -96,7 +96,7 @@ def test_the_present_database_is_the_one_that_archived_last(program):
         "archive/8/15-1/0000000200000001": listing(100),
     }
     repository = importlib.import_module("backrest.repository").Repository({"kind": "folder"})
-    repository.run = lambda *words: json.dumps(answers[words[-1]])
+    repository.run = lambda *words: json.dumps(answers[words[-1]]).encode()
     assert repository.last_writes() == {"7": 200, "8": 100}
     assert importlib.import_module("standby.history").present_system({"7": 200, "8": 100}) == "7"
 
