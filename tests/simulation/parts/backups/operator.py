@@ -5,6 +5,7 @@ from concurrent.futures import Future
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from holdfast.agent.backup.rules import upkeep
 from holdfast.agent.backup.rules.trouble import Failed
 from holdfast.core import orders as od
 from holdfast.core.effects import Reply
@@ -13,6 +14,7 @@ from holdfast.core.records.catalog import Backup, Found, Place, Unread, listing
 from holdfast.mesos.parse import parse_offer
 from holdfast.mesos.room import Room
 from tests.simulation import resources
+from tests.simulation.clock import START
 from tests.simulation.parts.backups import warning_judge
 from tests.simulation.parts.backups.repository import AtOnce, Restic
 from tests.simulation.parts.backups.services import BACK_UP, NAME, POD, REPOSITORY, VERIFY
@@ -216,3 +218,45 @@ class Operator:
             if backup.id == given or (word == "latest" and is_its and is_good):
                 self._restore(backup, found, force=False)
                 return
+
+    # -- deletion -------------------------------------------------------------------------------
+
+    def delete(self, pick: int) -> None:
+        def ask(backup: Backup, found: Found) -> None:
+            last = backup.instance if pick % 3 == 0 else ""
+            fields = {"instance": backup.instance, "last": last, "found": found}
+            then = partial(remove, backup, found, last)
+            self._order(od.Verb.BACKUP_DELETE, backup.id, then, **fields)
+
+        def remove(backup: Backup, found: Found, last: str) -> None:
+            if backup.stored.good and not last:
+                self._world.backups.repository.deleted_unconfirmed(
+                    backup.id, [b.id for b in found.backups]
+                )
+            self._deleting[backup.id] = _Deletion(self._world, backup)
+            self.processes.append(self._deleting[backup.id])
+
+        self._with_backup(pick, ask)
+
+
+class _Deletion(Process):
+    """The API removes a backup, and ends with its scheduler."""
+
+    def __init__(self, world: "World", backup: Backup) -> None:
+        scheduler, self._world = world.newest, world
+        self.password = world.backups.site.password
+        super().__init__(world.clock, lambda: self._remove(backup), lambda: scheduler.alive)
+
+    def now(self) -> float:
+        return START + self._world.clock.now
+
+    def _remove(self, backup: Backup) -> None:
+        world = self._world
+        try:
+            upkeep.remove(
+                Restic(world.backups.site.storage, backup.stored.folder, self), [backup.stored]
+            )
+        except Failed as error:
+            world.log(f"backup {backup.id} was not deleted: {error}")
+        else:
+            world.backups.repository.deleted(backup.id)
