@@ -16,7 +16,7 @@ from tests.services.advice.subject import Subject
 from tests.services.harness import DEPLOY_SECONDS
 
 IsGone = Callable[[], bool]
-DAMAGED_BYTES = 16384
+LEAST_DAMAGED_BYTES, MOST_DAMAGED_BYTES = 512, 16384
 
 
 def lost_machine(subject: Subject, _clean_up: ExitStack) -> IsGone:
@@ -32,8 +32,9 @@ def damaged_file(subject: Subject, _clean_up: ExitStack) -> IsGone:
     with _until_logged(subject, subject.damage_error):
         subject.cluster.agent_kill(agent.number)
         for path in files(subject.data_files, folder):
+            length = min(max(path.stat().st_size, LEAST_DAMAGED_BYTES), MOST_DAMAGED_BYTES)
             with path.open("r+b") as file:
-                file.write(random.Random(0).randbytes(min(path.stat().st_size, DAMAGED_BYTES)))
+                file.write(random.Random(0).randbytes(length))
         subject.cluster.agent_start(agent.number)
     return lambda: True  # the test reads the data of each member
 

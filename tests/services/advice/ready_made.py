@@ -175,7 +175,8 @@ class Kafka(ReadyMade):
     authority = "broker.ca"
     errors = (KafkaError, OSError)
     # Kafka repairs a damaged segment by itself: it cuts the segment off, and copies the rest.
-    data_files, damage_error = "logs/replication-offset-checkpoint", "checkpoint file"
+    data_files = "logs/replication-offset-checkpoint"
+    damage_error = "Error while reading checkpoint file"
     bad_setting = "TASKCFG_KAFKA_KAFKA_NUM_IO_THREADS=0"
     setting_error = "Invalid value 0 for configuration num.io.threads"
 
