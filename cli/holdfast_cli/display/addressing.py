@@ -64,7 +64,7 @@ def addressing_commands(root: click.Context) -> Iterator[None]:
         with redirect_stdout(_wrapped(sys.stdout)), redirect_stderr(_wrapped(sys.stderr)):
             yield
     except click.ClickException as error:
-        error.message = addressed(error.message)
+        error.message = addressed(error.message)  # type: ignore[misc]  # only click shows it
         raise
 
 

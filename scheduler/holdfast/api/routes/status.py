@@ -171,14 +171,18 @@ class DrilledBody(TypedDict):
     drills: NotRequired[DrillStatusBody]
 
 
-class StatusBody(ServiceSummaryBody, StoragesBody, TriggeredBody, DrilledBody):
+class BackupSettingBody(TypedDict):
+    """Present if pods are `without_backups`, and this setting takes a repository for them."""
+
+    backup_setting: NotRequired[Annotated[str, Example("BACKUP_REPOSITORY")]]
+
+
+class StatusBody(ServiceSummaryBody, BackupSettingBody, StoragesBody, TriggeredBody, DrilledBody):
     """`left_out` is the number of instances that are not listed, and `states` counts all by their
     state in `/v1/instances`. `clients` are the names for `holdfast connect`. `storages` is present
     if the service has replicated volumes, `triggers` if it has plans that start by themselves,
-    `drills` if it has drills or runs of them. `backup_setting` is present if there are pods
-    `without_backups`, and that setting takes the name of a repository for them."""
+    `drills` if it has drills or runs of them."""
 
-    backup_setting: NotRequired[Annotated[str, Example("BACKUP_REPOSITORY")]]
     instances: list[InstanceStatusBody]
     left_out: Annotated[int, Example(0)]
     states: Annotated[dict[str, int], Example({"running": 2, "starting": 1})]
@@ -227,8 +231,13 @@ def status_body(context: Context, page: Page, agents: Targets) -> tuple[StatusBo
     plans: TriggeredBody = {"triggers": triggers} if triggers else {}
     has_drills = stays and (view.service.drills or view.drills)
     drills: DrilledBody = {"drills": drill_status(view)} if has_drills else {}
+    summary = _summary(view, found, states, agents)
+    setting: BackupSettingBody = {}
+    if summary["without_backups"] and "#BACKUP_REPOSITORY" in (recipe_of(view).yaml or ""):
+        setting["backup_setting"] = "BACKUP_REPOSITORY"
     body: StatusBody = {
-        **_summary(view, found, states, agents),
+        **summary,
+        **setting,
         "instances": [_instance(view, name, states[name]) for name in states if name in shown],
         "left_out": len(states) - len(shown),
         "states": Counter(state.value for state in states.values()),
@@ -239,8 +248,6 @@ def status_body(context: Context, page: Page, agents: Targets) -> tuple[StatusBo
         **plans,
         **drills,
     }
-    if body["without_backups"] and "#BACKUP_REPOSITORY" in (recipe_of(view).yaml or ""):
-        body["backup_setting"] = "BACKUP_REPOSITORY"
     return body, len(ranked)
 
 
