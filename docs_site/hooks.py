@@ -29,8 +29,9 @@ def on_page_markdown(markdown: str, page: Page, **_site: Any) -> str:
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
     """Add the changelog, the current OpenAPI document, and the pages of ready-made services."""
-    changelog = (ROOT / "CHANGELOG.md").read_text().replace("](docs/", "](")
+    changelog = (ROOT / "CHANGELOG.md").read_text()
     changelog = changelog.replace("](services/", "](../services/")  # as in the pages of docs/
+    changelog = changelog.replace("](docs/", "](")
     files.append(File.generated(config, "changelog.md", content=changelog))
     files.append(File.generated(config, "openapi.json", content=json.dumps(document(), indent=1)))
     for page in sorted(ROOT.glob("services/*/README.md")):
