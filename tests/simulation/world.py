@@ -751,6 +751,10 @@ class World:
         emptied = (host for host in view.evacuations if host not in moving or is_late)
         for host in dict.fromkeys((*view.upkeep.cordons, *emptied)):
             self.order(od.Verb.MAINTENANCE_END, host)
+        for name, move in view.moves.items():
+            held = view.pods[name].reservation if name in view.pods else None
+            if move.phase is MovePhase.FAILED and (not held or held.resource_id != move.source):
+                self.order(od.Verb.POD_MOVE_CANCEL, name)  # the instance was replaced since
         self._let_volumes_be()
         for plan in view.plans:
             orders = view.orders.get(plan.name)

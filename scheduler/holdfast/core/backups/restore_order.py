@@ -241,6 +241,8 @@ class RestoreOrders:
             pod, known = ledger.pods.get(name), ledger.results.get((plan, name))
             if pod is None or known is None or pod.replaced is not None or _runs(pod, plan):
                 continue
+            if any(task.failures and not task.run for task in pod.tasks):
+                continue  # it has started since, and failed
             begun = (each for each in known.results if each.began)
             if any(now < (each.ended or now) + RETURN_SECONDS for each in begun):
                 raise Waits(f"{name} was stopped for its backup, and has not started again")

@@ -13,11 +13,23 @@ LOOP_SECONDS = 45.0
 """A server that has failed twice in a row has left its crash loop when it has run for so long."""
 
 
+CRASHES, CRASHING_SECONDS = 3, 60.0
+"""A crash loop does not heal once it has had so many crashes in a row, and has lasted so long."""
+
+MANY_CRASHES = 6
+"""The pauses between so many crashes are longer than that, also if the first time is not known."""
+
+
 class CrashLoop(NamedTuple):
     task: Task
     is_vital: bool
     """Whether the instance does not serve without that task."""
     since: float
+
+    def is_lasting(self, now: float) -> bool:
+        """Return whether further tries are not expected to help."""
+        is_long = self.task.failures >= CRASHES and now - self.since >= CRASHING_SECONDS
+        return is_long or self.task.failures >= MANY_CRASHES
 
 
 def failed_tasks(view: View, pod: Pod | None) -> Iterator[tuple[TaskSpec, Task]]:

@@ -24,10 +24,12 @@ from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.sizes import order_of
 from holdfast.core.records.step_status import is_stopped_for_backup, planned_tasks
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
@@ -349,9 +351,7 @@ class _Instance:
             if task.dead and task.stopping is None:
                 text = f"{self._name}: {task.name} does not run: {failed}{self._waits()}"
                 return self._made(Code.TASK_FAILING, text, command, WARNING, task.since)
-            if not _is_of_present_definition(self._view, task):
-                continue
-            span = failed.at - failed.first
+            span = failed.at - max(failed.first, _last_change(self._view, self._name, task))
             if failed.times < UNSTABLE_TIMES or failed.kind is FailureKind.AGENT_LOST:
                 continue
             calm = min(max(2 * span / (failed.times - 1), UNSTABLE_SECONDS), FORGOTTEN_SECONDS)
@@ -382,11 +382,15 @@ class _Instance:
         return None
 
 
-def _is_of_present_definition(view: View, task: Task) -> bool:
-    """Return False if the task has not failed since an update, which may have fixed the cause."""
-    assert task.failed is not None
-    revisions = (each for each in view.revisions if each.config == task.config_id)
-    return all((each.at or 0.0) < task.failed.at for each in revisions)
+def _last_change(view: View, name: str, task: Task) -> float:
+    """Return when the task last got another definition, or its instance larger volumes. Either may
+    have removed the cause of earlier failures."""
+    times = [each.at or 0.0 for each in view.revisions if each.config == task.config_id]
+    for volume in volumes_of(view, view.pods[name]):
+        order = order_of(view.sizes, name, volume.path)
+        if order is not None and order.size_mb <= volume.size_mb:
+            times.append(order.at)
+    return max(times, default=0.0)
 
 
 def _doing(pod: Pod) -> str:

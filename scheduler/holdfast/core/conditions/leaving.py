@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import CRITICAL, Code
 from holdfast.core.conditions.condition import Condition, instance
+from holdfast.core.conditions.crash_loop import crash_loop
 from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.plans import next_leaving_step
-from holdfast.core.conditions.remedies.faults import CRASHES, CRASHING_SECONDS
 from holdfast.core.plans.derive import DECOMMISSION
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.cause import how_failed
@@ -32,7 +32,7 @@ def of_leaving(view: View) -> Iterator[Condition]:
 def _obstacle(view: View, pod: Pod) -> tuple[str, float] | None:
     """Return why the instance does not get on, and since when."""
     held = pod.reservation
-    if held is None or pod.name in view.upkeep.going:
+    if held is None or not pod.tasks or pod.name in view.upkeep.going:
         return None
     for task in pod.tasks:
         if task.state is TaskState.GONE_BY_OPERATOR:
@@ -41,8 +41,8 @@ def _obstacle(view: View, pod: Pod) -> tuple[str, float] | None:
             return f"its agent {held.hostname} is unreachable", task.since
     if held.agent_id in view.away and not pod.has_live_tasks:
         return f"its agent {held.hostname} is unreachable", view.away[held.agent_id]
-    for task in pod.tasks:
-        failed = task.failed
-        if failed and task.failures >= CRASHES and view.at - failed.first >= CRASHING_SECONDS:
-            return how_failed(task), failed.first
+    if pod.name in view.paused:
+        return "it is paused", max(task.since for task in pod.tasks)
+    if (loop := crash_loop(view, pod)) is not None and loop.is_lasting(view.at):
+        return how_failed(loop.task), loop.since
     return None

@@ -66,6 +66,8 @@ class Clones(Part):
             if reply.result().outcome is Outcome.DONE:
                 agent.unnamed -= ids
                 self.seen.add("a duplicate is used")
+                for id_ in volumes:  # the operator has chosen the volumes of that machine
+                    self.judge._data.pop(id_, None)
 
         if verb is od.Verb.VOLUMES_RESTORE:
             answer.add_done_callback(answered)

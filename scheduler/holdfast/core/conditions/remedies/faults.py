@@ -13,9 +13,6 @@ from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 
-CRASHES, CRASHING_SECONDS = 3, 60.0
-"""A crash loop does not heal once it has had so many crashes, and has lasted for so long."""
-
 NOT_READY_SECONDS = 300.0
 """A server that runs, and is not ready for so long, is not expected to become ready."""
 
@@ -93,7 +90,7 @@ def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fa
             return Fault.VOLUME_FULL
         if pod.name in view.failing or _runs_unproven_update(view, pod):
             return Fault.UPDATE_FAILS
-        if loop.task.failures < CRASHES or view.at - loop.since < CRASHING_SECONDS:
+        if not loop.is_lasting(view.at):
             return None
         return Fault.CRASHES if kind in _MAY_BE_THE_DATA else Fault.CANNOT_START
     if Code.INSTANCE_STALLED in by_code and pod.has_live_tasks:

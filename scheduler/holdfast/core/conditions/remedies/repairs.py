@@ -149,6 +149,8 @@ def _of_server_that_was_ready(view: View, pod: Pod) -> Iterator[Remedy]:
 def _of_leaving_instance(view: View, pod: Pod) -> Iterator[Remedy]:
     if is_out_of_reach(view, pod):
         yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {pod.name} finishes its steps there")
+    elif pod.name in view.paused:
+        yield Remedy(Way.RESUME, "Resume it", ("pod", "resume", pod.name))
     elif not any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
         yield from _of_failing_server(view, pod)
 
