@@ -56,10 +56,10 @@ def _good_backup(world: "World", name: str) -> str:
     """Return a backup of an instance with data of its own, which the scheduler has heard of."""
     if world.backups.is_together:
         return ""
-    results = world.newest.view.results
+    results, failed = world.newest.view.results, world.backups.operator.failed
     known = {each.good.backup_id for each in results.values() if each.good}
     for backup in world.backups.operator.listing().backups:
         is_good = backup.stored.good and backup.verified is not False
-        if backup.instance == name and is_good and backup.id in known:
+        if backup.instance == name and is_good and backup.id in known - failed:
             return backup.id
     return ""

@@ -86,19 +86,28 @@ class OnCall:
     def _recover(self, found: Condition) -> bool:
         """Go through the ways out as `recover` offers them, until one is taken."""
         world, name = self._world, found.instance
+        source = world.newest.view.pods[name].source
+        if found.code is Code.RESTORE_FAILING and world.backups and source:
+            world.backups.operator.failed.add(source.snapshot)
         for remedy in found.remedies:
             if not remedy.words:
                 if self._is_enough(remedy, found):
                     return False
             elif self._agrees(list(remedy.words), found) and self._is_due(remedy.command):
+                if remedy.way is Way.RESTORE and not world.restore_as_advised(remedy.words[1]):
+                    self._typed.pop(remedy.command)
+                    continue  # the command finds no such backup
                 if why := better_way(world, name, remedy):
                     world.judge.violate("BEST", f"{name}: `{remedy.command}` is advised, but {why}")
                 world.seen.add(f"way out: {remedy.way}")
                 world.judge.counts[f"way out: {remedy.way}"] += 1
-                self._type(list(remedy.words), remedy.confirm)
+                self._type(list(remedy.words))
                 return True
             elif self._agrees(list(remedy.words), found):
                 return False  # it was refused, which is no reason to take a worse way
+        if found.code is Code.RESTORE_FAILING and not world.judge.violations:
+            world.judge.counts["no backup and no former volume is left"] += 1
+            world.gives_up = True
         return False
 
     def _is_enough(self, remedy: Remedy, found: Condition) -> bool:
@@ -109,6 +118,12 @@ class OnCall:
             return self._comes_back(name)
         if remedy.way is Way.WAIT:
             return False
+        if "`holdfast backup list`" in remedy.text:
+            return world.restore_as_advised(f"latest:{name}") if world.backups else False
+        pods = world.newest.view.pods.values()
+        if any(map(world.has_damaged_data, pods)) and not pod.wrong_volumes:
+            # The logs show that no version helps. A rollback is needed to get the next advice.
+            return not world.has_damaged_data(pod) and "Correct" not in remedy.text
         if remedy.text.startswith("Correct the definition"):
             can_roll_back = any(each.way is Way.ROLL_BACK for each in found.remedies)
             is_fresh = not self._typed.keys() & {each.command for each in found.remedies}
@@ -118,7 +133,7 @@ class OnCall:
         if remedy.text.startswith("Fix the cause"):
             if not world.will_crash(pod) and found.code is not Code.RESTORE_FAILING:
                 return True  # the log shows a cause that is over
-            return not world.has_damaged_data(pod) and world.fix_the_version()
+            return world.fix_the_version()
         return False
 
     def _comes_back(self, name: str) -> bool:
@@ -152,7 +167,7 @@ class OnCall:
         is_order = tuple(words[:2]) in _SIMPLE or tuple(words[:2]) in _OTHERS
         if not (is_order and self._agrees(words, found) and self._is_due(line)):
             return False
-        self._type(words, "")
+        self._type(words)
         return True
 
     def _is_due(self, line: str) -> bool:
@@ -171,6 +186,8 @@ class OnCall:
         answers = (part.agrees(words, found) for part in parts)
         if (answer := next((each for each in answers if each is not None), None)) is not None:
             return answer
+        if found.code is Code.UPDATE_UNDONE:
+            return False  # whoever has started the scheduler with that file has meant it
         if words[:2] in (["pod", "replace"], ["pod", "restart"]) and self._may_write(words[2]):
             return False
         # Only a ranked way out, or what a part knows to be right, may give data up.
@@ -185,14 +202,14 @@ class OnCall:
         writers = unreachable_writers(world.newest.view, name, world.newest.view.away)
         return any(not there.isdisjoint(writer.tasks) for writer in writers)
 
-    def _type(self, words: list[str], confirm: str) -> None:
-        """Send the order that the command line sends for these words, and for that answer."""
+    def _type(self, words: list[str]) -> None:
+        """Send the order that the command line sends for these words, once it is confirmed."""
         world, command = self._world, tuple(words[:2])
         world.log(f"on call: holdfast {shlex.join(words)}")
         plain = list(_until_options(words[2:]))
         if words[0] == "restore":
-            world.restore_as_advised(words[1])
-        elif command == ("update", "rollback"):
+            return  # it was sent when its backup was looked up
+        if command == ("update", "rollback"):
             revisions = world.newest.view.revisions
             chosen = revisions[-2] if not plain else revisions[int(plain[0]) - revisions[0].number]
             world.roll_back(world.judge._configs[chosen.config])

@@ -792,17 +792,17 @@ class World:
         """`holdfast update rollback` to the revision with that definition."""
         self.order_update(spec)
 
-    def restore_as_advised(self, given: str) -> None:
+    def restore_as_advised(self, given: str) -> bool:
         """Without the part `backups`, the repository has a good backup of each instance."""
         if self.backups is not None:
-            self.backups.operator.restore_as_advised(given)
-            return
+            return self.backups.operator.restore_as_advised(given)
         self._made_up_backups += 1
         for pod in self.target.pods:
             names = [f"{pod.type}-{index}" for index in range(pod.count)]
             if (owner := given.partition(":")[2]) in (pod.type, *names):
                 index = names.index(owner) if owner in names else 0
                 self.restore_made_up_backup(pod, 10_000 + self._made_up_backups, index)
+        return ":" in given
 
     def restore_made_up_backup(self, pod: PodSpec, number: int, index: int = 0) -> None:
         backup = next(task.backup for task in pod.tasks if task.backup)

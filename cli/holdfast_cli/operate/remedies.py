@@ -13,6 +13,7 @@ import click
 from holdfast_cli import confirmation
 from holdfast_cli.admin.version import ARGUMENTS
 from holdfast_cli.client.connection import Connection
+from holdfast_cli.errors import NotFound
 
 Json = Mapping[str, Any]
 
@@ -58,6 +59,9 @@ def ask_and_carry_out(api: Connection, offer: Offer, more: Sequence[str]) -> boo
     try:
         _run(api, offer, more)
     except confirmation.Declined:
+        return False
+    except NotFound as error:  # such as a backup that was deleted. Any other refusal may pass.
+        click.echo(f"That way does not exist: {error.format_message()}")
         return False
     return True
 

@@ -1,5 +1,6 @@
 """An operator who types the commands on backups, with the listing of the simulated repository."""
 
+import re
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
@@ -45,6 +46,8 @@ class Operator:
         """The plans that were ever stopped or paused."""
         self._world = world
         self._starts = 0
+        self.failed: set[str] = set()
+        """The backups whose restore has failed, or was refused for good."""
         self._deleting: dict[str, Process] = {}
         """By backup, its last deletion."""
 
@@ -209,15 +212,29 @@ class Operator:
             offers.append(parse_offer(offer_message("", known, free, "", self._world.spec.role)))
         return Room(tuple(offers))
 
-    def restore_as_advised(self, given: str) -> None:
-        """`holdfast restore ID`, or `latest:POD`, which skips what the command line skips."""
+    def restore_as_advised(self, given: str) -> bool:
+        """`holdfast restore ID`, or `latest:POD`, which skips what the command line skips. The
+        operator declines a backup whose restore has failed. Return whether there was one."""
         found, (word, _, owner) = self.listing(), given.partition(":")
         for backup in found.backups:
             is_its = owner in (backup.instance, backup.instance.rpartition("-")[0])
             is_good = backup.stored.good and backup.verified is not False
-            if backup.id == given or (word == "latest" and is_its and is_good):
-                self._restore(backup, found, force=False)
-                return
+            is_named = backup.id == given or (word == "latest" and is_its and is_good)
+            if is_named and backup.id not in self.failed:
+                answer = self._restore(backup, found, force=False)
+                answer.add_done_callback(partial(self._follow_refusal, backup))
+                return True
+        return False
+
+    def _follow_refusal(self, backup: Backup, answer: "Future[Reply]") -> None:
+        """Change svc.yml as the answer asks, or give the backup up if the answer says so."""
+        text, change = str(answer.result().body["message"]), self._world.backups.change
+        if count := re.search(r"Set `count` of db to (\d+)", text):
+            self._world.clock.after(1.0, lambda: change(count=int(count[1])))
+        elif "its former keys" in text:
+            self._world.clock.after(1.0, lambda: change(snapshot=""))
+        elif "Choose another" in text:
+            self.failed.add(backup.id)
 
     # -- deletion -------------------------------------------------------------------------------
 

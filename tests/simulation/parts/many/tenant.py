@@ -63,6 +63,7 @@ class Tenant(World):
         self.seen, self.worn, self.reports = world.seen, world.worn, world.reports
         self.records = world.records.of_tenants[service_key(name)] = Records()
         self._hosted = self._version(0, 0)
+        self._earlier: list[Hosted] = []
         self._answered: list[Future[ef.Reply]] = []
         self._was_quarantined: set[str] = set()
         self._forgotten: set[str] = set()
@@ -107,7 +108,14 @@ class Tenant(World):
 
     def update(self, pick: int) -> None:
         self._updates += 1
-        self._hosted = self._version(self._updates, pick)
+        self._change_to(self._version(self._updates, pick))
+
+    def roll_back(self, spec) -> None:
+        self._change_to(next(e for e in self._earlier if e.spec(PRINCIPAL) == spec))
+
+    def _change_to(self, version: Hosted) -> None:
+        self._earlier.append(self._hosted)
+        self._hosted = version
         self.target = self._hosted.spec(PRINCIPAL)
         self.judge.target(self.target)
         self.host()

@@ -21,6 +21,7 @@ _ENDED_BY_REMEDIES = frozenset(
         Code.UPDATE_FAILING,
         Code.RESTORE_FAILING,
         Code.INSTANCE_CRASHING,
+        Code.TASK_FAILING,
         Code.INSTANCE_STALLED,
         Code.INSTANCE_DOWN,
         Code.READINESS_LOST,

@@ -52,10 +52,12 @@ class EarlierData:
         view, spec = self._view, self._view.service.pod(pod.type)
         if volume := former_volume(view, pod, spec):
             held = (e for e in self._retired.get(pod.name, ()) if volume in e.former.volume_ids)
-            if all(self._is_usable(each) for each in held):
-                who = pod.name if returns_alone(spec) else f"all instances of {spec.type}"
-                text = f"Return {who} to the data from before the restore"
-                yield Remedy(Way.RETURN, text, ("volumes", "restore", volume), volume, view.at)
+            who = pod.name if returns_alone(spec) else f"all instances of {spec.type}"
+            text, until = f"Return {who} to the data from before the restore", view.at
+            if not all(self._is_usable(each) for each in held):
+                text += ", which was faulty or unreachable. That ends the restore"
+                until = NO_DATA
+            yield Remedy(Way.RETURN, text, ("volumes", "restore", volume), volume, until)
         yield from self._backup_before(pod, spec)
 
     def _retired_volume(self, pod: Pod) -> Iterator[Remedy]:
@@ -154,6 +156,9 @@ class EarlierData:
             text = f"{_restore_verb(spec)} the backup from {self._age(earlier[id_])} ago instead"
             owner = pod.type if together else pod.name
             yield Remedy(Way.RESTORE, text, ("restore", id_), owner, earlier[id_])
+        else:
+            text = "If `holdfast backup list` has another backup, restore that one instead"
+            yield Remedy(Way.BY_HAND, text, data_until=0.0)
 
     def _age(self, time: float) -> str:
         return duration(max(0.0, self._view.at - time))

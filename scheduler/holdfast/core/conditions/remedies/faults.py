@@ -31,7 +31,7 @@ class Fault(Enum):
     RESTORE_FAILS = auto()
     UPDATE_FAILS = auto()
     CANNOT_START = auto()
-    """It fails for a reason that has nothing to do with its data, such as its memory limit."""
+    """Other volumes would not help: it lacks memory, for example, or only a helper fails."""
     CRASHES = auto()
     NEVER_READY = auto()
     NO_LONGER_READY = auto()
@@ -84,7 +84,8 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
 
 def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fault | None:
     loop = crash_loop(view, pod)
-    if loop is not None and loop.is_vital and loop.task.failed is not None:
+    # A task that a plan has started is a matter of that plan.
+    if loop is not None and (loop.is_vital or not loop.task.run) and loop.task.failed is not None:
         kind = loop.task.failed.kind
         if kind is FailureKind.DISK_FULL:
             return Fault.VOLUME_FULL
@@ -92,7 +93,7 @@ def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fa
             return Fault.UPDATE_FAILS
         if not loop.is_lasting(view.at):
             return None
-        return Fault.CRASHES if kind in _MAY_BE_THE_DATA else Fault.CANNOT_START
+        return Fault.CRASHES if loop.is_vital and kind in _MAY_BE_THE_DATA else Fault.CANNOT_START
     if Code.INSTANCE_STALLED in by_code and pod.has_live_tasks:
         if _runs_unproven_update(view, pod):
             return Fault.UPDATE_FAILS
