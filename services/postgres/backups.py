@@ -78,6 +78,7 @@ from wal_rules import LATEST, Refused
 
 ARCHIVE_SECONDS = 600.0
 RETRY_SECONDS = 5.0
+WITHOUT_ARCHIVE = "WITHOUT_ARCHIVE"  # the note of a backup whose service archived no WAL
 CHECK_SECONDS = 60.0  # the whole check has five minutes
 LABEL_BYTES = 2048
 ON_TRIAL = bool(os.environ.get("RESTORE_TRIAL"))
@@ -105,6 +106,8 @@ def backup() -> None:
     with open(os.environ["BACKUP_NOTES"], "a") as file:  # before a change of user
         notes = with_pgbackrest(OWN, system) if OWN and writes else with_basebackup()
         notes = {"VERSION": version, "SYSTEM_ID": system, "LOCALES": locales, **notes}
+        if not archives.ENABLED:
+            notes[WITHOUT_ARCHIVE] = "yes"
         file.writelines(f"{name}={value}\n" for name, value in notes.items())
     if archives.ENABLED and writes:
         wait_for_archive()
@@ -296,7 +299,7 @@ def check(until: str) -> None:
             raise Refused(
                 f"this agent has no locale {name}, which the backup needs. Add it with localedef"
             ) from None
-    require_archive(until)
+    until = reachable_time(until)
     as_owner()
     libraries.require(settings_in_force(), DATABASE)
     if repository := archives.of_backup():
@@ -366,12 +369,16 @@ def restorable(archive: wal.Archive, notes: Mapping[str, str]) -> str:
     return f"the WAL archive leads up to {found}" if found else "no archived WAL follows it"
 
 
-def require_archive(until: str) -> None:
-    if until and not has_source_archive():
-        raise Refused(
-            "there is no WAL archive, so only the time of the backup can be restored. Leave out"
-            " --time. For later backups, set BACKUP_TOOL=pgbackrest, WAL_FOLDER or WAL_ARCHIVE"
-        )
+def reachable_time(until: str) -> str:
+    """Return the time to restore to, which is empty for the backup itself. Raises Refused."""
+    if not until or has_source_archive():
+        return until
+    if until == "latest" and WITHOUT_ARCHIVE in archives.notes():
+        return ""  # No setting was forgotten: the service had no archive.
+    raise Refused(
+        "there is no WAL archive, so only the time of the backup can be restored. Leave out"
+        " --time. For later backups, set BACKUP_TOOL=pgbackrest, WAL_FOLDER or WAL_ARCHIVE"
+    )
 
 
 def require_reached(archive: wal.Archive, notes: Mapping[str, str], wanted: datetime) -> None:
@@ -392,7 +399,7 @@ def require_reached(archive: wal.Archive, notes: Mapping[str, str], wanted: date
 
 def restore(until: str) -> None:
     """Make the database from a backup, as it was at that time, if one is given."""
-    require_archive(until)
+    until = reachable_time(until)
     as_owner()
     settings = {} if ON_TRIAL else settings_in_force()
     fetch_files()

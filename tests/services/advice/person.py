@@ -15,7 +15,7 @@ from pathlib import Path
 
 from tests.cluster.preloaded import CLI, Preloaded
 
-NEXT_COMMAND = re.compile(r"^\s*Next:\s*`(holdfast [^`\n]+)`", re.MULTILINE)
+NEXT_COMMAND = re.compile(r"^\s*Type: (holdfast (?!.*--watch).+)$", re.MULTILINE)
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
 ROWS_AND_COLUMNS = (50, 120)
 LOOK_SECONDS = 3.0
@@ -23,7 +23,7 @@ LOOK_SECONDS = 3.0
 
 
 def first_command(status: str) -> str | None:
-    """Return the first command that the advice begins with, or None if it has only words."""
+    """Return the first command that the screen says to type, unless it would only watch."""
     found = NEXT_COMMAND.search(status)
     return found[1] if found else None
 

@@ -63,6 +63,17 @@ def test_a_restore_is_refused_where_a_locale_of_the_backup_is_missing(program, m
         program("postgres", "backups").check("")
 
 
+def test_the_latest_time_is_the_backup_only_if_its_service_had_no_archive(program, monkeypatch):
+    backups = program("postgres", "backups")
+    monkeypatch.setenv("RESTORE_NOTES", '{"WITHOUT_ARCHIVE": "yes"}')
+    assert backups.reachable_time("latest") == ""
+    with pytest.raises(Refused, match="there is no WAL archive"):
+        backups.reachable_time("2026-11-24T07:30:00+00:00")
+    monkeypatch.setenv("RESTORE_NOTES", "{}")
+    with pytest.raises(Refused, match="there is no WAL archive"):
+        backups.reachable_time("latest")
+
+
 def test_a_single_server_is_not_upgraded():
     with pytest.raises(ServiceError, match="with STORAGE cannot be upgraded in place"):
         load(ready_made.SERVICES / "postgres/svc.yml", {"STORAGE": "a", "UPGRADE_FROM": "/15"})
