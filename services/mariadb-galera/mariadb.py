@@ -360,12 +360,30 @@ def primary() -> str:
         try:
             serves = state_of(hosts[number]).serves
         except OSError:
-            serves = is_before  # it is in the cluster, and may be the primary
+            # It is in the cluster, and may be the primary, unless it still copies data or starts.
+            serves = is_before and not is_starting(hosts[number])
         if serves and is_before:
             raise ConnectionError(f"server {number} is the primary")
         if serves:
             return json.dumps(instance.NAME)
     raise ConnectionError("no other server has the data yet")
+
+
+def starting() -> str:
+    """Return as JSON whether this server has not opened its socket yet. Raises OSError."""
+    try:
+        own_state()
+    except (FileNotFoundError, ConnectionRefusedError):
+        return json.dumps(True)
+    return json.dumps(False)
+
+
+def is_starting(host: str) -> bool:
+    """Return whether the watch there confirms that its server takes no clients yet."""
+    try:
+        return bool(instance.get_json(url(host, "starting")))
+    except OSError:
+        return False
 
 
 def leave() -> str:
@@ -391,7 +409,7 @@ def metrics() -> str:
 
 def watch() -> None:
     alerts.start(Faults())
-    pages = {"/primary": primary, "/leave": leave, "/metrics": metrics}
+    pages = {"/primary": primary, "/starting": starting, "/leave": leave, "/metrics": metrics}
     instance.watch(may_stop, {"/state": lambda: json.dumps(own_state()._asdict()), **pages})
 
 

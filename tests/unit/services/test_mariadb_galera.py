@@ -319,3 +319,31 @@ def test_a_table_of_an_engine_that_the_mode_replicates_is_no_fault(program):
     (alert,) = of_engines({"a.b": "MyISAM", "a.c": "Aria"}, "STRICT_REPLICATION,REPLICATE_MYISAM")
     assert "a.c is of Aria" in alert.text
     assert not list(of_engines({"a.b": "MyISAM"}, "REPLICATE_MYISAM"))
+
+
+@pytest.mark.parametrize("watch_answers", [True, False])
+def test_a_server_that_copies_the_data_does_not_end_the_primary(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch, watch_answers: bool
+) -> None:
+    """Server 0 is a member while it copies, but has no socket. Only its watch can confirm that."""
+    without_socket = server.starting()
+    assert without_socket == "true"
+
+    def get(url: str) -> str:
+        if url == "http://first:1/starting" and watch_answers:
+            return str(without_socket)
+        if url == "http://third:1/state":
+            return '{"number": 2, "serves": true}'
+        raise ConnectionError("no answer")
+
+    hosts = {"node-0": "first", "node-1": "second", "node-2": "third"}
+    monkeypatch.setenv("WATCH_PORT", "1")
+    monkeypatch.setattr(server.instance, "INDEX", 1)
+    monkeypatch.setattr(server.instance, "get", get)
+    monkeypatch.setattr(server, "members", lambda: hosts)
+    monkeypatch.setattr(server, "own_state", lambda: server.State(number=1, serves=True))
+    if watch_answers:
+        assert server.primary() == f'"{server.instance.NAME}"'
+    else:
+        with pytest.raises(ConnectionError, match="server 0 is the primary"):
+            server.primary()
