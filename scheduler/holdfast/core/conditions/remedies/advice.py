@@ -33,6 +33,7 @@ _ENDED_BY_REMEDIES = frozenset(
         Code.VOLUME_MISMATCH,
         Code.VOLUME_MISSING,
         Code.VOLUME_DAMAGED,
+        Code.CLAIM_DAMAGED,
     }
 )
 

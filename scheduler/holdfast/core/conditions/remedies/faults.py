@@ -26,7 +26,7 @@ class Fault(Enum):
     WRONG_DATA = auto()
     DISK_FAULTY = auto()
     IMAGE_UNUSABLE = auto()
-    """Its replicated volume is damaged or missing."""
+    """Its replicated volume, or the claim on that, is damaged or missing."""
     VOLUME_FULL = auto()
     RESTORE_FAILS = auto()
     UPDATE_FAILS = auto()
@@ -63,7 +63,7 @@ def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | N
     for code, fault in _OF_CODES.items():
         if code in by_code:
             return fault
-    if Code.VOLUME_MISSING in by_code:
+    if Code.VOLUME_MISSING in by_code or Code.CLAIM_DAMAGED in by_code:
         # A task that still runs may hold the last way to the image, so it must not be stopped.
         return Fault.IMAGE_UNUSABLE if running_since(pod) is None else None
     has_disk_error = Code.VOLUME_READ_ONLY in by_code or Code.VOLUME_IO_ERROR in by_code

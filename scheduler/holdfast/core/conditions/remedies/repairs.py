@@ -89,7 +89,7 @@ def _of_faulty_disk(view: View, pod: Pod) -> Iterator[Remedy]:
 
 
 def _of_unusable_image(view: View, pod: Pod) -> Iterator[Remedy]:
-    yield Remedy(Way.BY_HAND, "Repair or bring back the image in its storage, as the runbook says")
+    yield Remedy(Way.BY_HAND, "Repair or bring back the volume in its storage, as the runbook says")
 
 
 def _of_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
