@@ -28,6 +28,8 @@ def settle_uninstall(world: "World") -> None:
             return
         if world.clock.now > helped:
             helped = world.clock.now + 300.0
+            if world.newest.alive and world.newest.view.uninstalling is None:
+                world.order(od.Verb.UNINSTALL, world.spec.name)  # it was refused, as during a drill
             forget_the_lost(world)
         world.clock.run_until(world.clock.now + 5.0)
     if world.judge.violations:
