@@ -67,6 +67,11 @@ def is_needed(old_option: object) -> bool:
     return not old_option or is_dry_run() or bool(given())
 
 
+def can_ask() -> bool:
+    """Return whether a command that scripts run without --confirm may ask a person first."""
+    return output.is_for_people() and output.is_at_terminal() and not given() and not is_dry_run()
+
+
 def check(*names: str, also: Sequence[str] = ()) -> None:
     """Raise UsageError if --confirm has a name that is not among `names` and `also`."""
     if wrong := [each for each in given() if each not in (*names, *also)]:

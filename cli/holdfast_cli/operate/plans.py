@@ -17,6 +17,8 @@ from holdfast_cli.observe.service import HEALTH_STATUSES
 from holdfast_cli.operate.preview import preview
 from holdfast_cli.start.completion import completes, completes_phase, completes_step
 
+DECOMMISSION = "decommission"
+
 ORDER_STATUSES = (200, 208)
 """The command was carried out, or there was nothing to do."""
 
@@ -182,11 +184,15 @@ def restart_plan(api: Connection, plan: str, phase: str | None, step: str | None
 @click.argument("plan", shell_complete=completes("plans"))
 @click.argument("phase", shell_complete=completes_phase)
 @click.argument("step", required=False, shell_complete=completes_step)
-@confirmation.dry_run_option
+@confirmation.options("the PHASE")
 @click.pass_obj
 @watched.orders(_plan_of)
 def force_complete_plan(api: Connection, plan: str, phase: str, step: str | None) -> Reply:
     """Mark a STEP, or a whole PHASE, as complete, whatever its tasks do. The plan goes on."""
+    confirmation.check(phase)
+    if plan == DECOMMISSION and step is not None and confirmation.can_ask():
+        effect = _effect(api, plan, "forceComplete", phase, step)
+        confirmation.ask(effect, "Skip this step?", phase)
     return order(api, plan, "forceComplete", phase, step)
 
 
@@ -222,6 +228,11 @@ def _effect(api: Connection, plan: str, action: str, phase: str | None, step: st
         effect = "Those of these steps that are not complete are retried immediately"
     if plan == watched.RECOVERY and action == "forceComplete":
         effect = "If these steps restore a backup, the restore is given up"
+    if plan == DECOMMISSION and action == "forceComplete":
+        lines.append(
+            f"{phase} is then removed without handing its data over, so the other instances may"
+            " LACK that data. Its volumes are kept."
+        )
     return "\n".join((f"{effect}:", *(lines or ["  none"])))
 
 

@@ -226,12 +226,20 @@ def end_dry_run(api: Connection, pod: str, effect: str) -> None:
         return
     its = api.get("instances", pod).data
     lines = [f"{pod} is {_state(its)}, on agent {its['agent'] or '(none)'}. {effect}"]
+    if "leader_warning" in its:
+        lines.append(f"{its['leader_warning']}.")
     lines += (
         f"{each['name']} is {_state(each)}, which can count toward max-unavailable."
         for each in rolling_restart.instances_of(api, pod.rpartition("-")[0])
         if each["name"] != pod and each["state"] != watched.SERVES
     )
     confirmation.end_dry_run("\n".join(lines), *confirmation.given())
+
+
+def ask_if_it_leads(api: Connection, pod: str, question: str) -> None:
+    """In a terminal, end the command unless the operator agrees that a leader stops."""
+    if confirmation.can_ask() and (warning := api.get("instances", pod).data.get("leader_warning")):
+        confirmation.ask(f"{warning}.", question, pod)
 
 
 def order(
@@ -267,8 +275,8 @@ def _restarted(api: Connection, pod: str, **_options: object) -> Watched:
 @pod.command("restart")
 @click.argument("pod", shell_complete=completes_instance)
 @confirmation.confirm_option(
-    "POD:stopped: its unreachable tasks no longer write to its volumes. POD:accept: it continues"
-    " with the other or older data that was found on its volumes."
+    "POD: do not ask if it leads. POD:stopped: its unreachable tasks no longer write to its"
+    " volumes. POD:accept: it continues with the other or older data that was found on its volumes."
 )
 @confirmation.dry_run_option
 @_stopped
@@ -295,6 +303,8 @@ def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool)
         effect += " It continues with the data that is there, and loses what that data lacks."
         query = {**(query or {}), "accept": accepted}
     end_dry_run(api, pod, effect)
+    if not (force or stopped):
+        ask_if_it_leads(api, pod, f"Restart {pod} all the same?")
     return order(api, pod, "restart", query)
 
 

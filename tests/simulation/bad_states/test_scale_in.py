@@ -4,7 +4,9 @@ import re
 
 import pytest
 
+from holdfast.core.conditions.codes import Code
 from holdfast.service.problems import ServiceError
+from holdfast_cli.display import output
 from tests.simulation.bad_states.of_instances import WITH_ROLE
 from tests.simulation.bad_states.of_scheduler import with_job, with_triggers
 from tests.simulation.bad_states.stage import definition, definition_text
@@ -44,13 +46,50 @@ def test_a_scale_in_is_undone_only_after_the_instance_is_removed(stage, update):
     hands_over(stage)
     former = stage.volume("db-1")
     assert "db-1 is handing its data over in the task job" in update(leaving(2))
-    stage.update(**leaving(2))  # a scheduler's start
-    assert count(stage) == 1
     stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FINISHED")
     stage.until(lambda: "db-1" not in stage.scheduler.view.pods)
     assert "is being updated" in update(leaving(2))
     stage.until(lambda: not stage.codes())
     assert stage.volume("db-1") != former
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_refused_start_is_carried_out_after_the_instance_is_removed(stage, restarts):
+    hands_over(stage)
+    former = stage.volume("db-1")
+    stage.update(**leaving(2))
+    if restarts:
+        stage.restart()
+    stage.wait(30.0)
+    assert count(stage) == 1
+    (refused,) = (each for each in stage.conditions() if each.code is Code.DEFINITION_REFUSED)
+    assert "begins by itself" in refused.text
+    stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FINISHED")
+    stage.until(lambda: count(stage) == 2 and not stage.codes())
+    assert stage.volume("db-1") != former
+
+
+def test_a_refused_start_does_not_take_back_an_instance_whose_hand_over_fails(stage):
+    hands_over(stage)
+    stage.update(**leaving(2))
+    stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FAILED")
+    stage.wait(60.0)
+    assert count(stage) == 1
+
+
+@pytest.mark.parametrize(
+    ("at_terminal", "option", "skips"),
+    [(True, "", False), (True, "--confirm db-1", True), (False, "", True)],
+)
+def test_a_person_is_asked_before_a_hand_over_is_skipped(
+    stage, operator, at_terminal, option, skips
+):
+    hands_over(stage)
+    stage.patch.setattr(output, "is_at_terminal", lambda: at_terminal)
+    result = operator.run(f"holdfast plan force decommission db-1 db-1:[job] {option}", "n")
+    assert "may LACK" in " ".join(result.output.split())
+    stage.wait(60.0)
+    assert (result.exit_code == 0, "db-1" not in stage.scheduler.view.pods) == (skips, skips)
 
 
 def test_the_printed_commands_give_up_a_hand_over_that_cannot_end(stage, operator, update):

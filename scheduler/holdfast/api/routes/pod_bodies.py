@@ -24,6 +24,7 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import any_plan_tasks, serves
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
+from holdfast.core.roles.stop_warning import leader_warning
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View
@@ -184,7 +185,7 @@ class InstanceBody(TypedDict):
     replaced or restored instance is launched, `former_tasks` names the tasks of the former one.
     `move` is present while it moves, and after a move has failed: `/v1/moves` has the numbers.
     `hostname` is present if svc.yml sets it, and `hostname_warning` if the instance would get
-    another host name on another agent.
+    another host name on another agent. `leader_warning` is present while it leads other instances.
     `new_volumes` is present if a replacement or a restore would give it volumes that are plain,
     smaller or short of inodes.
     """
@@ -211,6 +212,7 @@ class InstanceBody(TypedDict):
     new_volumes: NotRequired[Annotated[list[str], Example(["The new volume is NOT encrypted"])]]
     hostname: NotRequired[Annotated[str, Example("hello-0")]]
     hostname_warning: NotRequired[Annotated[str, Example("The host name of hello-0 CHANGES")]]
+    leader_warning: NotRequired[Annotated[str, Example("hello-0 is the leader")]]
 
 
 class PodBody(TypedDict):
@@ -442,6 +444,8 @@ def instance_body(view: View, name: str) -> InstanceBody:
         body["hostname"] = spec.hostname(type_and_index(name)[1])
     if held and (warning := hostname_warning(view.service, name, held.hostname)):
         body["hostname_warning"] = warning
+    if warning := leader_warning(view.service, view.roles, name):
+        body["leader_warning"] = warning
     if name in view.verdicts:
         body["decision"] = verdict_body(view.verdicts[name])
     return body
@@ -526,6 +530,8 @@ def loss_body(view: View, name: str, now: float, down: Collection[str] | None = 
     at_risk = sorted({volume for writer in writers for volume in writer.volumes})
     risk = "".join(f" But {writer.words(name)}." for writer in writers)
     risk += "".join(f" {sentence}." for sentence in shortfalls(view, view.evidence, name))
+    if warning := leader_warning(view.service, view.roles, name):
+        risk += f" {warning}."
     if loss is None:
         spec = _spec(view, name)
         has = spec is not None and spec.external_volumes

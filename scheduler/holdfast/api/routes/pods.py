@@ -30,6 +30,7 @@ from holdfast.api.server.paging import (
 )
 from holdfast.api.server.parameters import Flag, Force, PodName
 from holdfast.core import orders as od
+from holdfast.core.roles.stop_warning import leader_warning
 
 router = new_router("pods")
 
@@ -171,9 +172,20 @@ async def show_pod_info(context: Current, name: Launched) -> Response:
     return as_json(pod_bodies.info_body(context.view, name))
 
 
+async def _ask(context: Context, command: od.Command) -> Answer:
+    """Give the command. If it stops a leader, the answer says so."""
+    view = context.view
+    warning = leader_warning(view.service, view.roles, command.target)
+    answer = await context.ask(command)
+    if warning is None or answer.status != 200 or isinstance(command, od.ResumePod):
+        return answer
+    message = f"{answer.body['message']}. Warning: {warning}"
+    return replace(answer, body={**answer.body, "message": message})
+
+
 async def _stop(context: Context, command: od.Command, with_message: bool) -> Response:
     tasks = pod_bodies.task_names(context.view, command.target)
-    return _command_body(command.target, tasks, await context.ask(command), with_message)
+    return _command_body(command.target, tasks, await _ask(context, command), with_message)
 
 
 _COMMAND = documented(ok(CommandBody, "Stored; it will be done"), 400, 404, 409, 503)
@@ -265,7 +277,7 @@ async def _for_tasks(
     tasks = [] if given is None else texts_in(given, _bad)
     if "--force" in tasks:
         raise _bad("--force is not the name of one")
-    answer = await context.ask(replace(command, tasks=tuple(tasks)))
+    answer = await _ask(context, replace(command, tasks=tuple(tasks)))
     known = pod_bodies.task_names(context.view, name)
     chosen = {f"{name}-{task.removeprefix(f'{name}-')}" for task in tasks}
     shown = [task for task in known if not chosen or task in chosen]

@@ -30,9 +30,11 @@ from holdfast.core.updates.undone import undone_by
 from holdfast.core.updates.update import (
     StartResult,
     UpdateAnswer,
+    is_due_again,
     ordered_update,
     other_definition,
     take_start,
+    update_by_start,
 )
 from holdfast.core.view import View
 from holdfast.service.admission.commands import command_ids
@@ -91,6 +93,8 @@ class HostedService:
         if start is not None and start.stands_in:
             start, stored_settings = None, self._history.settings_of(ledger.target_id)
         self._start = start
+        self._starts: dict[str, tuple[SchedulerStart, SchedulerStart | None]] = {}
+        """The refused start of each scheduler with its files, and the start before, if known."""
         self._stored = set(stored)
         self._policy = policy
         self._own_commands = command_ids(start.definition) if start else frozenset()
@@ -150,6 +154,27 @@ class HostedService:
     def _take_start(self, start: SchedulerStart, leads: bool) -> StartResult:
         former, last = self.ledger.target_id, self.ledger.starts.get(start.scheduler)
         taken = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
+        stored = self.ledger.starts.get(start.scheduler)
+        if stored and stored.refused and same(stored.definition, start.definition):
+            is_repeated = last is not None and same(last.definition, start.definition)
+            self._starts[start.scheduler] = start, None if is_repeated else last
+        return self._after_start(start, last, former, taken)
+
+    def _repeat_starts(self, now: float) -> Iterator[ef.Effect]:
+        """Carry out the updates that were refused until an instance had left."""
+        for start, last in sorted(self._starts.values(), key=lambda each: -each[0].since):
+            if not self.core.withdrawing and is_due_again(self.ledger, start):
+                del self._starts[start.scheduler]
+                former, refusals = self.ledger.target_id, self._settings.refusals(start)
+                taken = update_by_start(self.ledger, start, refusals, self.policy)
+                self._taken.append(self._after_start(start, last, former, taken))
+                yield from self._tell(now)
+                yield from self._go_on(now)
+
+    def _after_start(
+        self, start: SchedulerStart, last: SchedulerStart | None, former: str, taken: StartResult
+    ) -> StartResult:
+        """Store the revision and the settings, if the start has replaced the target `former`."""
         if self.ledger.target_id == former:
             return taken
         undone = undone_by(start, last, self._history.revisions)
@@ -230,6 +255,7 @@ class HostedService:
         """As `Core.step`."""
         yield from self._tell(now)
         yield from self._step(events, now)
+        yield from self._repeat_starts(now)
 
     def _step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         if roles := self._leaders.roles(now):

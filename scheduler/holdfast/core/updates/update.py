@@ -13,7 +13,7 @@ from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning, 
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
 from holdfast.core.updates.guardrails import lost_spread
-from holdfast.core.updates.hand_over import refused_returns
+from holdfast.core.updates.hand_over import refused_returns, takes_back, waits_for_removal
 from holdfast.core.updates.images import as_started, unproven_images
 from holdfast.core.updates.risks import risks
 from holdfast.inputs.problems import Problem
@@ -186,7 +186,7 @@ def take_start(
         return StartResult()  # it was judged already, when it came
     what = meaning(start, last or _unrecorded_start(ledger, start), ledger.service)
     if what is StartMeaning.UPDATE:
-        return _ordered(ledger, start, refusals, policy)
+        return update_by_start(ledger, start, refusals, policy)
     if what is StartMeaning.UPGRADED:
         last = replace(start, held=True, ordered=_from_elsewhere(ledger, last))
         ledger.put_start(last)
@@ -201,6 +201,14 @@ def take_start(
         other = other_definition(ledger.service, last, start)
         return StartResult(other, warning=True) if other else StartResult()
     return StartResult()
+
+
+def is_due_again(ledger: Ledger, start: SchedulerStart) -> bool:
+    """Return whether the start was refused only for instances that have been removed since."""
+    last = ledger.starts.get(start.scheduler)
+    if last is None or ledger.uninstalling is not None or not waits_for_removal(last.refused):
+        return False
+    return not takes_back(ledger, last.definition) and same(start.definition, last.definition)
 
 
 def _unrecorded_start(ledger: Ledger, start: SchedulerStart) -> SchedulerStart | None:
@@ -218,9 +226,10 @@ def _from_elsewhere(ledger: Ledger, last: SchedulerStart | None) -> tuple[str, .
     return () if last.held and target not in last.ordered else (target,)
 
 
-def _ordered(
+def update_by_start(
     ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...], policy: Policy
 ) -> StartResult:
+    """Give the service the definition of the start, or remember why that is refused."""
     definition, of_images = as_started(ledger, start)
     refusals = refusals or start.refused or _listed(of_images)
     name, changed = ledger.service.name, named(ledger.service, definition)
