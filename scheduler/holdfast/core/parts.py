@@ -172,7 +172,7 @@ class Parts:
             ledger, settings.executor, new_id, self.offers.values, self.demand.sweep
         )
         self.renewal = CertificateRenewal(ledger, self.out, self.gate, conduct.renew_before)
-        self.growth = GrowthRules(ledger, self.out, self.gate.down.fails)
+        self.growth = GrowthRules(ledger, self.out, self.gate.down, self.coordinator.update_waits)
         self.adopter = AdoptionRunner(
             ledger, self.out, self.gate, self.stopper, self.headroom, new_id, self.demand.sweep
         )

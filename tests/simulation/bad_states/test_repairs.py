@@ -62,3 +62,51 @@ def test_whether_a_volume_grows_in_spite_of_a_task_that_hangs(stage, triggers, e
     stage.type("holdfast volumes grow db-0 200")
     stage.wait(150.0)
     assert stage.scheduler.view.pods["db-0"].local_volumes[0].size_mb == size_mb
+
+
+def sized(size_mb):
+    return {"task": {"volume": {"path": "data", "type": "ROOT", "size": size_mb}}}
+
+
+def has_room(stage, name):
+    return stage.scheduler.view.pods[name].local_volumes[0].size_mb == 200
+
+
+def keeps_crashing(stage, name):
+    stage.agent(name).worn[name, f"{name}-server"] = ""
+    stage.agent(name).end_task(stage.task(name), "TASK_FAILED")
+    stage.until(lambda: stage.scheduler.view.pods[name].task("server").failures > 1)
+
+
+@pytest.mark.parametrize("peer", ["well", "unreachable", "crashes, too"])
+def test_a_larger_size_reaches_an_instance_that_crashes_on_its_full_volume(stage, peer):
+    """The servers go on crashing with more room, as members do that lack their majority."""
+    stage.install(**sized(100))
+    keeps_crashing(stage, "db-1")
+    if peer == "unreachable":
+        stage.agent("db-0").cut_off()
+        stage.wait(100.0)
+    elif peer == "crashes, too":
+        keeps_crashing(stage, "db-0")
+    stage.update(**sized(200))
+    stage.until(lambda: has_room(stage, "db-1"))
+    if peer == "crashes, too":
+        stage.until(lambda: has_room(stage, "db-0"))
+    assert not has_room(stage, "db-2"), "the last server must not stop"
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_only_the_size_of_a_failing_update_reaches_a_full_instance(stage, is_paused):
+    stage.install(**sized(100))
+    broken = sized(200)
+    broken["task"] |= CRASHES
+    stage.update(**broken)
+    stage.until(lambda: stage.scheduler.view.failing)
+    if is_paused:
+        stage.type("holdfast update pause")
+    keeps_crashing(stage, "db-1")
+    stage.wait(90.0)
+    view = stage.scheduler.view
+    assert has_room(stage, "db-1") != is_paused
+    assert view.pods["db-1"].task("server").config_id != view.target_id
+    assert not has_room(stage, "db-2")

@@ -46,6 +46,7 @@ from holdfast.core.plans.derive import (
     all_plans,
     custom_specs,
     decommission_phase,
+    deploy_orders,
     deploy_spec,
     recovery_phase,
     stopped_words,
@@ -602,6 +603,14 @@ class PlanCoordinator:
             resume = shlex.join(("holdfast", "plan", "resume", plan.name, phase.name))
             return f"it waits as a canary until you type `{resume}`"
         return f"phase {phase.name} of the update comes later"
+
+    def update_waits(self, name: str) -> bool:
+        """Return whether other instances, and no operator, keep the update from this one."""
+        orders = deploy_orders(self._situation)
+        is_held = any(canary.held for canary in orders.canaries.values())
+        if orders.interrupted or orders.phases or is_held:
+            return False
+        return self.former_because(name) is not None
 
     def _leaves(self, pod: Pod) -> Share:
         """Return what the instance runs before it leaves; `end_unplanned` does the rest.

@@ -5,6 +5,7 @@ from dataclasses import replace
 from math import ceil
 
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
+from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.instances.activity import obstacle
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import fails_to_start
@@ -15,6 +16,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, order_of, size_key
 from holdfast.core.tasks.cause import instance_cause
+from holdfast.core.volumes.ahead_of_update import grow_ahead_of_update
 from holdfast.core.volumes.grow import have_grown
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.instance_names import type_of
@@ -34,11 +36,14 @@ AGAIN_SECONDS = 300.0
 class GrowthRules:
     """Looks now and then for volumes that are due; `proposed` wait for an operator."""
 
-    def __init__(self, ledger: Ledger, out: Outbox, fails: Callable[[str], bool]) -> None:
-        """`fails` tells whether an instance does not serve."""
+    def __init__(
+        self, ledger: Ledger, out: Outbox, down: DownInstances, update_waits: Callable[[str], bool]
+    ) -> None:
+        """`update_waits` tells whether an update is kept from an instance by other instances."""
         self._ledger = ledger
         self._out = out
-        self._fails = fails
+        self._down = down
+        self._update_waits = update_waits
         self._rules = {
             (spec.type, volume.path): volume.grow
             for spec in ledger.service.pods
@@ -51,9 +56,18 @@ class GrowthRules:
 
     def step(self, now: float) -> None:
         """Have those volumes grow that are due."""
-        if not self._rules or now < self._next:
+        ledger = self._ledger
+        updates = ledger.deployed not in (None, ledger.target_id)
+        if not (self._rules or updates) or now < self._next:
             return
         self._next = now + LOOK_SECONDS
+        if updates:
+            for text in grow_ahead_of_update(ledger, self._down.names, self._update_waits, now):
+                self._out.log(text)
+        if self._rules:
+            self._follow_rules(now)
+
+    def _follow_rules(self, now: float) -> None:
         proposed = []
         began = {(each.pod, each.path): each.since for each in self.proposed}
         for rule, growth in self._due(now):
@@ -107,7 +121,7 @@ class GrowthRules:
             return True
         if last.size_mb > volume.size_mb:  # it has yet to grow, or could not
             return now >= last.at + max(rule.wait, AGAIN_SECONDS)
-        return now >= last.at + rule.wait or self._fails(pod.name)
+        return now >= last.at + rule.wait or self._down.fails(pod.name)
 
 
 def next_size(rule: GrowthRule, size_mb: float, used_mb: float) -> int | None:
