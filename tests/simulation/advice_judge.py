@@ -24,6 +24,8 @@ def better_way(world: "World", name: str, remedy: Remedy) -> str:
     peers = _serving_peers(world, name)
     if spec.count > 1 and spec.min_serving_copies and len(peers) >= spec.min_serving_copies:
         return f"{', '.join(peers)} serve with its data"
+    if world.newest.view.adoption is not None:
+        return ""  # nothing can be restored until it has ended
     if remedy.way is Way.EMPTY and world.backups and (backup := _good_backup(world, name)):
         return f"backup {backup} has its data"
     return ""

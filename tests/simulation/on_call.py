@@ -209,7 +209,9 @@ class OnCall:
         plain = list(_until_options(words[2:]))
         if words[0] == "restore":
             return  # it was sent when its backup was looked up
-        if command == ("update", "rollback"):
+        if command == ("adopt", "finish"):
+            world.order(od.Verb.ADOPT_FINISH, "")
+        elif command == ("update", "rollback"):
             revisions = world.newest.view.revisions
             chosen = revisions[-2] if not plain else revisions[int(plain[0]) - revisions[0].number]
             world.roll_back(world.judge._configs[chosen.config])
@@ -234,7 +236,7 @@ class OnCall:
         """`recover` sends a replacement that it proposes itself. Each asks for the name."""
         world, view = self._world, self._world.newest.view
         proposed = proposal(view.verdicts.values(), view.orders.get(RECOVERY))
-        if (action := f"pod replace {name}") in (each.name for each in proposed):
+        if (action := shlex.join(words)) in (each.name for each in proposed):
             world.order(od.Verb.RECOVER, "all", seen=(action,), empty=(name,))
         else:
             world.order(od.Verb.POD_REPLACE, name, empty=(name,), force="--force" in words)

@@ -1,6 +1,6 @@
 """`holdfast recover`: shows what is broken and runs the commands that fix it."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 import click
@@ -12,10 +12,8 @@ from holdfast_cli.earlier_releases.names import without_quorum, without_quorum_o
 from holdfast_cli.earlier_releases.schedulers import with_losses
 from holdfast_cli.errors import Refused
 from holdfast_cli.operate import remedies
-from holdfast_cli.operate.pods import name_of_risk, type_name
-from holdfast_cli.operate.remedies import Offer
-
-Action = dict[str, Any]
+from holdfast_cli.operate.pods import name_of_risk
+from holdfast_cli.operate.recover_choice import Action, Choice
 
 _WELL = ("running", "uninstalled")
 
@@ -58,150 +56,66 @@ def recover(
     body = with_losses(api, seen.data)
     if not as_json:
         _show(_without_own_name(body))
-    offers = remedies.offers_in(body)
-    losses = _losses(body["actions"])
-    names = body["service"], *(str(name_of_risk(each["loss"])) for each in losses.values())
-    named = {each.name: each for its in offers.values() for each in its if each.name not in names}
-    options = _options_of_remedies(as_json, watch, timeout)
-    if chosen := [named[name] for name in confirmation.given() if name in named]:
-        _carry_out_named(api, chosen, options)
-        return
-    if not (body["actions"] or any(offers.values()) or as_json):
-        return
+    choice, given = Choice(api, body, as_json), confirmation.given()
+    is_for_all = yes or body["service"] in given
+    if not is_for_all and given and choice.has_ways(given):
+        choice.take_named(given)
+    elif is_for_all or yes_without_quorum is not None or not any(choice.offers.values()):
+        if not (body["actions"] or as_json):
+            return
+        named = _named_instances(body, choice, yes_empty, yes_stopped)
+        at_once = without_quorum(body, yes_without_quorum)
+        if is_for_all or at_once:
+            _refuse_silence(choice, named | at_once)
+            if not (is_for_all or click.confirm("Do all of this?")):
+                confirmation.leave()
+            choice.agreed = list(body["actions"])
+        else:
+            choice.ask(named)
+    else:
+        confirmation.check(*choice.names_of_actions)
+        choice.end_dry_run()
+        choice.ask(_named_instances(body, choice, yes_empty, yes_stopped))
+    if choice.agreed or is_for_all:
+        watched.show_answer(choice.send_actions(), as_json, watch)
+    if choice.refusal is not None:
+        raise choice.refusal
+    if watch and (choice.agreed or is_for_all):
+        watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
+    for pod in choice.repaired if watch else ():
+        watched.follow(watched.instance(api, pod), timeout, as_json, ordered=True)
+
+
+def _named_instances(
+    body: dict[str, Any], choice: Choice, yes_empty: Sequence[str], yes_stopped: Sequence[str]
+) -> set[str]:
+    """Return the instances whose risk the options confirm. A dry run ends here."""
+    losses, names = choice.losses, choice.names_of_actions
     confirmation.check(*names)
-    best = [its[0] for its in offers.values() if its]
-    _end_dry_run(body, best, names)
-    yes = yes or body["service"] in confirmation.given()
+    commands = ", ".join(each["action"] for each in body["actions"]) or "none"
+    warnings = (each["loss"]["message"] for each in losses.values())
+    confirmation.end_dry_run("\n".join((f"These commands run: {commands}.", *warnings)), *names)
     if others := [pod for pod in yes_empty if pod not in losses]:
         raise Refused(
             f"No need to start {', '.join(others)} with an EMPTY volume: leave out --yes-empty."
             " Nothing was changed."
         )
-    only_copies = {pod for pod, each in losses.items() if each["loss"]["only_copy"]}
-    given = {*yes_empty} | ({*yes_stopped} - only_copies)
-    given |= {p for p, e in losses.items() if name_of_risk(e["loss"]) in confirmation.given()}
-    at_once = without_quorum(body, yes_without_quorum)
-    if yes or at_once:
-        if not (body["actions"] or as_json):
-            return
-        _refuse_silence(losses, given | at_once, names, offers)
-        if not (yes or click.confirm("Do all of this?")):
-            confirmation.leave()
-        agreed = body["actions"]
-    else:
-        with confirmation.asking(*_names_of_best(body, best, names)):
-            agreed, has_acted = _ask(api, body["actions"], offers, given, options)
-        if not agreed:
-            if not has_acted:
-                confirmation.leave()
-            return
-    query: dict[str, list[str]] = {}
-    for pod in _losses(agreed):
-        query.setdefault("empty" if pod in only_copies else "stopped", []).append(pod)
-    answer = api.post("recover", query=query or None, body=[each["action"] for each in agreed])
-    watched.show_answer(answer, as_json, watch)
-    if watch:
-        watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
+    named = {*yes_empty, *(p for p in yes_stopped if not choice.has_only_copy(p))}
+    given = set(confirmation.given())
+    return named | {pod for pod, each in losses.items() if name_of_risk(each["loss"]) in given}
 
 
-def _losses(actions: Sequence[Action]) -> dict[str, Action]:
-    """Return the replacements that must be confirmed by name, by instance."""
-    return {each["loss"]["pod"]: each for each in actions if name_of_risk(each.get("loss", {}))}
-
-
-def _options_of_remedies(as_json: bool, watch: bool, timeout: float | None) -> list[str]:
-    options = ["--json"] if as_json else []
-    options += ["--watch"] if watch else []
-    return options if timeout is None else [*options, "--timeout", str(timeout)]
-
-
-def _carry_out_named(api: Connection, chosen: Sequence[Offer], options: list[str]) -> None:
-    """Run the remedies that `--confirm` names, and nothing else."""
-    names = [each.name for each in chosen]
-    confirmation.check(*names)
-    if len({each.pod for each in chosen}) < len(chosen):
-        raise click.UsageError("--confirm names two ways for one instance. Nothing was changed.")
-    commands = ", ".join(each.action for each in chosen)
-    confirmation.end_dry_run(f"These commands run: {commands}.", *names)
-    for offer in {each.command: each for each in chosen}.values():
-        remedies.carry_out(api, offer, options)
-
-
-def _is_action(body: dict[str, Any], offer: Offer) -> bool:
-    return any(each["action"] == offer.action for each in body["actions"])
-
-
-def _names_of_best(body: dict[str, Any], best: Sequence[Offer], names: Sequence[str]) -> list[str]:
-    """Return the names for `--confirm` that take the best way for each instance."""
-    better = [each.name for each in best if not _is_action(body, each)]
-    return better or list(names)
-
-
-def _end_dry_run(body: dict[str, Any], best: Sequence[Offer], names: Sequence[str]) -> None:
-    if better := [each for each in best if not _is_action(body, each)]:
-        commands = ", ".join(dict.fromkeys(each.action for each in better))
-        confirmation.end_dry_run(f"These commands run: {commands}.", *(e.name for e in better))
-    commands = ", ".join(each["action"] for each in body["actions"]) or "none"
-    warnings = (each["loss"]["message"] for each in _losses(body["actions"]).values())
-    confirmation.end_dry_run("\n".join((f"These commands run: {commands}.", *warnings)), *names)
-
-
-def _ask(
-    api: Connection,
-    actions: Sequence[Action],
-    offers: Mapping[str, Sequence[Offer]],
-    given: Collection[str],
-    options: list[str],
-) -> tuple[list[Action], bool]:
-    """Offer each instance its ways out, best first. Return the actions that the operator agreed
-    to, and whether another remedy was carried out. `given` are confirmed already."""
-    by_name, losses = {each["action"]: each for each in actions}, _losses(actions)
-    agreed = [each for pod, each in losses.items() if pod in given]
-    # An action that is no remedy of its instance is not offered: the instance has a better way.
-    left = [each for each in actions if each.get("loss", {}).get("pod") not in offers]
-    # By command, because one rollback or restore can be the remedy of several instances.
-    carried_out: dict[str, bool] = {}
-
-    def is_taken(offer: Offer) -> bool:
-        action = by_name.get(offer.action)
-        if action is None:
-            if offer.command not in carried_out:
-                carried_out[offer.command] = remedies.ask_and_carry_out(api, offer, options)
-            return carried_out[offer.command]
-        if offer.pod not in losses:
-            left.append(action)
-        elif type_name(action["loss"]):
-            agreed.append(action)
-        return action in left or action in agreed
-
-    for pod, its in offers.items():
-        for offer in its if pod not in given else ():
-            if is_taken(offer):
-                break
-    left = [each for each in actions if each in left and each not in agreed]
-    agreed += [each for each in left if each in losses.values() and type_name(each["loss"])]
-    rest = [each for each in left if each not in losses.values()]
-    if rest and click.confirm(f"Do this: {', '.join(each['action'] for each in rest)}?"):
-        agreed += rest
-    return agreed, any(carried_out.values())
-
-
-def _refuse_silence(
-    losses: Mapping[str, Action],
-    agreed: Collection[str],
-    names: Collection[str],
-    offers: Mapping[str, Sequence[Offer]],
-) -> None:
+def _refuse_silence(choice: Choice, agreed: Collection[str]) -> None:
     """Raise Refused unless each instance whose data is at risk is named."""
-    unnamed = [pod for pod in losses if pod not in agreed]
-    if unnamed:
-        told = " ".join(losses[pod]["loss"]["message"] for pod in unnamed)
-        best = [offers[pod][0] for pod in unnamed if offers.get(pod)]
-        if better := [each for each in best if each.action != losses[each.pod]["action"]]:
-            told += "".join(f" A better way for {each.pod}: {each.text}." for each in better)
-            names = [each.name for each in better]
-        how = confirmation.how(*names)
-        raise Refused(f"{told} Nothing was changed. You can wait for its agent. {how}")
+    unnamed = [pod for pod in choice.losses if pod not in agreed]
+    if not unnamed:
+        return
+    told = " ".join(choice.losses[pod]["loss"]["message"] for pod in unnamed)
+    best = (choice.offers[pod][0] for pod in unnamed if choice.offers.get(pod))
+    better = [each for each in best if each.action != choice.losses[each.pod]["action"]]
+    told += "".join(f" A better way for {each.pod}: {each.text}." for each in better)
+    how = confirmation.how(*([each.name for each in better] or choice.names_of_actions))
+    raise Refused(f"{told} Nothing was changed. You can wait for its agent. {how}")
 
 
 def _without_own_name(value: Any) -> Any:

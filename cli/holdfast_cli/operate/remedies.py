@@ -51,13 +51,13 @@ def offers_in(body: Json) -> dict[str, list[Offer]]:
     }
 
 
-def ask_and_carry_out(api: Connection, offer: Offer, more: Sequence[str]) -> bool:
+def ask_and_carry_out(api: Connection, offer: Offer, as_json: bool) -> bool:
     """Return whether the operator agreed. Raises Failure if the scheduler refuses the command."""
     click.echo(f"\n{offer.pod}: {offer.text}.")
     if not offer.confirm and not _agrees(offer):
         return False
     try:
-        _run(api, offer, more)
+        _run(api, offer, [], as_json)
     except confirmation.Declined:
         return False
     except NotFound as error:  # such as a backup that was deleted. Any other refusal may pass.
@@ -66,9 +66,10 @@ def ask_and_carry_out(api: Connection, offer: Offer, more: Sequence[str]) -> boo
     return True
 
 
-def carry_out(api: Connection, offer: Offer, more: Sequence[str]) -> None:
+def carry_out(api: Connection, offer: Offer, as_json: bool) -> bool:
     """Run the command of a remedy that `--confirm` has named."""
-    _run(api, offer, [*(("--confirm", offer.confirm) if offer.confirm else ()), *more])
+    _run(api, offer, ["--confirm", offer.confirm] if offer.confirm else [], as_json)
+    return True
 
 
 def _agrees(offer: Offer) -> bool:
@@ -79,18 +80,21 @@ def _agrees(offer: Offer) -> bool:
     return click.confirm(f"Run `{offer.command}`?")
 
 
-def _run(api: Connection, offer: Offer, more: Sequence[str]) -> None:
-    """`more` are further options for the command."""
+def _run(api: Connection, offer: Offer, options: list[str], as_json: bool) -> None:
     parent = click.get_current_context().find_root()
     command, words = parent.command, shlex.split(offer.action)
+    # Outside a terminal, `dcos holdfast` has defaults that agree to everything.
+    settings: dict[str, Any] = {"obj": api, "default_map": {}}
     with _as_if_typed(words):
         while isinstance(command, click.Group):
             name, found, words = command.resolve_command(parent, words)
             assert found is not None
             command = found
             if isinstance(command, click.Group):
-                parent = click.Context(command, parent, name, obj=api)
-        with command.make_context(name, [*words, *more], parent, obj=api) as context:
+                parent = click.Context(command, parent, name, **settings)
+        if as_json and any(each.name == "as_json" for each in command.params):
+            options = [*options, "--json"]
+        with command.make_context(name, [*words, *options], parent, **settings) as context:
             command.invoke(context)
 
 

@@ -185,8 +185,10 @@ def _is_healthy(app: Json, task: Json) -> bool:
         return at, not result["alive"]
 
     checks = len(app.get("healthChecks", ()))
-    newest = sorted(task.get("healthCheckResults", ()), key=age, reverse=True)[:checks]
-    return len(newest) == checks and all(each["alive"] for each in newest)
+    results = sorted(task.get("healthCheckResults", ()), key=age, reverse=True)
+    # A result does not name its check. With several checks, an old failure may be the last word.
+    counted = results[:checks] if checks <= 1 else results
+    return len(counted) >= checks and all(each["alive"] for each in counted)
 
 
 def _obstacles(app: Json, tasks: Sequence[Json]) -> Iterator[str]:

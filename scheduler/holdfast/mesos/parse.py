@@ -119,6 +119,7 @@ def parse_task_status(message: Json) -> TaskStatus:
                 [(label["key"], label.get("value", "")) for label in labels],
                 message.get("reason", ""),
                 _limited_mb(message),
+                _limited_volumes(message),
             ),
         )
     except _MALFORMED as error:
@@ -128,6 +129,12 @@ def parse_task_status(message: Json) -> TaskStatus:
 def _limited_mb(status: Json) -> int:
     resources = status.get("limitation", {}).get("resources", ())
     return int(sum(each["scalar"]["value"] for each in resources if each["name"] == "mem"))
+
+
+def _limited_volumes(status: Json) -> tuple[str, ...]:
+    """Return the paths of the volumes that were larger than the agent allows."""
+    disks = (each.get("disk", {}) for each in status.get("limitation", {}).get("resources", ()))
+    return tuple(each["volume"]["container_path"] for each in disks if "volume" in each)
 
 
 def _readable(message: str) -> str:

@@ -153,16 +153,23 @@ def backup_id_in(message: str) -> str:
 
 
 def signs_of(
-    message: str, labels: Sequence[tuple[str, str]], reason: str = "", limited_mb: int = 0
+    message: str,
+    labels: Sequence[tuple[str, str]],
+    reason: str = "",
+    limited_mb: int = 0,
+    limited_volumes: tuple[str, ...] = (),
 ) -> Signs:
     """Return what a status with that message, those labels and that reason tells.
 
     `limited_mb` is the memory in its `limitation`: with cgroups v2, only that has the limit.
+    `limited_volumes` are the paths of the volumes in it.
     A code that only a later executor knows is left out: the task's state still counts.
     """
     signs = signs_in(message)
     if reason in _REASONS:
         signs = replace(signs, codes=signs.codes | {_REASONS[reason]})
+    if limited_volumes:
+        signs = replace(signs, full_volumes=limited_volumes)
     if reason == OVER_MEMORY:
         limit = _limit_mb(_MEMORY_LIMIT.search(message)) or limited_mb or None
         signs = replace(signs, memory_limit_mb=limit)

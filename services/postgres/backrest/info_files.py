@@ -78,9 +78,15 @@ def repair(repository: Repository, system: str) -> None:
             return
         except Broken as broken:
             with repository.alone():
-                if not _fits(repository, broken.kind, system):
+                try:
+                    fits = _fits(repository, broken.kind, system)
+                    if fits:
+                        _put_back(repository, broken.kind, system)
+                except Failed as error:  # pgBackRest 2.60 has no repo-put
+                    say(f"the spare in {SPARES} cannot be put back: {error}")
+                    fits = False
+                if not fits:
                     raise
-                _put_back(repository, broken.kind, system)
     repository.backups(system)
 
 

@@ -4,9 +4,12 @@ import json
 import re
 
 import pytest
+from click.testing import CliRunner
 
 from holdfast.core.conditions.codes import CRITICAL, ERROR, Code
 from holdfast.core.conditions.remedies.remedy import Way
+from holdfast_cli.dcos_commons import ANSWERS_IN_JSON
+from holdfast_cli.main import main
 from tests.simulation.bad_states.test_stamps import BY_HAND
 
 WITH_COPIES = {"min-serving-copies": 2}
@@ -157,3 +160,41 @@ def test_a_paused_recovery_is_resumed_first(stage, operator):
     lose(stage)
     operator.type(first_command(operator))
     stage.until(lambda: ways(stage) == [Way.WAIT, Way.REFILL])
+
+
+def test_a_peer_with_a_failing_helper_still_counts_as_a_copy(stage):
+    helper = {"goal": "RUNNING", "cmd": "run", "cpus": 0.1, "memory": 32, "essential": False}
+    stage.install(pod=WITH_COPIES, tasks={"helper": helper})
+    stage.world.worn["db-1", "db-1-helper"] = ""
+    stage.agent("db-1").end_task(stage.task("db-1", "helper"), "TASK_FAILED")
+    stage.until(lambda: ways(stage, "db-1") == [Way.BY_HAND])
+    lose(stage)
+    assert ways(stage)[-1] is Way.REFILL
+
+
+def test_the_dry_run_of_a_script_shows_what_that_script_does(stage, operator):
+    stage.install_with_backups(BY_HAND)
+    lose(stage)
+    service = stage.scheduler.view.service.name
+    said = operator.run(
+        f"holdfast recover --confirm {service} --confirm db-0:empty --dry-run"
+    ).output
+    assert "These commands run: pod replace db-0." in said
+
+
+def test_defaults_and_scripts_that_agree_to_all_take_no_new_way(stage, operator):
+    stage.install(pod={"count": 1})
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    operator.type("holdfast recover --yes --confirm db-0:empty")
+    CliRunner().invoke(main, ["--url", operator.url, "recover"], default_map=ANSWERS_IN_JSON)
+    assert not retired(stage)
+
+
+def test_recover_watches_the_instance_whose_way_it_has_taken(stage, operator):
+    stage.install(pod=WITH_COPIES)
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    operator.type("holdfast recover --watch")
+    assert stage.task().alive
+    assert retired(stage) == ["db-0"]

@@ -31,9 +31,9 @@ FIRST_OF_A_CODE = 3
 
 class RemedyBody(TypedDict):
     """One way out of a fault. `way` is `wait`, `by-hand`, `resume`, `rollback`, `grow`, `move`,
-    `restart`, `stopped`, `duplicate`, `failover`, `relocate`, `refill`, `return`, `restore`,
-    `accept`, `skip` or `empty`. `command` carries it out, and is empty if no command does. If it
-    asks a question, `confirm` is the name for its `--confirm`.
+    `restart`, `stopped`, `duplicate`, `finish`, `failover`, `relocate`, `refill`, `return`,
+    `restore`, `accept`, `skip` or `empty`. `command` carries it out, and is empty if no command
+    does. If it asks a question, `confirm` is the name for its `--confirm`.
     """
 
     way: Annotated[str, Example("grow")]

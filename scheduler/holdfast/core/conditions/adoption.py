@@ -53,14 +53,14 @@ def of_adoption(view: View) -> Iterator[Condition]:
 
 def _trouble(view: View, pod: Pod, old: OldScheduler) -> str:
     """Return why an instance that is not adopted does not serve, and the remedy."""
+    if_lost = (
+        f"If the machine is lost for good, turn it off. Then `holdfast pod replace {pod.name}"
+        f" --force --confirm {pod.name}:empty` starts the instance with an EMPTY volume"
+    )
     if not pod.is_old:
-        return f"is not ready. {view.adoption_waits}"
+        return f"is not ready. {view.adoption_waits}. {if_lost}"
     if pod.reservation and any(task.uncertain for task in pod.old_tasks):
-        return (
-            f"its agent {pod.reservation.hostname} cannot be reached. Bring it back. If the machine"
-            f" is lost for good, turn it off. Then `holdfast pod replace {pod.name} --force"
-            f" --confirm {pod.name}:empty` starts the instance with an EMPTY volume"
-        )
+        return f"its agent {pod.reservation.hostname} cannot be reached. Bring it back. {if_lost}"
     if old is OldScheduler.DCOS_COMMONS:
         return "is not ready. Only its old scheduler restarts it, or Holdfast once it is adopted"
     return (

@@ -210,7 +210,7 @@ class Adoption(Part):
             self.start()
 
     def agrees(self, words, found):
-        if words[:2] == ["pod", "replace"] and "--force" in words:
+        if words[:2] == ["pod", "replace"] and "--force" in words and not found.remedies:
             return words[2] in self._lost() and words[2] not in self.judge.begun_anew
         return None
 

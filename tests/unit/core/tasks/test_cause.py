@@ -272,6 +272,18 @@ def test_out_of_memory_is_known_by_its_reason(message, limited, limit):
     assert cause(status, SPEC) == f"memory limit {limit}exceeded: raise `memory` in svc.yml"
 
 
+def test_an_agent_that_enforces_sizes_names_the_full_volume():
+    """Mesos 1.11.0: isolators/posix/disk.cpp gives the resources of the path as the limitation."""
+    disk = {"persistence": {"id": "v"}, "volume": {"container_path": "data", "mode": "RW"}}
+    sent = {
+        "task_id": {"value": "t"},
+        "state": "TASK_FAILED",
+        "reason": "REASON_CONTAINER_LIMITATION_DISK",
+        "limitation": {"resources": [{"name": "disk", "scalar": {"value": 1}, "disk": disk}]},
+    }
+    assert parse_task_status(sent).signs.full_volumes == ("data",)
+
+
 @pytest.mark.parametrize(
     ("runs_again", "seconds", "times"), [(False, 0.0, 1), (True, 75.0, 1), (True, 400.0, 0)]
 )

@@ -1,6 +1,7 @@
 """The remedies that return to earlier data: retired volumes, snapshots and backups."""
 
 from collections.abc import Iterator
+from functools import cached_property
 from typing import NamedTuple
 
 from holdfast.core.backups.way_back import former_volume
@@ -116,12 +117,14 @@ class EarlierData:
         owner = pod.type if together else pod.name
         text = f"{_restore_verb(spec)} the backup from {self._age(last.began)} ago"
         words: tuple[str, ...] = ("restore", f"latest:{owner}")
+        until = last.began
         if last.spec.knows_times:
+            until = self._view.at  # an archive is seldom more than minutes behind
             text += " and all that was archived since, and lose later writes"
             words += ("--time", "latest")
         else:
             text += ", and lose later writes"
-        yield Remedy(Way.RESTORE, text, words, owner, last.began)
+        yield Remedy(Way.RESTORE, text, words, owner, until)
 
     def _last_backup(self, spec: PodSpec, names: list[str]) -> _LastBackup | None:
         """Return the newest backup that exists of all these instances."""
@@ -141,13 +144,7 @@ class EarlierData:
     def _backup_before(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
         """Yield the backup before the one whose restore fails, if the last runs had one."""
         together = spec.min_serving_copies is not None
-        made = {
-            result.backup_id: result.began
-            for (_, maker), results in self._view.results.items()
-            if maker == pod.name or (together and type_of(maker) == pod.type)
-            for result in results.results
-            if result.code is ResultCode.MADE and result.backup_id
-        }
+        made = self._made.get(pod.type if together else pod.name, {})
         failing = pod.source.snapshot if pod.source else ""
         limit = made.get(failing, NO_DATA) if failing else self._view.at
         earlier = {id_: began for id_, began in made.items() if began < limit}
@@ -159,6 +156,17 @@ class EarlierData:
         else:
             text = "If `holdfast backup list` has another backup, restore that one instead"
             yield Remedy(Way.BY_HAND, text, data_until=0.0)
+
+    @cached_property
+    def _made(self) -> dict[str, dict[str, float]]:
+        """When the backups of the last runs began, by instance and by pod type, and then by id."""
+        found: dict[str, dict[str, float]] = {}
+        for (_, maker), results in self._view.results.items():
+            for result in results.results:
+                if result.code is ResultCode.MADE and result.backup_id:
+                    for owner in (maker, type_of(maker)):
+                        found.setdefault(owner, {})[result.backup_id] = result.began
+        return found
 
     def _age(self, time: float) -> str:
         return duration(max(0.0, self._view.at - time))

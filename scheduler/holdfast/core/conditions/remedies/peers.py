@@ -1,34 +1,44 @@
 """Tells whether the other instances of a pod type can fill an empty volume."""
 
-from collections.abc import Collection
+from collections.abc import Mapping
 from dataclasses import dataclass
 
+from holdfast.core.conditions.remedies.faults import Fault
 from holdfast.core.disruption.outage import Loss, loss_with, members
 from holdfast.core.instances.copies import has_copy
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 
+_WITH_SOUND_DATA = (
+    Fault.VOLUME_FULL,
+    Fault.UPDATE_FAILS,
+    Fault.CANNOT_START,
+    Fault.NO_LONGER_READY,
+    Fault.SECOND_WRITER,
+)
+
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """The instances of a pod type that have a copy of its data, apart from the faulty ones."""
+    """The instances of a pod type that have a copy of its data, and whose data is sound."""
 
     spec: PodSpec
     """The pod type without the instances that an update has yet to add."""
     serving: int
     """So many serve, and pass their checks."""
     expected: int
-    """So many serve, or are down for a reason that ends by itself."""
+    """So many serve, or can serve again with all their data."""
 
     @classmethod
-    def of(cls, view: View, pod_type: str, faulty: Collection[str]) -> "Peers":
+    def of(cls, view: View, pod_type: str, faults: Mapping[str, Fault]) -> "Peers":
+        """An instance counts unless its fault puts its data in doubt, or out of reach."""
         deployed = view.configs.get(view.deployed) if view.deployed else None
         spec = members(view.service.pod(pod_type), deployed, view.pods)
         serving = expected = 0
         for index in range(spec.count):
             name = f"{pod_type}-{index}"
-            pod = view.pods.get(name)
-            if pod is None or name in faulty or not has_copy(pod):
+            pod, fault = view.pods.get(name), faults.get(name)
+            if pod is None or not has_copy(pod) or (fault and fault not in _WITH_SOUND_DATA):
                 continue
             expected += 1
             is_away = name in view.upkeep.down or name in view.upkeep.going
@@ -48,7 +58,7 @@ class Peers:
 
     @property
     def can_refill_later(self) -> bool:
-        """Whether enough of them will serve without the help of an operator."""
+        """Whether enough of them can serve again with all their data."""
         return self._are_enough(self.expected)
 
     @property

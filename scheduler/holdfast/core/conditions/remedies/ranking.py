@@ -1,7 +1,8 @@
 """Ranks the ways out of each fault by the data that they keep."""
 
 from collections.abc import Iterator, Mapping
-from functools import cache
+from dataclasses import replace
+from functools import cache, cached_property
 
 from holdfast.core.backups.give_up import can_give_up, give_up_words
 from holdfast.core.conditions.plans import next_leaving_step
@@ -20,6 +21,7 @@ from holdfast.core.view import View
 
 _OF_THE_VOLUME = (Fault.WRONG_DATA, Fault.DISK_FAULTY, Fault.IMAGE_UNUSABLE)
 _OF_THE_SERVER = (Fault.CRASHES, Fault.NEVER_READY)
+_CHANGE_VOLUMES = (Way.GROW, Way.MOVE, Way.RETURN, Way.RESTORE)
 _ORDER = {way: number for number, way in enumerate(Way)}
 
 
@@ -49,7 +51,30 @@ class Ranking:
             found.append(Remedy(Way.RESUME, "Resume its recovery, which is paused", words))
         elif self._needs_other_volumes(pod, fault):
             found += self._with_other_volumes(pod, fault)
+        if self._view.adoption is not None and self._view.adoption.source:
+            found = list(self._during_adoption(pod, found))
         return tuple(sorted(found, key=lambda each: (-each.data_until, _ORDER[each.way])))
+
+    def _during_adoption(self, pod: Pod, found: list[Remedy]) -> Iterator[Remedy]:
+        """While the way back to the old scheduler is open, only force gives a volume up."""
+        is_barred = any(each.way in _CHANGE_VOLUMES for each in found)
+        if is_barred and self._can_finish_adoption:
+            text = "Finish the adoption, which closes the way back. Then there are more ways out"
+            yield Remedy(Way.FINISH_ADOPTION, text, ("adopt", "finish"))
+        for each in found:
+            if each.words[:2] == ("pod", "replace"):
+                text = f"{each.text}. It then cannot be given back to its old scheduler"
+                words = (*each.words, "--force", "--confirm", f"{pod.name}:empty")
+                yield replace(each, text=text, words=words, confirm="")
+            elif each.way not in _CHANGE_VOLUMES:
+                yield each
+            elif not self._can_finish_adoption:
+                text = f"After `holdfast adopt finish`: {each.text[0].lower()}{each.text[1:]}"
+                yield Remedy(Way.BY_HAND, text, data_until=each.data_until)
+
+    @cached_property
+    def _can_finish_adoption(self) -> bool:
+        return not any(pod.is_foreign for pod in self._view.pods.values())
 
     def _without_last_steps(self, pod: Pod) -> Remedy:
         loses = "Data that only it has stays on its retired volume, and the service lacks it"

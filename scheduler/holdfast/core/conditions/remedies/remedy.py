@@ -25,6 +25,7 @@ class Way(StrEnum):
     RESTART = "restart"
     CONFIRM_STOPPED = "stopped"
     USE_DUPLICATE = "duplicate"
+    FINISH_ADOPTION = "finish"
     FAIL_OVER = "failover"
     RELOCATE = "relocate"
     """The instance has no data on its agent, so it can start on any other."""

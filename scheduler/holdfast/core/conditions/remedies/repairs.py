@@ -98,7 +98,10 @@ def _of_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
     paths = {path for failure in full for path in failure.full_volumes}
     for volume in volumes_of(view, pod):
         known = view.evidence.volumes.get(volume.id)
-        is_full = volume.path in paths or (known is not None and Short.FULL in known.short)
+        short = known.short if known is not None else {}
+        # An agent that enforces sizes may not say which volume was too large.
+        is_suspect = bool(full) and not paths and Short.SIZE in short
+        is_full = volume.path in paths or Short.FULL in short or is_suspect
         if is_full and (words := growth_command(view, pod.name, volume)):
             yield Remedy(Way.GROW, f"Make volume {volume.path} larger, with its data", words)
             return
