@@ -186,8 +186,8 @@ class OnCall:
         answers = (part.agrees(words, found) for part in parts)
         if (answer := next((each for each in answers if each is not None), None)) is not None:
             return answer
-        if found.code is Code.UPDATE_UNDONE:
-            return False  # whoever has started the scheduler with that file has meant it
+        if words[:2] == ["update", "rollback"] and not found.remedies:
+            return False  # an update that only waits, or brings old values back, was meant
         if words[:2] in (["pod", "replace"], ["pod", "restart"]) and self._may_write(words[2]):
             return False
         # Only a ranked way out, or what a part knows to be right, may give data up.

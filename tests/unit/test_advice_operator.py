@@ -8,13 +8,12 @@ from tests.services.advice.person import Operator, answer_to, first_command
 @pytest.mark.parametrize(
     ("status", "command"),
     [
-        ("db-0 is down\n  Next: `holdfast recover db-0` refills it", "holdfast recover db-0"),
-        ("  Next: Wait for the agent, or type `holdfast recover`", None),
-        ("  Next: Wait.\n  Next: `holdfast update rollback`", "holdfast update rollback"),
-        ("  Type: `holdfast logs db-0`", None),
+        ("db-0 is down\n  Type: holdfast recover\n  Type: holdfast logs db-0", "holdfast recover"),
+        ("  1. Wait for the agent, or type `holdfast recover`", None),
+        ("  Type: holdfast plan show deploy --watch\n  Type: holdfast explain", "holdfast explain"),
     ],
 )
-def test_it_types_only_a_command_that_begins_the_advice(status, command):
+def test_it_types_the_first_command_of_the_screen(status, command):
     assert first_command(status) == command
 
 

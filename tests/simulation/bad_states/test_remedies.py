@@ -198,3 +198,17 @@ def test_recover_watches_the_instance_whose_way_it_has_taken(stage, operator):
     operator.type("holdfast recover --watch")
     assert stage.task().alive
     assert retired(stage) == ["db-0"]
+
+
+def test_a_volume_that_was_only_out_of_reach_comes_before_the_older_backup(stage, operator):
+    stage.install_with_backups(BY_HAND)
+    first, agent = stage.volume(), stage.agent()
+    lose(stage)
+    stage.world.restore_as_advised("latest:db-0")
+    stage.until(lambda: retired(stage) and not stage.codes())
+    agent.join(reset=False)
+    stage.wait(120.0)
+    damage(stage)
+    stage.until(lambda: ways(stage))
+    assert ways(stage) == [Way.BY_HAND, Way.RETURN, Way.RESTORE, Way.EMPTY]
+    assert first in operator.run("holdfast recover --dry-run").output

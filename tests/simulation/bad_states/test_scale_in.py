@@ -153,3 +153,38 @@ def test_a_scale_in_warns_if_it_removes_the_leader(stage, update):
     stage.install(**sized(3))
     assert "removes the leader" not in update(sized(2), "--dry-run")
     assert "removes the leader db-1" in update(sized(1), "--dry-run")
+
+
+def test_a_scale_in_that_removes_the_only_serving_copies_warns_and_names_them_later(stage, update):
+    copies = {**SHRINKS, "min-serving-copies": 1}
+    stage.install(pod=copies)
+    stage.world.damaged_data.add(stage.volume())
+    stage.agent().end_task(stage.task(), "TASK_FAILED")
+    stage.wait(100.0)
+    stage.until(lambda: stage.task().terminal)
+    said = update({"pod": {**copies, "count": 1}})
+    assert "removes the ONLY instances that serve: db-1, db-2" in said
+    stage.until(lambda: len(stage.scheduler.view.retired) == 2)
+    stage.until(lambda: any(each.remedies for each in stage.conditions()))
+    ways = next(each.remedies for each in stage.conditions() if each.remedies)
+    assert "has left a copy" in ways[-2].text
+
+
+def test_an_instance_that_is_added_again_is_told_of_its_former_volume(stage, update):
+    stage.install(pod=SHRINKS)
+    volume = stage.volume("db-2")
+    update({"pod": {**SHRINKS, "count": 2}})
+    stage.until(lambda: stage.scheduler.view.retired)
+    said = update({"pod": SHRINKS}, "--dry-run")
+    assert "with EMPTY volumes" in said
+    assert f"holdfast volumes restore {volume}" in said
+
+
+def test_a_failing_hand_over_is_no_fault_once_the_instance_stays(stage):
+    hands_over(stage)
+    while stage.scheduler.view.pods["db-1"].task("job").failures < 3:
+        stage.until(lambda: stage.scheduler.view.pods["db-1"].task("job").state == "TASK_RUNNING")
+        stage.agent("db-1").end_task(stage.task("db-1", "job"), "TASK_FAILED")
+        stage.world.clock.run_until(stage.world.clock.now + 2.0)
+    stage.world.order_update(definition(**leaving(2)))
+    stage.until(lambda: count(stage) == 2 and not stage.codes(), seconds=120.0)

@@ -383,13 +383,15 @@ class _Instance:
 
 
 def _last_change(view: View, name: str, task: Task) -> float:
-    """Return when the task last got another definition, or its instance larger volumes. Either may
-    have removed the cause of earlier failures."""
+    """Return when the task last got another definition, or its instance larger volumes or another
+    agent. Each may have removed the cause of earlier failures."""
     times = [each.at or 0.0 for each in view.revisions if each.config == task.config_id]
     for volume in volumes_of(view, view.pods[name]):
         order = order_of(view.sizes, name, volume.path)
         if order is not None and order.size_mb <= volume.size_mb:
             times.append(order.at)
+    if (move := view.moves.get(name)) is not None and move.phase is MovePhase.DONE:
+        times.append(move.since)
     return max(times, default=0.0)
 
 

@@ -153,6 +153,8 @@ def _of_plan(
         return
     elif view.at - changed >= STUCK_SECONDS and any(step.pod not in named for step in at_work):
         text = f"{subject} has not advanced for {duration(view.at - changed)}{_told(at_work)}"
+        if plan.name == DEPLOY and view.deployed not in (None, view.target_id):
+            text += ". To undo the update, type `holdfast update rollback`"
         yield condition(Code.PLAN_STUCK, subject, changed, text, show)
     elif view.adoption is not None and view.deployed is None:
         return

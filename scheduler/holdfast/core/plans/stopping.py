@@ -88,8 +88,12 @@ class TaskStopper:
 
     def _stays(self, pod: Pod) -> Pod:
         """It is wanted again after all: what it ran in order to leave is not done for next time."""
-        tasks = tuple(replace(t, run="") if t.run == LEAVE else t for t in pod.tasks)
-        stays = replace(pod, tasks=tasks)
+        spec, tasks = self._ledger.spec_of(pod), []
+        for task in pod.tasks:
+            if task.run == LEAVE and task.dead and spec.ends(task.name):
+                task = replace(task, failures=0, failed=None)  # nothing tries it again
+            tasks.append(replace(task, run="") if task.run == LEAVE else task)
+        stays = replace(pod, tasks=tuple(tasks))
         self._ledger.put_pod(stays)
         return stays
 

@@ -3,6 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Protocol
 
+from holdfast.core.disruption.disruption_budget import MOST_NAMED
+from holdfast.core.instances.availability import is_recent
+from holdfast.core.instances.copies import has_copy
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.step_status import any_plan_tasks, serves
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.roles.status import RoleStatus
@@ -28,6 +33,7 @@ def risks(known: Known, new: ServiceSpec, roles: Mapping[str, RoleStatus]) -> tu
     for spec in new.pods:
         if spec.count < counts.get(spec.type, 0) and spec.keeps_data:
             texts = (*_unfinished_growth(known, spec), *_leaders(spec, roles), *_zero(known, spec))
+            texts += tuple(_last_copies(known, spec))
             path = f"pods.{spec.type}.count"
             found += (Problem(0, path, text, kind=Kind.WARNING) for text in texts)
     return tuple(found)
@@ -58,6 +64,28 @@ def _leaders(spec: PodSpec, roles: Mapping[str, RoleStatus]) -> Iterator[str]:
                 f"removes the leader {leader} without a switchover, so its last writes can be LOST."
                 " First make an instance that stays the leader, with `holdfast switchover`"
             )
+
+
+def _last_copies(known: Known, spec: PodSpec) -> Iterator[str]:
+    """Yield a warning if only the instances that are removed still serve the shared data."""
+    if spec.min_serving_copies is None or spec.count == 0:
+        return
+    pods = [pod for pod in known.pods.values() if pod.type == spec.type]
+    serving = [pod for pod in pods if _serves_its_copy(known, pod)]
+    if serving and all(pod.index >= spec.count for pod in serving):
+        names = ", ".join(sorted((pod.name for pod in serving), key=type_and_index)[:MOST_NAMED])
+        yield (
+            f"removes the ONLY instances that serve: {names}. Those that stay may lack their data."
+            " First repair them: `holdfast status` shows how"
+        )
+
+
+def _serves_its_copy(known: Known, pod: Pod) -> bool:
+    """An instance that has only just started again may crash in a moment."""
+    if not pod.tasks or not has_copy(pod) or is_recent(pod):
+        return False
+    spec = known.configs[pod.launched_with].pod(pod.type)
+    return serves(spec, pod, any_plan_tasks(known.service, pod.type, pod.index))
 
 
 def _zero(known: Known, spec: PodSpec) -> Iterator[str]:

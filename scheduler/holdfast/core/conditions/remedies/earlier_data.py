@@ -36,8 +36,11 @@ class EarlierData:
     def __init__(self, view: View) -> None:
         self._view = view
         self._retired: dict[str, list[Retired]] = {}
+        self._removed: dict[str, list[Retired]] = {}
         for left in view.retired.values():
             self._retired.setdefault(left.pod, []).append(left)
+            if left.reason.code is CauseCode.DECOMMISSIONED:
+                self._removed.setdefault(left.former.type, []).append(left)
         self._of_types: dict[str, _LastBackup | None] = {}
 
     def remedies(self, pod: Pod) -> Iterator[Remedy]:
@@ -46,6 +49,8 @@ class EarlierData:
         if returns_alone(spec):
             yield from self._retired_volume(pod)
             yield from self._snapshots(pod)
+        if spec.min_serving_copies is not None:
+            yield from self._removed_peer(spec)
         yield from self._backup(pod, spec)
 
     def instead_of_restore(self, pod: Pod) -> Iterator[Remedy]:
@@ -65,14 +70,25 @@ class EarlierData:
         usable = [each for each in self._retired.get(pod.name, ()) if self._is_usable(each)]
         if not usable:
             return
-        left = max(usable, key=_data_until)
+        left = max(usable, key=lambda each: each.at)
         id_, host = left.reservation.volumes[0].id, left.reservation.hostname
         text = f"Return to its retired volume on {host}, and lose the writes of the last"
         text += f" {self._age(left.at)}"
         if left.reason.code in _LEFT_ON_PURPOSE:
-            text = f"Return to the volume on {host} that an operator replaced with other data"
-            text += f" {self._age(left.at)} ago"
-        yield Remedy(Way.RETURN, text, ("volumes", "restore", id_), id_, _data_until(left))
+            text += ". An operator left it for older data, perhaps to undo an accident"
+        yield Remedy(Way.RETURN, text, ("volumes", "restore", id_), id_, left.at)
+
+    def _removed_peer(self, spec: PodSpec) -> Iterator[Remedy]:
+        """Yield the newest copy that a scale-in has retired. Whether it can lead the others depends
+        on the server, so no command is given."""
+        usable = [each for each in self._removed.get(spec.type, ()) if self._is_usable(each)]
+        if left := max(usable, key=lambda each: each.at, default=None):
+            text = (
+                f"The removed instance {left.pod} has left a copy from {self._age(left.at)} ago. To"
+                " start it on that, raise `count` again and type `holdfast volumes restore"
+                f" {left.reservation.volumes[0].id}`"
+            )
+            yield Remedy(Way.BY_HAND, text, data_until=left.at)
 
     def _is_usable(self, left: Retired) -> bool:
         """Return whether the volumes are in reach, and were sound when the instance left them."""
@@ -179,11 +195,6 @@ def accept_wrong_data(pod: Pod) -> Remedy:
     words = ("pod", "restart", pod.name, "--confirm", f"{pod.name}:accept")
     text = "Accept what is there, and lose what it lacks"
     return Remedy(Way.ACCEPT, text, words, data_until=min(times))
-
-
-def _data_until(left: Retired) -> float:
-    """Data that an operator has left on purpose comes after every backup."""
-    return 0.0 if left.reason.code in _LEFT_ON_PURPOSE else left.at
 
 
 def _restore_verb(spec: PodSpec) -> str:

@@ -10,6 +10,7 @@ from holdfast.core.evidence.volumes import Short
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.moves import ENDED
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.core.records.writers import unreachable_writers
@@ -106,7 +107,10 @@ def _of_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
             yield Remedy(Way.GROW, f"Make volume {volume.path} larger, with its data", words)
             return
     yield Remedy(Way.BY_HAND, f"Free space on the disk of {_host(pod)}, or make that disk larger")
-    if pod.reservation is not None and all(each.can_grow for each in pod.local_volumes):
+    move = view.moves.get(pod.name)
+    if move is not None and move.phase not in ENDED:
+        yield Remedy(Way.WAIT, "Wait for its move, which is under way")
+    elif pod.reservation is not None and all(each.can_grow for each in pod.local_volumes):
         text = "Move it with its data to an agent that has free space"
         yield Remedy(Way.MOVE, text, ("pod", "move", pod.name))
 
