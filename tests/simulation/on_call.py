@@ -16,11 +16,13 @@ from holdfast.core import orders as od
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.remedies.advice import RECOVER
+from holdfast.core.conditions.remedies.faults import Fault, lasting_fault
 from holdfast.core.conditions.remedies.remedy import Remedy, Way
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.proposal import proposal
+from holdfast_executor.contract.stamp import MOVED_AWAY
 from tests.simulation.advice_judge import better_way
 
 if TYPE_CHECKING:
@@ -28,6 +30,10 @@ if TYPE_CHECKING:
 
 PRINTED = re.compile(r"`(holdfast [^`]+)`")
 TRIES, AGAIN_SECONDS = 2, 400.0
+PATIENCE_SECONDS = 240.0
+"""The operator needs so long to find out that a machine is lost for good."""
+
+_OF_THE_SERVER = (Fault.UPDATE_FAILS, Fault.CRASHES, Fault.CANNOT_START, Fault.CANNOT_LEAVE)
 
 _SIMPLE = {
     ("pod", "resume"): od.Verb.POD_RESUME,
@@ -111,30 +117,33 @@ class OnCall:
         return False
 
     def _is_enough(self, remedy: Remedy, found: Condition) -> bool:
-        """Return whether waiting or a step by hand ends the fault, and take that step."""
+        """Return whether waiting or a step by hand ends the fault, and take that step.
+
+        The kind of fault stands for the sentence that a person would read, which may be reworded.
+        """
         world, name = self._world, found.instance
-        pod = world.newest.view.pods[name]
-        if remedy.text.startswith("Bring "):
-            return self._comes_back(name)
+        view = world.newest.view
+        pod = view.pods[name]
+        fault = lasting_fault(view, pod, [e for e in conditions(view) if e.instance == name])
+        is_first = remedy is found.remedies[0]
         if remedy.way is Way.WAIT:
+            is_away = fault in (Fault.AGENT_LOST, Fault.CANNOT_LEAVE)
+            is_patient = world.clock.now < world.healed_at + PATIENCE_SECONDS
+            return is_first and is_away and (is_patient or self._comes_back(name))
+        if fault is Fault.RESTORE_FAILS:
+            has_no_other = remedy.data_until == 0.0 and world.backups is not None
+            return has_no_other and world.restore_as_advised(f"latest:{name}")
+        if fault is Fault.WRONG_DATA:
+            return is_first and self._put_back(name)
+        if not is_first or fault not in _OF_THE_SERVER:
             return False
-        if "`holdfast backup list`" in remedy.text:
-            return world.restore_as_advised(f"latest:{name}") if world.backups else False
-        pods = world.newest.view.pods.values()
-        if any(map(world.has_damaged_data, pods)) and not pod.wrong_volumes:
+        if any(map(world.has_damaged_data, view.pods.values())):
             # The logs show that no version helps. A rollback is needed to get the next advice.
-            return not world.has_damaged_data(pod) and "Correct" not in remedy.text
-        if remedy.text.startswith("Correct the definition"):
-            can_roll_back = any(each.way is Way.ROLL_BACK for each in found.remedies)
-            is_fresh = not self._typed.keys() & {each.command for each in found.remedies}
-            return not (can_roll_back and is_fresh) and world.fix_the_version()
-        if pod.wrong_volumes:
-            return self._put_back(name)
-        if remedy.text.startswith("Fix the cause"):
-            if not world.will_crash(pod) and found.code is not Code.RESTORE_FAILING:
-                return True  # the log shows a cause that is over
-            return world.fix_the_version()
-        return False
+            return not world.has_damaged_data(pod) and fault is not Fault.UPDATE_FAILS
+        if fault is Fault.UPDATE_FAILS:
+            rollbacks = {each.command for each in found.remedies if each.way is Way.ROLL_BACK}
+            return not rollbacks - self._typed.keys() and world.fix_the_version()
+        return not world.will_crash(pod) or world.fix_the_version()  # or the cause is over
 
     def _comes_back(self, name: str) -> bool:
         """Return whether a machine that runs will offer what the instance holds."""
@@ -144,6 +153,8 @@ class OnCall:
         agents = [each for each in world.agents if not each.removed]
         if held is None or any(each.id == held.agent_id for each in agents):
             return True
+        if unreachable_writers(world.newest.view, name, world.newest.view.away):
+            return False  # under another id it waits for a confirmation
         same = (each for each in agents if each.hostname == held.hostname)
         return not pod.replicated and any(world.holds(each, held) for each in same)
 
@@ -159,7 +170,7 @@ class OnCall:
             for agent in there
             if volume.id in agent.volumes
         )
-        is_of_records = any(each.stamp.wrong.verdict == "moved-away" for each in pod.wrong_volumes)
+        is_of_records = any(each.stamp.wrong.verdict == MOVED_AWAY for each in pod.wrong_volumes)
         return is_back and not is_of_records
 
     def _try(self, line: str, found: Condition) -> bool:
@@ -206,6 +217,7 @@ class OnCall:
         """Send the order that the command line sends for these words, once it is confirmed."""
         world, command = self._world, tuple(words[:2])
         world.log(f"on call: holdfast {shlex.join(words)}")
+        world.seen.add(f"on call: {' '.join(command)}")
         plain = list(_until_options(words[2:]))
         if words[0] == "restore":
             return  # it was sent when its backup was looked up

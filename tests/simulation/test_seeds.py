@@ -58,7 +58,7 @@ SITUATIONS = {
         "a restore after a change of the method",
         "a server killed by its backup",
         "backup delete: CONFLICT",
-        "volumes restore: DONE",
+        "on call: volumes restore",
     },
     "moves": {
         "stopped",

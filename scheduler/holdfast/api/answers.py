@@ -86,7 +86,11 @@ class Unknown(HTTPException):
         if kind in ("agent", "host") and _ADDRESS.fullmatch(name):
             text = out_of_reach(name)  # a similar address is another machine, not a spelling
         super().__init__(404, text)
-        self.kind, self.name = kind, name
+        self.name = name
+
+
+class UnknownInstance(Unknown):
+    """A 404 for a pod instance, which another service may have."""
 
 
 def out_of_reach(host: str) -> str:

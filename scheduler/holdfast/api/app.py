@@ -16,7 +16,7 @@ from starlette.types import Receive, Scope, Send
 
 from holdfast import __version__
 from holdfast.api import page
-from holdfast.api.answers import Unknown, as_json
+from holdfast.api.answers import Unknown, UnknownInstance, as_json
 from holdfast.api.auth.access import Access
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.context import Context, Unanswered, context_of
@@ -238,7 +238,7 @@ async def _http_error(request: Request, error: Exception) -> Response:
                 " --multi: it has no list of services, and none can be added. To change its"
                 " service, type `holdfast update start`. Another one needs its own scheduler."
             )
-    elif isinstance(error, Unknown) and error.kind == "pod instance":
+    elif isinstance(error, UnknownInstance):
         context = await context_of(request)
         others = services.having(context.source.view, error.name)
         if others and context.service not in others:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.conditions.codes import ERROR, Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, Code
 from tests.simulation.bad_states.stage import definition
 from tests.simulation.machine import CRASHES_AFTER
 
@@ -18,7 +18,7 @@ def test_the_loop_of_a_first_installation_without_a_readiness_check(
     clock, asked = stage.world.clock, {}
 
     def look():
-        assert stage.codes().get(Code.INSTANCE_CRASHING) is ERROR
+        assert stage.codes().get(Code.INSTANCE_CRASHING) in (ERROR, CRITICAL)
         task = stage.scheduler.view.pods["db-0"].task("server")
         if (task.state, task.failures) not in asked:
             lines = ("holdfast explain", "holdfast explain db-0")

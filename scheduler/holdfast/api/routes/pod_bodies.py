@@ -7,7 +7,7 @@ from typing import Annotated, Any, NotRequired
 from typing_extensions import TypedDict
 
 from holdfast.agent.backup.rules.caveats import caveats_in
-from holdfast.api.answers import Example, need
+from holdfast.api.answers import Example, UnknownInstance
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.commands.pause import shown
 from holdfast.core.conditions.checks import lost_readiness
@@ -334,8 +334,8 @@ def instance_names(view: View) -> list[str]:
 
 def need_instance(view: View, name: str) -> None:
     """Raise Unknown if the service has no such pod instance."""
-    if name not in view.pods:
-        need("pod instance", name, instance_names(view))
+    if name not in view.pods and name not in (known := instance_names(view)):
+        raise UnknownInstance("pod instance", name, known)
 
 
 def launched_names(view: View) -> list[str]:

@@ -19,7 +19,6 @@ from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY,
 from holdfast.core.records.backups_in_use import removes
 from holdfast.core.records.lost_definition import UNCONFIRMED, is_lost
 from holdfast.core.records.plan import Plan, Status, Step
-from holdfast.core.updates.hand_over import waits_for_removal
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal
@@ -56,8 +55,8 @@ def of_definition(view: View) -> Iterator[Condition]:
     if errors:
         text = f"svc.yml was refused, and the previous one stays: {'; '.join(errors)}"
         command = "holdfast plan show deploy"
-        if waits_for_removal(errors):
-            text += ". If its scheduler still runs after the removal, the update begins by itself"
+        if view.refused and next_leaving_step(view) is not None:
+            text += ". An update that only waits for a removal then begins by itself"
             command = f"holdfast plan show {DECOMMISSION}"
         yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
     if view.undone is not None:

@@ -24,6 +24,7 @@ from holdfast.core.updates.file_commands import (
     still_used,
     stored_file_commands,
 )
+from holdfast.core.updates.hand_over import takes_back
 from holdfast.core.updates.history import FOUND, INSTALL, START, UPDATE, History
 from holdfast.core.updates.kept_settings import KeptSettings
 from holdfast.core.updates.undone import undone_by
@@ -155,7 +156,8 @@ class HostedService:
         former, last = self.ledger.target_id, self.ledger.starts.get(start.scheduler)
         taken = take_start(self.ledger, start, leads, self._settings.refusals(start), self.policy)
         stored = self.ledger.starts.get(start.scheduler)
-        if stored and stored.refused and same(stored.definition, start.definition):
+        is_refused = stored and stored.refused and same(stored.definition, start.definition)
+        if is_refused and takes_back(self.ledger, start.definition):
             is_repeated = last is not None and same(last.definition, start.definition)
             self._starts[start.scheduler] = start, None if is_repeated else last
         return self._after_start(start, last, former, taken)

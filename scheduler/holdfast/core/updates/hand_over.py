@@ -4,7 +4,7 @@ Such an instance would stay with a part of its data, or none, and would count as
 """
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from holdfast.core.instances.pod_plans import LEAVE
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
@@ -13,8 +13,6 @@ from holdfast.inputs.problems import Kind, Problem
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import KEEP
 from holdfast.service.model import ServiceSpec
-
-_WITHOUT_DATA = "would stay in the service without that data"
 
 
 def refused_returns(known: Records, new: ServiceSpec) -> Iterator[Problem]:
@@ -36,16 +34,11 @@ def refused_returns(known: Records, new: ServiceSpec) -> Iterator[Problem]:
         else:
             continue
         why = (
-            f"{pod.name} {what}, and {_WITHOUT_DATA}. Repeat the update"
+            f"{pod.name} {what}, and would stay in the service without that data. Repeat the update"
             f" when {pod.name} is removed, which `holdfast plan show decommission` shows; it then"
             f" joins as a new instance{otherwise}; {KEEP}"
         )
         yield Problem(0, f"pods.{pod.type}.count", why)
-
-
-def waits_for_removal(refusals: Sequence[str]) -> bool:
-    """Return whether a definition was refused only by `refused_returns`."""
-    return bool(refusals) and all(_WITHOUT_DATA in each for each in refusals)
 
 
 def takes_back(known: Records, new: ServiceSpec) -> bool:

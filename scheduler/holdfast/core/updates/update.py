@@ -13,7 +13,7 @@ from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning, 
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
 from holdfast.core.updates.guardrails import lost_spread
-from holdfast.core.updates.hand_over import refused_returns, takes_back, waits_for_removal
+from holdfast.core.updates.hand_over import refused_returns, takes_back
 from holdfast.core.updates.images import as_started, unproven_images
 from holdfast.core.updates.risks import risks
 from holdfast.inputs.problems import Problem
@@ -204,9 +204,9 @@ def take_start(
 
 
 def is_due_again(ledger: Ledger, start: SchedulerStart) -> bool:
-    """Return whether the start was refused only for instances that have been removed since."""
+    """Return whether the instances are gone that a refused start would have taken back."""
     last = ledger.starts.get(start.scheduler)
-    if last is None or ledger.uninstalling is not None or not waits_for_removal(last.refused):
+    if last is None or ledger.uninstalling is not None or not last.refused:
         return False
     return not takes_back(ledger, last.definition) and same(start.definition, last.definition)
 

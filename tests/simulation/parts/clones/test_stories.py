@@ -164,7 +164,7 @@ def test_the_original_is_not_destroyed_while_the_recorded_host_has_older_data(cl
     assert cloned.order(Verb.VOLUMES_DESTROY, original).outcome is Outcome.CONFLICT
     assert cloned.condition() is None
     (mismatch,) = (c for c in summary.conditions(cloned.view) if c.code is Code.VOLUME_MISMATCH)
-    assert f"(1) Try the other copy, which {cloned.original.hostname} has" in mismatch.text
+    assert f"other copy, which {cloned.original.hostname} has" in mismatch.remedies[1].text
     assert cloned.order(Verb.VOLUMES_RESTORE, original).outcome is Outcome.DONE
     cloned.wait(300.0)
     assert cloned.hosts_of_db_0() == [cloned.original]

@@ -148,6 +148,12 @@ class Storage(Part):
             agent.wake()
             agent.is_cut_from_storage, agent.has_driver, agent.stall = False, True, 0.0
 
+    def let_go(self) -> None:
+        """A damaged volume that its instance has left is no fault. Its owner forgets it."""
+        for id_, volume in sorted(self.world.newest.view.replicas.volumes.items()):
+            if id_ in self.damaged and volume.left and not (volume.destroy or volume.foreign):
+                self.world.order(od.Verb.VOLUMES_FORGET, id_)
+
     def agrees(self, words, found):
         """The operator decides about volumes of other installations, and forgets lost ones."""
         id_, foreign = words[-1], self.world.newest.view.replicas.foreign()

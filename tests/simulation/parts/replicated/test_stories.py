@@ -193,7 +193,7 @@ def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch
 
     def judge(*arguments):
         found = judged(*arguments)
-        texts.extend(each.text for each in found if each.code is Code.VOLUME_DAMAGED)
+        texts.extend(str(each.remedies[1]) for each in found if each.code is Code.VOLUME_DAMAGED)
         return found
 
     monkeypatch.setattr(StorageConditionJudge, "_judge", judge)

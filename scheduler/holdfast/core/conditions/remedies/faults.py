@@ -6,7 +6,6 @@ from enum import Enum, auto
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.crash_loop import crash_loop
-from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import unreachable_writers
@@ -43,6 +42,8 @@ _OF_CODES = {
     Code.VOLUME_MISMATCH: Fault.WRONG_DATA,
     Code.VOLUME_VANISHED: Fault.DISK_FAULTY,
     Code.VOLUME_DAMAGED: Fault.IMAGE_UNUSABLE,
+    Code.VOLUME_MISSING: Fault.IMAGE_UNUSABLE,
+    Code.CLAIM_DAMAGED: Fault.IMAGE_UNUSABLE,
     Code.VOLUME_FULL: Fault.VOLUME_FULL,
     Code.RESTORE_FAILING: Fault.RESTORE_FAILS,
 }
@@ -63,9 +64,6 @@ def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | N
     for code, fault in _OF_CODES.items():
         if code in by_code:
             return fault
-    if Code.VOLUME_MISSING in by_code or Code.CLAIM_DAMAGED in by_code:
-        # A task that still runs may hold the last way to the image, so it must not be stopped.
-        return Fault.IMAGE_UNUSABLE if running_since(pod) is None else None
     has_disk_error = Code.VOLUME_READ_ONLY in by_code or Code.VOLUME_IO_ERROR in by_code
     if has_disk_error and not pod.data_outlives_agent:
         return Fault.DISK_FAULTY

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 
 from holdfast.core.conditions.crash_loop import failed_tasks
+from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.remedies.faults import Fault
 from holdfast.core.conditions.remedies.remedy import Remedy, Way
 from holdfast.core.conditions.volume_room import growth_command
@@ -45,6 +46,8 @@ def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
         else:
             yield from _of_second_writer(view, pod)
         return
+    if pod.local_volumes and unreachable_writers(view, name, view.away):
+        yield from _of_second_writer(view, pod)  # its agent may be back with another id
     for duplicate in view.duplicates.values():
         is_its = duplicate.volumes and duplicate.is_of(pod.reservation)
         if is_its and duplicate.id not in view.intents:
@@ -90,7 +93,10 @@ def _of_faulty_disk(view: View, pod: Pod) -> Iterator[Remedy]:
 
 
 def _of_unusable_image(view: View, pod: Pod) -> Iterator[Remedy]:
-    yield Remedy(Way.BY_HAND, "Repair or bring back the volume in its storage, as the runbook says")
+    text = "Repair or bring back the volume in its storage, as the runbook says"
+    if running_since(pod) is not None:
+        text += f". {pod.name} still runs: copy its data out before you take another way"
+    yield Remedy(Way.BY_HAND, text)
 
 
 def _of_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
