@@ -307,7 +307,7 @@ def a_repair_never_ends(stage):
     return lambda: stage.type("holdfast plan stop repair")
 
 
-@STATES.row(Code.PLAN_STUCK, task_fails=True, slow=True)
+@STATES.row(Code.PLAN_DELAYED, task_fails=True, slow=True)
 def the_last_step_of_an_instance_fails(stage):
     leaves = {"allow-decommission": True}
     stage.install(**with_job("decommission", "needs PEER", **leaves))

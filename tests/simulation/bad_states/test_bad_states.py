@@ -70,7 +70,9 @@ def test_a_bad_state_is_named_by_status_and_notified_until_it_is_mended(state, o
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("seconds", "title"), [(100.0, "is down"), (700.0, "again and again")])
+@pytest.mark.parametrize(
+    ("seconds", "title"), [(100.0, "needs an operator"), (700.0, "again and again")]
+)
 def test_a_slow_crash_loop_is_one_incident_from_its_third_crash_on(
     operator, tmp_path, seconds, title
 ):

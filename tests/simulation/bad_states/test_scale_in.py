@@ -188,3 +188,11 @@ def test_a_failing_hand_over_is_no_fault_once_the_instance_stays(stage):
         stage.world.clock.run_until(stage.world.clock.now + 2.0)
     stage.world.order_update(definition(**leaving(2)))
     stage.until(lambda: count(stage) == 2 and not stage.codes(), seconds=120.0)
+
+
+def test_a_last_step_that_keeps_failing_is_left_out_on_request(stage, operator):
+    hands_over(stage, "needs PEER")
+    stage.until(lambda: Code.PLAN_STUCK in stage.codes())
+    assert "Type: holdfast recover" in operator.run("holdfast status").output
+    operator.type("holdfast recover")
+    stage.until(lambda: "db-1" not in stage.scheduler.view.pods and not stage.codes())

@@ -8,6 +8,7 @@ from holdfast.state.store import decode, encode
 from tests.simulation.faults import Fault, plan, with_restores
 from tests.simulation.fixed_sets import service_of
 from tests.simulation.judge import Judge
+from tests.simulation.on_call import OnCall
 from tests.simulation.run import run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.services import BACKED_UP
@@ -49,15 +50,23 @@ def without_words(message):
 def simulate(name, rewrite, judged=True):
     """Run a scenario; `rewrite` gets all records before each scheduler starts, and returns them.
 
-    Returns the calls to Mesos, the violations, and the codes that were in rewritten records. The
-    judges read answers as an operator does, so a reworded scheduler is not `judged`.
+    Returns the calls to Mesos until the faults end, the violations, and the codes that were in
+    rewritten records. The judges read answers as an operator does, so a reworded scheduler is not
+    `judged`.
     """
-    calls, codes = [], set()
-    call, start = Scheduler.call, World.start_scheduler
+    calls, codes, has_read = [], set(), False
+    call, start, act = Scheduler.call, World.start_scheduler, OnCall.act
 
     def noted(self, message):
-        calls.append(f"{self._clock.now:.3f} {json.dumps(without_words(message))}")
+        if not has_read:
+            calls.append(f"{self._clock.now:.3f} {json.dumps(without_words(message))}")
         return call(self, message)
+
+    def reads(self):
+        """The operator on call follows the messages, so rewording changes what happens next."""
+        nonlocal has_read
+        has_read = True
+        act(self)
 
     def rewritten(self, *arguments):
         raw = self.records.raw
@@ -68,6 +77,7 @@ def simulate(name, rewrite, judged=True):
 
     seed, faults, service = scenario(name)
     with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(OnCall, "act", reads)
         patch.setattr(Scheduler, "call", noted)
         patch.setattr(World, "start_scheduler", rewritten)
         if not judged:

@@ -87,7 +87,6 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     if view.uninstalling is not None:
         return _applied(of_uninstall, view)
     found = _applied(of_instances, view) + _applied(of_adoption, view)
-    found += _applied(of_leaving, view)
     planned = {each.subject.name for each in found if each.code in _ON_REQUEST}
     blocked = _applied(of_blocked_stops, view)
     found += _applied(partial(of_plans, others=[*found, *blocked]), view)
@@ -101,7 +100,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(of_encryption, view) + _applied(of_drills, view) + _applied(of_labels, view)
     found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
     found += _applied(of_guardrails, view) + _applied(of_image_volumes, view)
-    found += _applied(of_duplicates, view)
+    found += _applied(of_duplicates, view) + _applied(of_leaving, view)
     return _with_remedies(view, found)
 
 
