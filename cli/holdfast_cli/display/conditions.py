@@ -102,8 +102,9 @@ def lines(
         for each in shown:
             service = f"{each['service']}: " if "services" in body and each["service"] else ""
             yield from _cut(folded(f"{service}{each['text']}", width, "  ", "    "), longest)
-            if each.get("remedies") and (each["service"], each["instance"]) not in advised:
-                advised.add((each["service"], each["instance"]))
+            ways = each["service"], str(each.get("remedies"))
+            if each.get("remedies") and ways not in advised:
+                advised.add(ways)
                 yield from _remedies(each["remedies"], width)
             yield from _command(each, "    ") if own else ()
         if more > 0:

@@ -75,7 +75,8 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
     lines = [addressed(_line(subject, each), subject.service, view) for subject, each in told]
     if len(subjects) > SHOWN:
         lines.append(f"and {len(subjects) - SHOWN} more")
-    remedies = {(s.service, each.instance): each.remedies for s, each in told if each.remedies}
+    advised = ((subject, each) for subject, each in told if each.instance and each.remedies)
+    remedies = {(subject.service, each.instance): each.remedies for subject, each in advised}
     for (service, name), ways in islice(remedies.items(), NAMED):
         ranked = " ".join(f"({number}) {way}." for number, way in enumerate(ways, 1))
         lines.append(addressed(f"Ways out for {name}, best first: {ranked}", service, view))

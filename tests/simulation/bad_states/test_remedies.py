@@ -2,15 +2,19 @@
 
 import json
 import re
+from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
 
 from holdfast.core.conditions.codes import CRITICAL, ERROR, Code
 from holdfast.core.conditions.remedies.remedy import Way
+from holdfast.core.conditions.summary import conditions
 from holdfast_cli.dcos_commons import ANSWERS_IN_JSON
 from holdfast_cli.main import main
+from holdfast_executor.contract.volume_use import IO_ERROR, NO_SPACE
 from tests.simulation.bad_states.test_stamps import BY_HAND
+from tests.simulation.parts.backups.services import Kind
 
 WITH_COPIES = {"min-serving-copies": 2}
 
@@ -212,3 +216,35 @@ def test_a_volume_that_was_only_out_of_reach_comes_before_the_older_backup(stage
     stage.until(lambda: ways(stage))
     assert ways(stage) == [Way.BY_HAND, Way.RETURN, Way.RESTORE, Way.EMPTY]
     assert first in operator.run("holdfast recover --dry-run").output
+
+
+def test_no_backup_is_proposed_while_a_survivor_has_the_data(stage, operator):
+    stage.install_with_backups(replace(BY_HAND, kind=Kind.COPIES, count=3))
+    view = stage.scheduler.view
+    pod = replace(view.service.pods[0], min_serving_copies=2, lost_majority="use the survivor")
+    stage.world.order_update(replace(view.service, pods=(pod,)))
+    stage.until(lambda: stage.scheduler.view.service.pods[0].lost_majority and not stage.codes())
+    lose(stage, "db-0")
+    lose(stage, "db-1")
+    assert ways(stage) == [Way.WAIT, Way.BY_HAND, Way.BY_HAND]
+    assert "These commands run" not in operator.run("holdfast recover --dry-run").output
+    lose(stage, "db-2")
+    assert ways(stage) == [Way.WAIT, Way.BY_HAND, Way.RESTORE]
+
+
+def test_a_volume_that_was_left_because_it_was_full_is_a_way_back(stage, operator):
+    stage.install(pod={"count": 1})
+    operator.type("holdfast pod replace db-0 --confirm db-0")
+    stage.until(lambda: retired(stage) and not stage.codes())
+    lose(stage)
+    view = stage.scheduler.view
+    (left,) = view.retired.values()
+
+    def ways_with(fault):
+        volumes = tuple(replace(each, fault=(fault, 1.0)) for each in left.reservation.volumes)
+        former = replace(left.former, reservation=replace(left.reservation, volumes=volumes))
+        found = conditions(replace(view, retired={left.id: replace(left, former=former)}))
+        return [each.way for each in found[0].remedies]
+
+    assert Way.RETURN in ways_with(NO_SPACE)
+    assert Way.RETURN not in ways_with(IO_ERROR)

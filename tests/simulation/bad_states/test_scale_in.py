@@ -162,7 +162,8 @@ def test_a_scale_in_that_removes_the_only_serving_copies_warns_and_names_them_la
     stage.agent().end_task(stage.task(), "TASK_FAILED")
     stage.wait(100.0)
     stage.until(lambda: stage.task().terminal)
-    said = update({"pod": {**copies, "count": 1}})
+    said = update({"pod": {**copies, "count": 1}}, "--dry-run")
+    stage.world.order_update(definition(pod={**copies, "count": 1}))
     assert "removes the ONLY instances that serve: db-1, db-2" in said
     stage.until(lambda: len(stage.scheduler.view.retired) == 2)
     stage.until(lambda: any(each.remedies for each in stage.conditions()))
@@ -173,7 +174,7 @@ def test_a_scale_in_that_removes_the_only_serving_copies_warns_and_names_them_la
 def test_an_instance_that_is_added_again_is_told_of_its_former_volume(stage, update):
     stage.install(pod=SHRINKS)
     volume = stage.volume("db-2")
-    update({"pod": {**SHRINKS, "count": 2}})
+    stage.world.order_update(definition(pod={**SHRINKS, "count": 2}))
     stage.until(lambda: stage.scheduler.view.retired)
     said = update({"pod": SHRINKS}, "--dry-run")
     assert "with EMPTY volumes" in said

@@ -4,6 +4,7 @@ from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol, Self
 
+from holdfast.core.placement.owner import SERVICE
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.mesos.messages import Resource
 
@@ -87,6 +88,16 @@ class Duplicate:
             return f"the reservation of {self.pod}"
         return f"volume {', '.join(self.volumes)} of {self.pod}"
 
+    @property
+    def has_old_labels(self) -> bool:
+        """Whether a volume has the labels of the scheduler from which it was adopted."""
+        return any(SERVICE not in each.labels for each in self.volumes.values())
+
+    @property
+    def is_worth_trying(self) -> bool:
+        """Whether its instance could start on it, as far as the scheduler knows."""
+        return not (self.had_wrong_data or self.has_old_labels)
+
     def is_of(self, held: Reservation | None) -> bool:
         """Return whether it duplicates a part of this reservation."""
         if held is None:
@@ -100,7 +111,7 @@ class Duplicate:
         While an agent is unreachable, Mesos admits a clone that has its id. The clone then is the
         recorded host, and the original can only return with a new id.
         """
-        pod = pods.get(self.pod) if not self.had_wrong_data else None
+        pod = pods.get(self.pod)
         return pod is not None and any(each.id in self.volumes for each in pod.wrong_volumes)
 
 

@@ -10,7 +10,7 @@ from holdfast.core.placement.guardrails import forbidden_location
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH
-from holdfast.core.records.pods import DestroyIntent, Pod, Reservation, Retired, Task, Volume
+from holdfast.core.records.pods import DestroyIntent, Pod, Reservation, Retired, Task
 from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.core.records.writers import may_write
 from holdfast.core.volumes.duplicate import Duplicate
@@ -66,6 +66,11 @@ def use_duplicate(
     held = pod.reservation
     assert held is not None
     _require_complete(ledger, duplicate, held)
+    if not pod.is_foreign and duplicate.has_old_labels:
+        raise Conflict(
+            f"{duplicate.where} has the volumes of {pod.name} as they were before its adoption, so"
+            f" {pod.name} cannot start there. {UNCHANGED}"
+        )
     _require_stopped(ledger, duplicate, pod, unreachable)
     if breach := forbidden_location(ledger.guardrails, offer.region):
         raise Conflict(f"{pod.name} cannot use {duplicate.where}: {breach}. {UNCHANGED}")
@@ -80,7 +85,6 @@ def use_duplicate(
         region=offer.region,
         zone=offer.zone,
         attributes=offer.attributes,
-        volumes=tuple(map(_to_be_judged_again, held.volumes)),
     )
     if not pod.is_foreign:
         # A clone has the cpus, memory and ports that were reserved when it was made.
@@ -178,18 +182,10 @@ def _require_movable(ledger: Ledger, pod: Pod, offer: Offer, force: bool) -> Non
         )
 
 
-def _to_be_judged_again(volume: Volume) -> Volume:
-    """What was found on one host says nothing of another. But a stamp that went back under a
-    running task may have caught up, so only an operator ends that finding."""
-    wrong = volume.stamp.wrong
-    if wrong is None or wrong.while_running:
-        return volume
-    return replace(volume, stamp=replace(volume.stamp, wrong=None))
-
-
 def _given_up(task: Task, now: float) -> Task:
     """A task whose agent was marked gone must not have the instance replaced on its new host."""
-    task = replace(task, failures=0, not_before=0.0)
+    if task.failures:  # the new host is tried at once
+        task = replace(task, failures=0, not_before=0.0, since=now)
     if task.dead and task.state is not TaskState.GONE_BY_OPERATOR:
         return task
     return replace(task, state=TaskState.GONE, ready=False, since=now, message=LEFT_HOST)

@@ -62,6 +62,8 @@ class SharedAgent(Agent):
 
         self._watch.old_task_starts(self, run)
         self.old_runs[run.id] = run
+        if self.world.stamps is not None:
+            self.world.stamps.given_back(run.pod)
         self._clock.after(self.world.adoption.clock.between(0.5, 12.0), ready)
 
     def kill_old(self, id_: str) -> None:

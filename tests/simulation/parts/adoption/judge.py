@@ -242,7 +242,7 @@ class AdoptionJudge(Judge):
     def volume_destroyed(self, agent, volume) -> None:
         if volume.id not in self.old.destroyed:
             super().volume_destroyed(agent, volume)
-        elif volume.id in self._protected:
+        elif volume.id in self._protected and volume.id not in getattr(agent, "cloned_volumes", ()):
             self.violate("HARMED", f"the old scheduler destroys {volume.id}, which Holdfast has")
         else:
             self.world.seen.add("the old scheduler destroys its own volume")

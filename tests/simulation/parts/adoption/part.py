@@ -195,6 +195,11 @@ class Adoption(Part):
         if (record := view.adoption) is None or record.finishing:
             return
         if not record.source:
+            (pod,) = self.world.target.pods
+            if pod.count != len(instances):  # `adopt start` asks for the same count
+                pods = (replace(pod, count=len(instances)),)
+                self.world.define(replace(self.world.target, pods=pods))
+                return
             # A suspended app does not learn that an agent has another id.
             is_known = self.old.was_running or all(e.agent_id == e.agent.id for e in instances)
             self.world.gives_up = not (self._is_intact() and is_known)

@@ -3,6 +3,7 @@
 from types import MappingProxyType
 
 from holdfast.core import orders as od
+from holdfast.core.conditions.codes import Code
 from holdfast.core.errors import Outcome
 from holdfast.core.events import AgentsJoined
 from holdfast.engine.agent_watch import EVERY_SECONDS
@@ -67,7 +68,8 @@ class Clones(Part):
                 agent.unnamed -= ids
                 self.seen.add("a duplicate is used")
                 for id_ in volumes:  # the operator has chosen the volumes of that machine
-                    self.judge._data.pop(id_, None)
+                    for service in self.world.services:
+                        service.judge._data.pop(id_, None)
 
         if verb is od.Verb.VOLUMES_RESTORE:
             answer.add_done_callback(answered)
@@ -92,7 +94,7 @@ class Clones(Part):
         for service, duplicate in self._duplicates():
             if duplicate.id == words[-1]:
                 is_renamed = duplicate.host.hostname.startswith("renamed-")
-                is_offered = duplicate.may_be_the_original(service.newest.view.pods)
+                is_offered = bool(found.remedies) and found.code is Code.VOLUME_MISMATCH
                 return (is_renamed or is_offered) == (words[1] == "restore")
         return None
 

@@ -118,6 +118,12 @@ class StampFaults(Part):
             self.judge.stamps.lost_moves.discard(sender)
         return volumes
 
+    def given_back(self, name: str) -> None:
+        """An old scheduler runs the instance, and checks no stamp. A later adoption begins anew."""
+        self._note_acknowledged()
+        for id_ in self.world.adoption.old.instances[name].volumes:
+            self._stored.pop(id_, None)
+
     def launches(self, accept: ef.Accept, received) -> None:
         self._note_acknowledged()
         required = dict(self._stored)

@@ -52,7 +52,9 @@ def with_remedies(view: View, found: Sequence[Condition]) -> Iterator[Condition]
             yield _advised(view, each, remedies[each.instance])
         elif each.subject.about is About.POD and each.code is Code.TOO_MANY_DOWN:
             commands = (next_command(remedies.get(name, ())) for name in each.instances)
-            yield replace(each, command=next(filter(None, commands), each.command))
+            # That of an only instance is shown in place of the instance's own condition.
+            ways = remedies.get(each.instances[0], ()) if len(each.instances) == 1 else ()
+            yield replace(each, command=next(filter(None, commands), each.command), remedies=ways)
         else:
             yield each
 

@@ -5,21 +5,25 @@ from functools import cached_property
 from typing import NamedTuple
 
 from holdfast.core.backups.way_back import former_volume
+from holdfast.core.conditions.remedies.faults import MAY_BE_THE_DATA
 from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, Way
 from holdfast.core.conditions.replicated_volumes import last_good_snapshot
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.progress.replicated import replicated_of
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.contents import is_disposable
 from holdfast.core.records.groups import returns_alone
 from holdfast.core.records.half_restored import is_half_restored
-from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.index import Peers
+from holdfast.core.records.pods import Pod, Retired, Volume
 from holdfast.core.records.runs import ResultCode
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import BackupSpec, PodSpec
 from holdfast_executor.contract.stamp import OLDER
+from holdfast_executor.contract.volume_use import NO_SPACE
 
 _LEFT_ON_PURPOSE = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
 """An operator has left a volume for older data with these reasons, perhaps to undo an accident."""
@@ -41,6 +45,7 @@ class EarlierData:
             self._retired.setdefault(left.pod, []).append(left)
             if left.reason.code is CauseCode.DECOMMISSIONED:
                 self._removed.setdefault(left.former.type, []).append(left)
+        self._places_by_type: dict[str, Peers] = {}
         self._of_types: dict[str, _LastBackup | None] = {}
 
     def remedies(self, pod: Pod) -> Iterator[Remedy]:
@@ -76,7 +81,20 @@ class EarlierData:
         text += f" {self._age(left.at)}"
         if left.reason.code in _LEFT_ON_PURPOSE:
             text += ". An operator left it for older data, perhaps to undo an accident"
-        yield Remedy(Way.RETURN, text, ("volumes", "restore", id_), id_, left.at)
+        way = Remedy(Way.RETURN, text, ("volumes", "restore", id_), id_, left.at)
+        placement = self._view.service.pod(pod.type).placement
+        peers = self._places(pod.type).without(pod.name)
+        if refusal := first_refusal(placement, left.reservation, peers):
+            first = f"First move the instance that is in the way of its placement ({refusal})"
+            way = Remedy(Way.BY_HAND, f"{first}. {way}", data_until=left.at)
+        yield way
+
+    def _places(self, pod_type: str) -> Peers:
+        if pod_type not in self._places_by_type:
+            pods = (pod for pod in self._view.pods.values() if pod.type == pod_type)
+            places = {pod.name: pod.reservation for pod in pods if pod.reservation is not None}
+            self._places_by_type[pod_type] = Peers(places)
+        return self._places_by_type[pod_type]
 
     def _removed_peer(self, spec: PodSpec) -> Iterator[Remedy]:
         """Yield the newest copy that a scale-in has retired. Whether it can lead the others depends
@@ -100,12 +118,13 @@ class EarlierData:
         if left.reason.code is CauseCode.HALF_COPY or former.replaced is not None:
             return False
         for volume in held.volumes:
-            if not volume.is_sound or volume.id in view.intents or is_disposable(left, volume):
+            if _may_be_damaged(volume) or volume.id in view.intents or is_disposable(left, volume):
                 return False
         is_out_of_reach = any(
             task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in left.tasks
         )
-        has_crashed = any(task.failures > 1 and not task.run for task in left.tasks)
+        crashes = (task.failed for task in left.tasks if task.failures > 1 and not task.run)
+        has_crashed = any(each is None or each.kind in MAY_BE_THE_DATA for each in crashes)
         return not is_out_of_reach and not has_crashed
 
     def _snapshots(self, pod: Pod) -> Iterator[Remedy]:
@@ -195,6 +214,12 @@ def accept_wrong_data(pod: Pod) -> Remedy:
     words = ("pod", "restart", pod.name, "--confirm", f"{pod.name}:accept")
     text = "Accept what is there, and lose what it lacks"
     return Remedy(Way.ACCEPT, text, words, data_until=min(times))
+
+
+def _may_be_damaged(volume: Volume) -> bool:
+    """A volume that was only full has all its data."""
+    has_error = volume.fault is not None and volume.fault[0] != NO_SPACE
+    return has_error or volume.vanished is not None or volume.stamp.wrong is not None
 
 
 def _restore_verb(spec: PodSpec) -> str:

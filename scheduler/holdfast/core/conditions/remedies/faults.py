@@ -10,7 +10,7 @@ from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.view import View
+from holdfast.core.view import STALLED_SECONDS, View
 
 NOT_READY_SECONDS = 300.0
 """A server that runs, and is not ready for so long, is not expected to become ready."""
@@ -38,18 +38,17 @@ class Fault(Enum):
     """It is being removed, and its last steps fail."""
 
 
+_OF_IMAGES = (Code.VOLUME_DAMAGED, Code.VOLUME_MISSING, Code.CLAIM_DAMAGED)
+
 _OF_CODES = {
     Code.VOLUME_MISMATCH: Fault.WRONG_DATA,
     Code.VOLUME_VANISHED: Fault.DISK_FAULTY,
-    Code.VOLUME_DAMAGED: Fault.IMAGE_UNUSABLE,
-    Code.VOLUME_MISSING: Fault.IMAGE_UNUSABLE,
-    Code.CLAIM_DAMAGED: Fault.IMAGE_UNUSABLE,
     Code.VOLUME_FULL: Fault.VOLUME_FULL,
     Code.RESTORE_FAILING: Fault.RESTORE_FAILS,
 }
 """The conditions that never end by themselves. The first one that an instance has is its fault."""
 
-_MAY_BE_THE_DATA = (FailureKind.CRASHED, FailureKind.ENDED, FailureKind.HEALTH_CHECK)
+MAY_BE_THE_DATA = (FailureKind.CRASHED, FailureKind.ENDED, FailureKind.HEALTH_CHECK)
 
 
 def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | None:
@@ -57,10 +56,14 @@ def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | N
     by_code = {each.code: each for each in found}
     if Code.PLAN_STUCK in by_code:
         return Fault.CANNOT_LEAVE
+    if not by_code.keys().isdisjoint(_OF_IMAGES):  # no other agent could use it either
+        return Fault.IMAGE_UNUSABLE
     if _has_lost_its_agent(view, pod):
         return Fault.AGENT_LOST
     if not pod.has_live_tasks and unreachable_writers(view, pod.name, view.away):
         return Fault.SECOND_WRITER
+    if Code.VOLUME_MISMATCH in by_code and _is_checked_again(view, pod):
+        return None
     for code, fault in _OF_CODES.items():
         if code in by_code:
             return fault
@@ -70,10 +73,18 @@ def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | N
     return _fault_of_server(view, pod, by_code)
 
 
+def _is_checked_again(view: View, pod: Pod) -> bool:
+    """Return whether an operator has just had the instance tried again, perhaps elsewhere."""
+    is_fresh = any(view.at - task.since < STALLED_SECONDS for task in pod.tasks)
+    return is_fresh and not any(task.failures or task.running for task in pod.tasks)
+
+
 def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     """An agent that is drained, or serviced as scheduled, is expected back."""
     decision = view.verdicts.get(pod.name)
     if decision is not None and decision.cause is not FailureCause.DOWN:
+        if decision.cause is FailureCause.MARKED_GONE:
+            return pod.adoption is not None  # otherwise it is replaced without a command
         return decision.cause is FailureCause.UNREACHABLE
     held = pod.reservation
     is_away = held is not None and held.agent_id in view.away and pod.name not in view.link.silent
@@ -91,7 +102,7 @@ def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fa
             return Fault.UPDATE_FAILS
         if not loop.is_lasting(view.at):
             return None
-        return Fault.CRASHES if loop.is_vital and kind in _MAY_BE_THE_DATA else Fault.CANNOT_START
+        return Fault.CRASHES if loop.is_vital and kind in MAY_BE_THE_DATA else Fault.CANNOT_START
     if Code.INSTANCE_STALLED in by_code and pod.has_live_tasks:
         if _runs_unproven_update(view, pod):
             return Fault.UPDATE_FAILS

@@ -38,7 +38,11 @@ class Peers:
         for index in range(spec.count):
             name = f"{pod_type}-{index}"
             pod, fault = view.pods.get(name), faults.get(name)
-            if pod is None or not has_copy(pod) or (fault and fault not in _WITH_SOUND_DATA):
+            if pod is None or (fault and fault not in _WITH_SOUND_DATA):
+                continue
+            if not has_copy(pod):
+                # A replacement that is ready has been filled, and only has to stay ready.
+                expected += bool(view.upkeep.down.get(name))
                 continue
             expected += 1
             is_away = name in view.upkeep.down or name in view.upkeep.going
@@ -50,6 +54,11 @@ class Peers:
     def have_copies(self) -> bool:
         """Whether svc.yml says that the instances have copies of each other's data."""
         return self.spec.min_serving_copies is not None
+
+    @property
+    def have_survivor(self) -> bool:
+        """Whether one of them has a sound copy, even if it may lack the last writes."""
+        return bool(self.spec.min_serving_copies) and self.expected > 0
 
     @property
     def can_refill(self) -> bool:

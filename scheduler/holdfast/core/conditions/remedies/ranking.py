@@ -74,6 +74,8 @@ class Ranking:
 
     @cached_property
     def _can_finish_adoption(self) -> bool:
+        if self._view.adoption is None or self._view.adoption.finishing:
+            return False
         return not any(pod.is_foreign for pod in self._view.pods.values())
 
     def _without_last_steps(self, pod: Pod) -> Remedy:
@@ -110,7 +112,8 @@ class Ranking:
             yield accept_wrong_data(pod)
         if peers.have_lost_majority:
             yield _lost_majority(peers)
-            yield from self._earlier.remedies(pod) if fault is not Fault.NEVER_READY else ()
+            if fault is not Fault.NEVER_READY:
+                yield from self._earlier_data(pod, peers)
         elif peers.can_refill:
             text = "Give it an EMPTY volume, which the instances that serve refill"
             yield self._replacement(pod, Way.REFILL, text)
@@ -128,7 +131,7 @@ class Ranking:
         yield self._replacement(pod, Way.RELOCATE, text)
 
     def _without_enough_peers(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
-        if peers.have_copies and peers.serving:
+        if peers.have_survivor:
             text = (
                 f"Give it an EMPTY volume, and let the others refill it. Only {peers.serving} of"
                 " them serve, so writes may be lost"
@@ -137,7 +140,16 @@ class Ranking:
         else:
             text = "Start it with an EMPTY volume, without any of its data"
             yield self._replacement(pod, Way.EMPTY, text, NO_DATA)
-        yield from self._earlier.remedies(pod)
+        yield from self._earlier_data(pod, peers)
+
+    def _earlier_data(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
+        """While another instance may have all writes, `recover` takes nobody back in time."""
+        for each in self._earlier.remedies(pod):
+            if peers.have_survivor and each.words:
+                text = f"Only if the data of the surviving instances cannot be used: {each}"
+                yield Remedy(Way.BY_HAND, text, data_until=min(each.data_until, self._view.at - 1))
+            else:
+                yield each
 
     def _instead_of_restore(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
         if pod.source is not None and pod.source.service:

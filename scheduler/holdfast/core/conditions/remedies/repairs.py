@@ -33,10 +33,15 @@ def _host(pod: Pod) -> str:
     return pod.reservation.hostname if pod.reservation else "its agent"
 
 
+def _is_marked_gone(pod: Pod) -> bool:
+    return any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
+
+
 def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
     name = pod.name
     kept = " with all its data" if pod.volume_ids else ""
-    yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {name} restarts there{kept}")
+    if not _is_marked_gone(pod):
+        yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {name} restarts there{kept}")
     if pod.data_outlives_agent:
         if why := why_unusable(view.replicas, pod):
             yield Remedy(Way.BY_HAND, f"Repair its storage, so that it can fail over: {why}")
@@ -50,7 +55,7 @@ def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
         yield from _of_second_writer(view, pod)  # its agent may be back with another id
     for duplicate in view.duplicates.values():
         is_its = duplicate.volumes and duplicate.is_of(pod.reservation)
-        if is_its and duplicate.id not in view.intents:
+        if is_its and duplicate.is_worth_trying and duplicate.id not in view.intents:
             text = (
                 f"If {duplicate.where} is {duplicate.recorded_where} under a new name or address,"
                 " or has its disk, start it on its volumes there"
@@ -82,7 +87,8 @@ def _of_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
         )
         yield Remedy(Way.BY_HAND, text)
     for duplicate in view.duplicates.values():
-        if duplicate.pod == pod.name and duplicate.may_be_the_original(view.pods):
+        is_its = duplicate.pod == pod.name and duplicate.may_be_the_original(view.pods)
+        if is_its and duplicate.is_worth_trying:
             text = f"Try the other copy, which {duplicate.where} has"
             words = ("volumes", "restore", duplicate.id)
             yield Remedy(Way.USE_DUPLICATE, text, words, duplicate.id)
@@ -117,7 +123,7 @@ def _of_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
     if move is not None and move.phase not in ENDED:
         yield Remedy(Way.WAIT, "Wait for its move, which is under way")
     elif pod.reservation is not None and all(each.can_grow for each in pod.local_volumes):
-        text = "Move it with its data to an agent that has free space"
+        text = "Move it with its data to another agent, if `holdfast agents` shows one with space"
         yield Remedy(Way.MOVE, text, ("pod", "move", pod.name))
 
 
@@ -164,13 +170,13 @@ def _of_leaving_instance(view: View, pod: Pod) -> Iterator[Remedy]:
         yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {pod.name} finishes its steps there")
     elif pod.name in view.paused:
         yield Remedy(Way.RESUME, "Resume it", ("pod", "resume", pod.name))
-    elif not any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
+    elif not _is_marked_gone(pod):
         yield from _of_failing_server(view, pod)
 
 
 def is_out_of_reach(view: View, pod: Pod) -> bool:
     """Return whether the agent of the instance is unreachable, and not marked gone."""
-    if any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
+    if _is_marked_gone(pod):
         return False
     is_away = pod.reservation is not None and pod.reservation.agent_id in view.away
     return is_away or any(task.uncertain for task in pod.tasks)
