@@ -91,7 +91,7 @@ class Clones(Part):
 
     def agrees(self, words, found):
         """The operator destroys what clones have, and chooses the machines that were renamed."""
-        for service, duplicate in self._duplicates():
+        for _, duplicate in self._duplicates():
             if duplicate.id == words[-1]:
                 is_renamed = duplicate.host.hostname.startswith("renamed-")
                 is_offered = bool(found.remedies) and found.code is Code.VOLUME_MISMATCH

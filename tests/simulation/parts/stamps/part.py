@@ -121,7 +121,8 @@ class StampFaults(Part):
     def given_back(self, name: str) -> None:
         """An old scheduler runs the instance, and checks no stamp. A later adoption begins anew."""
         self._note_acknowledged()
-        for id_ in self.world.adoption.old.instances[name].volumes:
+        instance = self.world.adoption.old.instances.get(name)  # a twin has other volumes
+        for id_ in instance.volumes if instance else ():
             self._stored.pop(id_, None)
 
     def launches(self, accept: ef.Accept, received) -> None:
