@@ -487,7 +487,7 @@ class Core:
     def _tell_of_update(self) -> None:
         """Say when an update stops by itself, and when it goes on."""
         parts = self._parts
-        failing = next(iter(parts.gate.failing.values()), None)
+        failing = min(parts.gate.failing.values(), default=None)
         if failing and not self._update_fails:
             parts.out.log(stopped_words(failing), warning=True)
         elif self._update_fails and not failing:

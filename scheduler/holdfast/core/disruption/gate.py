@@ -255,7 +255,7 @@ class Gate:
 
     def other_failure(self, name: str) -> str | None:
         """Return how another instance fails with what the update has changed."""
-        return next((how for other, how in self.failing.items() if other != name), None)
+        return min((how for other, how in self.failing.items() if other != name), default=None)
 
     def _apply(self, rule: Rule, request: StopRequest, now: float) -> Reason | str | None:
         ledger, pod, then, row = self._ledger, request.pod, request.then, request.action.value
