@@ -131,10 +131,13 @@ class Duplicates:
                 f"{duplicate.where} offers a reservation of {record.pod} that is recorded on"
                 f" {duplicate.recorded_where}. It is kept as {id_}, and is not used"
             )
-        volumes = dict(duplicate.volumes)
+        volumes, resource_id = dict(duplicate.volumes), resource.labels.get(RESOURCE_ID, "")
         if resource.persistence_id:
             volumes[resource.persistence_id] = resource
-        resource_ids = duplicate.resource_ids | {resource.labels.get(RESOURCE_ID, "")}
+            if record.reservation is not None:
+                is_recorded = resource_id in record.reservation.resource_ids
+                duplicate = replace(duplicate, has_other_ids=not is_recorded)
+        resource_ids = duplicate.resource_ids | {resource_id}
         self.known[id_] = replace(duplicate, volumes=volumes, resource_ids=resource_ids)
         offered = self._offered[id_]
         offered.offer, offered.missing_since = offer, None

@@ -72,6 +72,8 @@ class Duplicate:
     since: float
     had_wrong_data: bool = False
     """Whether the instance has left this host for its wrong data. A takeover forgets that."""
+    has_other_ids: bool = False
+    """Whether a volume has another `resource_id` than the record, as after an undone adoption."""
 
     @property
     def where(self) -> str:
@@ -90,8 +92,9 @@ class Duplicate:
 
     @property
     def has_old_labels(self) -> bool:
-        """Whether a volume has the labels of the scheduler from which it was adopted."""
-        return any(SERVICE not in each.labels for each in self.volumes.values())
+        """Whether a volume has labels from before the instance was last adopted."""
+        volumes = self.volumes.values()
+        return self.has_other_ids or any(SERVICE not in each.labels for each in volumes)
 
     @property
     def is_worth_trying(self) -> bool:
