@@ -113,11 +113,13 @@ class OldFramework:
             self.master.convert(known, unexpected, plain)
             return
         for each in self._all():
+            if each.agent is not known.agent and self._needed(each, each.agent.total):
+                continue  # a real one may prefer a clone to the original, which no judge can follow
             used = self._needed(each, offer) if each.is_kept and not each.stopped else None
             if used and resources.minus(offer, used) is not None:
                 run = OldRun(f"{each.pod}.{self.clock.new_id()}", each.pod, used)
                 self.world.log(f"old scheduler: launches {run.id} on {known.agent.hostname}")
-                each.agent_id, known.foreign[run.id] = known.id, used
+                each.agent, each.agent_id, known.foreign[run.id] = known.agent, known.id, used
                 known.send(partial(known.agent.start_old, run))
 
     def _all(self) -> list[Instance]:
