@@ -7,7 +7,7 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.crash_loop import crash_loop
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
@@ -96,6 +96,8 @@ def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fa
     # A task that a plan has started is a matter of that plan.
     if loop is not None and (loop.is_vital or not loop.task.run) and loop.task.failed is not None:
         kind = loop.task.failed.kind
+        if _is_tried_with_another_definition(view, pod, loop.task):
+            return None
         if kind is FailureKind.DISK_FULL:
             return Fault.VOLUME_FULL
         if pod.name in view.failing or _runs_unproven_update(view, pod):
@@ -104,13 +106,24 @@ def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fa
             return None
         return Fault.CRASHES if loop.is_vital and kind in MAY_BE_THE_DATA else Fault.CANNOT_START
     if Code.INSTANCE_STALLED in by_code and pod.has_live_tasks:
+        # Earlier launches say nothing about this one, which may have the fix.
+        launched = min((task.since for task in pod.tasks if task.live), default=view.at)
+        waited = view.at - max(launched, view.starting.get(pod.name, launched))
         if _runs_unproven_update(view, pod):
-            return Fault.UPDATE_FAILS
-        since = view.starting.get(pod.name, view.at)
-        return Fault.NEVER_READY if view.at - since >= NOT_READY_SECONDS else None
+            return Fault.UPDATE_FAILS if waited >= STALLED_SECONDS else None
+        return Fault.NEVER_READY if waited >= NOT_READY_SECONDS else None
     if (lost := by_code.get(Code.READINESS_LOST)) and view.at - lost.since >= NOT_READY_SECONDS:
         return Fault.NO_LONGER_READY
     return None
+
+
+def _is_tried_with_another_definition(view: View, pod: Pod, failed: Task) -> bool:
+    """Return whether the instance has just started with a change that the failed task lacked."""
+    later = (task for task in pod.tasks if task.live and task.launched > failed.launched)
+    return any(
+        task.config_id != failed.config_id and view.at - task.launched < STALLED_SECONDS
+        for task in later
+    )
 
 
 def _runs_unproven_update(view: View, pod: Pod) -> bool:
