@@ -35,7 +35,7 @@ def of_moves(view: View, others: Collection[Condition]) -> Iterator[Condition]:
         elif move.phase not in ENDED:
             text = f"the {title(move)} is under way"
             under_way = _of_move(view, move, Code.MOVING, move.ordered, text, "")
-            yield _blocked(view, move) or under_way
+            yield _blocked(view, move, name in down) or under_way
     for host in view.evacuations:
         yield from _forgotten(view, host)
 
@@ -80,11 +80,13 @@ def _not_started(view: View, move: Move) -> Condition:
     return _of_move(view, move, Code.MOVE_NOT_STARTED, move.since, text, command)
 
 
-def _blocked(view: View, move: Move) -> Condition | None:
+def _blocked(view: View, move: Move, is_down: bool) -> Condition | None:
     """An instance that waits for its turn is not blocked: the move before it tells."""
     wait, stalled = view.move_waits.get(move.pod), copied(view, move).stalled
     lasts = view.at - wait.since if wait else 0.0
-    if wait and lasts >= BLOCKED_SECONDS and (wait.blocked or lasts >= WAITED_SECONDS):
+    holds_instance = is_down and move.pod in view.doubted_moves
+    is_long = holds_instance or lasts >= BLOCKED_SECONDS
+    if wait and is_long and (wait.blocked or lasts >= WAITED_SECONDS):
         if not (wait.blocked or move.copies):
             return None
         refusals = [f"{host}: {why}" for host, why in list(wait.refusals.items())[:NAMED]]
