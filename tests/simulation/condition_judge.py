@@ -155,6 +155,8 @@ class ConditionJudge:
             return True
         if condition.code is Code.UPDATE_UNDONE:  # the operator changes values back and forth
             return self._lasts(condition)
+        if condition.code is Code.DEFINITION_REFUSED:
+            return self._world.adoption is not None  # which forbids some updates
         if condition.code is Code.PLAN_WAITING:
             return any(phase.strategy in _CANARIES for phase in view.service.deploy.phases)
         if condition.code is Code.GROWTH_INACTIVE:

@@ -170,6 +170,9 @@ class Backups(Part):
         volumes = {id_ for agent in self.world.agents for id_ in agent.volumes}
         pods = self.judge.plans.pods.values()
         volumes -= {volume.id for pod in pods for volume in pod.wrong_volumes}
+        moves = self.judge.moves.values() if self.world.moves else ()
+        held = {move.pod for move in moves if move.witnesses is not None and not move.copies}
+        volumes -= {volume.id for pod in pods if pod.name in held for volume in pod.local_volumes}
         if self.world.storage:
             volumes.update(map(id_of, self.world.storage.cluster.images.values()))
         self.stops.look(self.calm_since, self.world.pod_names(), volumes)

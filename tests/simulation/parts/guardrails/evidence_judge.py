@@ -29,7 +29,8 @@ class EvidenceJudge:
             volumes.update(pod.replicated if pod else ())
             if name in self._served_on and volumes.isdisjoint(self._served_on[name]):
                 del self._served_on[name]
-                if rules.regions and not _takes_its_data_along(name, writes):
+                is_given_back = pod is None and self._world.adoption is not None
+                if rules.regions and not is_given_back and not _takes_its_data_along(name, writes):
                     self._left[name] = self._world.newest._time()
             if volumes and any(task.running for task in pod.tasks):
                 self._served_on[name] = volumes

@@ -75,7 +75,9 @@ OF_IMAGES = {each.__name__: each for each in _FAULTS}
 
 class PinJudge(Judge):
     def killing(self, task_id):
-        if self.world.target.pods[0].image == UNSEEN:
+        tasks = (task for pod in self.plans.pods.values() for task in pod.tasks)
+        runs = any(task.id == task_id and task.running for task in tasks)
+        if runs and self.world.target.pods[0].image == UNSEEN:
             self.world.images.stopped_for_unseen.add(task_id)
         super().killing(task_id)
 
