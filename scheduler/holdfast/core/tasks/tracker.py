@@ -143,6 +143,8 @@ class TaskTracker:
             former = pod_after(old.former, status, self._ledger.spec_of, now, self._backoff)
             if runs(status):
                 former = seen_running(self._ledger, former, status.task_id)
+            elif status.state is TaskState.KILLED:
+                former = _without_failure(old.former, former, status.task_id)
             former = self._with_stamps(old.former, former, status)
             if former != old.former:
                 self._ledger.put_retired(replace(old, former=former))
@@ -420,3 +422,12 @@ def _corrected(task: Task, now: float, longest_pause: float) -> Task:
             now + longest_pause if task.not_before > latest + longest_pause else task.not_before
         ),
     )
+
+
+def _without_failure(before: Pod, after: Pod, task_id: str) -> Pod:
+    """The scheduler itself kills what runs on a retired volume, so that end is no failure."""
+    for task in before.tasks:
+        if task.id == task_id and (ended := after.task(task.name)) is not None:
+            counts = replace(ended, failures=task.failures, not_before=task.not_before)
+            return after.with_task(replace(counts, failed=task.failed))
+    return after
