@@ -1,5 +1,6 @@
 """`holdfast recover`: shows what is broken and runs the commands that fix it."""
 
+import sys
 from collections.abc import Collection, Sequence
 from typing import Any
 
@@ -75,7 +76,12 @@ def recover(
     else:
         confirmation.check(*choice.names_of_actions)
         choice.end_dry_run()
-        choice.ask(_named_instances(body, choice, yes_empty, yes_stopped))
+        try:
+            choice.ask(_named_instances(body, choice, yes_empty, yes_stopped))
+        except click.Abort:
+            # Scripts run `recover` to look. They expect it to fail only for an open replacement.
+            if body["actions"] or choice.repaired or sys.stdin.isatty():
+                raise
     if choice.agreed or is_for_all:
         watched.show_answer(choice.send_actions(), as_json, watch)
     if choice.refusal is not None:
