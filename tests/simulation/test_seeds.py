@@ -90,7 +90,7 @@ SITUATIONS = {
 """An invariant says nothing unless the seeds come to these."""
 
 MENDED = {
-    "basic": (512614, 1051187),
+    "basic": (512614, 1051187, 1051898),
     "backups": (302733, 500217, 502194, 504522, 504901),
     "moves": of_moves.MENDED,
     "replicated": of_storage.MENDED,

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition
-from holdfast.core.conditions.remedies.faults import Fault, lasting_fault
+from holdfast.core.conditions.remedies.faults import Fault, is_long_drained, lasting_fault
 from holdfast.core.conditions.remedies.ranking import Ranking
 from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.recovery.decision import Choice
@@ -42,13 +42,14 @@ def with_remedies(view: View, found: Sequence[Condition]) -> Iterator[Condition]
     """Yield the conditions, with remedies for those that do not end by themselves."""
     by_instance: dict[str, list[Condition]] = {}
     for each in found:
-        if each.instance and each.code in _ENDED_BY_REMEDIES and each.severity >= WARNING:
+        is_reported = each.severity >= WARNING or each.code is Code.INSTANCE_STOPPED
+        if each.instance and is_reported and _has_remedies(view, each):
             by_instance.setdefault(each.instance, []).append(each)
     faults = _lasting_faults(view, by_instance)
     ranking = Ranking(view, faults)
     remedies = {name: ranking.ways_out(name) for name in faults}
     for each in found:
-        if each.instance in remedies and each.code in _ENDED_BY_REMEDIES:
+        if each.instance in remedies and _has_remedies(view, each):
             yield _advised(view, each, remedies[each.instance])
         elif each.subject.about is About.POD and each.code is Code.TOO_MANY_DOWN:
             commands = (next_command(remedies.get(name, ())) for name in each.instances)
@@ -57,6 +58,12 @@ def with_remedies(view: View, found: Sequence[Condition]) -> Iterator[Condition]
             yield replace(each, command=next(filter(None, commands), each.command), remedies=ways)
         else:
             yield each
+
+
+def _has_remedies(view: View, found: Condition) -> bool:
+    if found.code is Code.INSTANCE_STOPPED:
+        return is_long_drained(view, found.instance or "")
+    return found.code in _ENDED_BY_REMEDIES
 
 
 def next_command(remedies: Sequence[Remedy]) -> str:

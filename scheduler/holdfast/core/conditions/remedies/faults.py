@@ -15,6 +15,9 @@ from holdfast.core.view import STALLED_SECONDS, View
 NOT_READY_SECONDS = 300.0
 """A server that runs, and is not ready for so long, is not expected to become ready."""
 
+DRAINED_SECONDS = 900.0
+"""An agent that has been drained for so long may have been wiped or removed since."""
+
 
 class Fault(Enum):
     """What keeps an instance from serving until somebody acts."""
@@ -79,8 +82,18 @@ def _is_checked_again(view: View, pod: Pod) -> bool:
     return is_fresh and not any(task.failures or task.running for task in pod.tasks)
 
 
+def is_long_drained(view: View, name: str) -> bool:
+    """Return whether the instance has waited so long for its drained agent that it may be lost."""
+    decision = view.verdicts.get(name)
+    if decision is None or decision.cause is not FailureCause.DRAINED:
+        return False
+    return view.at - decision.since >= DRAINED_SECONDS
+
+
 def _has_lost_its_agent(view: View, pod: Pod) -> bool:
-    """An agent that is drained, or serviced as scheduled, is expected back."""
+    """An agent that was drained lately, or is serviced as scheduled, is expected back."""
+    if is_long_drained(view, pod.name):
+        return True
     decision = view.verdicts.get(pod.name)
     if decision is not None and decision.cause is not FailureCause.DOWN:
         if decision.cause is FailureCause.MARKED_GONE:
