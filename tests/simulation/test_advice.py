@@ -19,6 +19,7 @@ def overlooks_backups(patch):
 
 def overlooks_peers(patch):
     patch.setattr(peers.Peers, "have_copies", False)
+    patch.setattr(peers.Peers, "have_survivor", False)
 
 
 def advises_nothing(patch):

@@ -146,10 +146,15 @@ class Rows(Scheduler):
         assert self.volume(name)["stamp"]["state"] == "wrong"
         return condition["text"]
 
-    def take_way_out(self, text, beginning, *answer):
-        """Type the command of the way out with that beginning. `answer` replaces its question."""
-        (way,) = (each for each in re.split(r"\(\d\) ", text) if each.startswith(beginning))
-        program, *words = shlex.split(re.search("`(.+?)`", way)[1])
+    def ways_out(self):
+        """Return the remedies of the volume mismatch by the names of their ways, best first."""
+        (condition,) = (each for each in self.conditions() if each["code"] == "volume-mismatch")
+        return {each["way"]: each for each in condition["remedies"]}
+
+    def take_way_out(self, way, *answer):
+        """Type the command of that way out. `answer` replaces its question."""
+        remedy = self.ways_out()[way]
+        program, *words = shlex.split(remedy["command"] or re.search("`(.+?)`", remedy["text"])[1])
         assert program == "holdfast"
         return self.type(*words, *answer)
 

@@ -92,7 +92,7 @@ def test_no_restore_runs_again_over_newer_data(cluster, tmp_path):
 def meet_the_source_of_a_move(rows):
     """Move the instance, switch its new agent off, and start on the records from before the move.
 
-    Return the agent that is away, the directory there, and the text of the refusal.
+    Return the agent that is away, and the directory there.
     """
     cluster, source = rows.cluster, rows.data()
     older = copied(cluster)
@@ -112,7 +112,7 @@ def meet_the_source_of_a_move(rows):
     text = rows.wait_refused()
     assert "was left by a move that the records lack" in text
     assert len(lines(source / "starts")) == 1
-    return away, target, text
+    return away, target
 
 
 def end_between_launches(rows):
@@ -151,8 +151,9 @@ def moving(cluster, tmp_path):
 
 def test_the_source_of_a_move_is_refused_and_a_rebuild_finds_the_target(moving, tmp_path):
     cluster, source = moving.cluster, moving.data()
-    away, target, text = meet_the_source_of_a_move(moving)
-    assert "`--rebuild SERVICE` and an unused path in `--zookeeper`" in text
+    away, target = meet_the_source_of_a_move(moving)
+    advice = moving.ways_out()["by-hand"]["text"]
+    assert "`--rebuild SERVICE` and an unused path in `--zookeeper`" in advice
     end_between_launches(moving)
     service = {**definition(), "name": moving.name}
     options, path = ("--rebuild", moving.name), f"{cluster.zookeeper_address}/rebuilt"
@@ -171,8 +172,8 @@ def test_the_source_of_a_move_is_refused_and_a_rebuild_finds_the_target(moving, 
 
 def test_the_source_of_a_move_can_be_accepted(moving):
     source = moving.data()
-    _, _, text = meet_the_source_of_a_move(moving)
+    meet_the_source_of_a_move(moving)
     with moving.starting_again():
-        moving.take_way_out(text, "Accept what is there")
+        moving.take_way_out("accept")
     assert len(lines(source / "starts")) == 2
     moving.assert_stamped()

@@ -44,13 +44,13 @@ def test_a_swapped_directory_is_refused_until_the_right_one_is_back(cluster, tmp
 
         text = rows.wait_refused()
         assert f"should be volume {data.name}, but is an empty directory" in text
-        assert "pod replace" not in text, "no other instance has the data"
+        assert "refill" not in rows.ways_out(), "no other instance has the data"
         assert (list(data.iterdir()), stamp_on(data)) == ([], None)
 
         with rows.starting_again():
             data.rmdir()
             aside(data).rename(data)
-            rows.take_way_out(text, "Put the right disk or directory back")
+            rows.take_way_out("by-hand")
         assert len(lines(data / "starts")) == 2
         rows.assert_stamped()
 
@@ -70,7 +70,7 @@ def test_the_directory_of_another_volume_is_refused_and_its_instance_replaced(cl
         assert f"should be volume {data.name}, but its stamp says that it is {other.name}" in text
 
         with rows.starting_again():
-            rows.take_way_out(text, "Fill a new volume", "--confirm", "app-0")
+            rows.take_way_out("refill", "--confirm", "app-0")
         assert rows.data() != data
         rows.assert_stamped()
         assert (stamp_on(data), lines(data / "starts")) == found
@@ -82,15 +82,16 @@ def test_a_backup_takes_the_place_of_a_swapped_directory(cluster, tmp_path):
     backups = with_backups(command="cat data/rows", restore="cat >data/rows")
     with serving(cluster, tmp_path, definition(backups)) as rows:
         (rows.data() / "rows").write_text("saved\n")
-        backup = rows.back_up()
+        rows.back_up()
         data = swap_for_empty(rows)
         del rows.volumes.seen[data.name]
 
-        text = rows.wait_refused()
-        assert f" ago: `holdfast restore {backup}`" in text
+        rows.wait_refused()
+        rows.wait("the backup is offered", lambda: "restore" in rows.ways_out())
+        assert rows.ways_out()["restore"]["command"] == "holdfast restore latest:app-0"
 
         with rows.starting_again():
-            rows.take_way_out(text, "Restore the backup", "--confirm", "app-0")
+            rows.take_way_out("restore", "--confirm", "app-0")
         assert lines(rows.data() / "rows") == ["saved"]
         rows.assert_stamped()
 
@@ -111,7 +112,7 @@ def test_a_copy_without_attributes_is_refused_until_it_is_accepted(cluster, tmp_
         assert "a copy without extended attributes" in text
 
         with rows.starting_again():
-            rows.take_way_out(text, "Accept what is there")
+            rows.take_way_out("accept")
         assert len(lines(data / "starts")) == 2
         rows.assert_stamped()
 
@@ -141,11 +142,11 @@ def test_a_machine_that_was_set_back_is_refused_until_its_data_is_accepted(clust
         # The refusal is stored.
         rows.end()
         rows.start()
-        text = rows.wait_refused()
+        rows.wait_refused()
         assert accepts_in_audit_log(rows) == []
 
         with rows.starting_again():
-            rows.take_way_out(text, "Accept what is there")
+            rows.take_way_out("accept")
         assert len(lines(data / "starts")) == 2
         assert not (data / "rows").exists()
         (entry,) = accepts_in_audit_log(rows)
@@ -162,7 +163,7 @@ def test_a_backup_repairs_a_volume_that_was_set_back_under_its_server(cluster, t
         data = rows.data()
         older = os.getxattr(data, ATTRIBUTE)
         (data / "rows").write_text("saved\n")
-        backup = rows.back_up()
+        rows.back_up()
         (data / "rows").write_text("")
         os.setxattr(data, ATTRIBUTE, older)
 
@@ -170,8 +171,8 @@ def test_a_backup_repairs_a_volume_that_was_set_back_under_its_server(cluster, t
         rows.wait("it is found", lambda: "volume-mismatch" in str(rows.conditions()))
         (text,) = (each["text"] for each in rows.conditions() if each["code"] == "volume-mismatch")
         assert text.startswith("app-0 runs on the wrong data")
+        assert rows.ways_out()["restore"]["command"] == "holdfast restore latest:app-0"
 
         with rows.starting_again():
-            rows.take_way_out(text, "Restore the backup", "--confirm", "app-0")
-        assert f"holdfast restore {backup}" in text
+            rows.take_way_out("restore", "--confirm", "app-0")
         assert lines(rows.data() / "rows") == ["saved"]
