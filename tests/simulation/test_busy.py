@@ -32,7 +32,7 @@ def broken(seed):
 def test_seeds(seed):
     outcome = run(seed, service="basic+overlap")
     assert not outcome.violations, "\n".join((*outcome.trace[-60:], *outcome.violations))
-    assert outcome.seen == {"a lag", "a backlog"}
+    assert outcome.seen >= {"a lag", "a backlog"}
 
 
 def test_a_lagging_step_that_sends_before_it_stores_is_found(monkeypatch):

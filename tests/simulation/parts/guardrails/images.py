@@ -7,6 +7,7 @@ CHECKED: no instance is stopped to start with an image that could not be checked
 import random
 from dataclasses import replace
 
+from holdfast.mesos.messages import TaskState
 from holdfast.service.encode import from_json
 from holdfast.service.image_pins import UNCHECKED, CheckedImages, without_pins
 from holdfast.service.model import ImagePin
@@ -76,7 +77,7 @@ OF_IMAGES = {each.__name__: each for each in _FAULTS}
 class PinJudge(Judge):
     def killing(self, task_id):
         tasks = (task for pod in self.plans.pods.values() for task in pod.tasks)
-        runs = any(task.id == task_id and task.running for task in tasks)
+        runs = any(task.id == task_id and task.state is TaskState.RUNNING for task in tasks)
         if runs and self.world.target.pods[0].image == UNSEEN:
             self.world.images.stopped_for_unseen.add(task_id)
         super().killing(task_id)
