@@ -9,6 +9,7 @@ from holdfast.core.conditions.crash_loop import crash_loop
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.recovery.decision import Choice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
 
@@ -97,7 +98,8 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     decision = view.verdicts.get(pod.name)
     if decision is not None and decision.cause is not FailureCause.DOWN:
         if decision.cause is FailureCause.MARKED_GONE:
-            return pod.adoption is not None  # otherwise it is replaced without a command
+            # In all other cases it is replaced without a command.
+            return pod.adoption is not None or decision.choice is Choice.ASK
         return decision.cause is FailureCause.UNREACHABLE
     held = pod.reservation
     is_away = held is not None and held.agent_id in view.away and pod.name not in view.link.silent
