@@ -197,7 +197,7 @@ class OnCall:
         answers = (part.agrees(words, found) for part in parts)
         if (answer := next((each for each in answers if each is not None), None)) is not None:
             return answer
-        if words[:2] == ["pod", "move"] and world.moves is None:
+        if "--storage" in words and world.moves is None:
             return False  # the agents of this world copy no volumes
         if words[:2] == ["update", "rollback"] and not found.remedies:
             return False  # an update that only waits, or brings old values back, was meant

@@ -97,6 +97,7 @@ class World:
     """Whether the service cannot be expected to become whole, for a reason that a part knows."""
     is_brief = False
     """Whether a run ends when all is whole, without the long silence after that."""
+    adoption = None
     faultless = True
     _made_up_backups = 0
     _backup: Mapping[str, bytes] = {}
