@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from holdfast.printed_commands import in_all_texts
 from holdfast_cli import confirmation
 from holdfast_cli.client.connection import Connection
 from holdfast_cli.display import causes, conditions, output, watched
@@ -56,7 +57,7 @@ def recover(
         return
     body = with_losses(api, seen.data)
     if not as_json:
-        _show(_without_own_name(body))
+        _show(in_all_texts(body, _without_own_name))
     choice, given = Choice(api, body, as_json), confirmation.given()
     is_for_all = yes or body["service"] in given
     if not is_for_all and given and choice.has_ways(given):
@@ -124,15 +125,9 @@ def _refuse_silence(choice: Choice, agreed: Collection[str]) -> None:
     raise Refused(f"{told} Nothing was changed. You can wait for its agent. {how}")
 
 
-def _without_own_name(value: Any) -> Any:
-    """Return the response with reasons that do not advise the command that shows them."""
-    if isinstance(value, dict):
-        return {key: _without_own_name(each) for key, each in value.items()}
-    if isinstance(value, list):
-        return [_without_own_name(each) for each in value]
-    if isinstance(value, str):
-        return value.replace("`holdfast recover` shows the ways out", "see the ways out")
-    return value
+def _without_own_name(text: str) -> str:
+    """Return a reason that does not advise the command that shows it."""
+    return text.replace("`holdfast recover` shows the ways out", "see the ways out")
 
 
 def _best_actions(body: dict[str, Any]) -> list[Action]:

@@ -173,8 +173,9 @@ class Ledger:
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan."""
         self.holds: dict[str, str] = {}
-        self.repairing: frozenset[str] = frozenset()
         """What the runs that nobody ordered wait for."""
+        self.repairing: frozenset[str] = frozenset()
+        """The plans that launch in spite of their hold, because they may be a repair."""
 
     def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
         """Take in records that are stored already."""
