@@ -1,6 +1,7 @@
 """Shared by the tests of ready-made services with a leader: updates and switchovers under load."""
 
 import json
+import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -37,7 +38,7 @@ def update(
     shown = holdfast(service.url, "update", "start", str(svc_yml), variables=variables)
     *_, row = (line for line in shown.splitlines() if "  restart  " in line)
     assert row.startswith(first), shown
-    assert "last, because it leads" in row, shown
+    assert re.search("last, because it (is the leader|leads primary);", row), shown
     assert "so it is updated last" in holdfast(service.url, "explain", first)
     own = harness.running_tasks(service, first)
     harness.wait_for(service, "the leader stops", lambda: not own <= harness.running_tasks(service))
