@@ -17,7 +17,9 @@ from urllib.parse import urlsplit
 from holdfast_playground import (
     access,
     addresses,
+    builds,
     certificates,
+    cgroups,
     disks,
     launchers,
     leftovers,
@@ -25,14 +27,12 @@ from holdfast_playground import (
     mesos_view,
     network,
     processes,
-    requirements,
     storage,
     zookeeper,
 )
 from holdfast_playground.dcos import flags, root
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import REGISTRY, ZOOKEEPER, Layout, agent_name, master_name
-from holdfast_playground.library import library
 from holdfast_playground.network import Network
 from holdfast_playground.processes import ProcessRecord
 from holdfast_playground.spec import Agent, ClusterSpec, Master, State
@@ -64,7 +64,7 @@ class Cluster:
     @classmethod
     def create(cls, directory: Path, spec: ClusterSpec | None = None) -> Self:
         """Return a cluster for `directory`. `up` starts it."""
-        return cls(directory.absolute(), spec or ClusterSpec())
+        return cls(directory.absolute(), builds.with_defaults(spec or ClusterSpec()))
 
     @classmethod
     def open(cls, directory: Path) -> Self:
@@ -131,6 +131,21 @@ class Cluster:
         """
         return certificates.authority(self.layout.certificates)
 
+    @property
+    def description(self) -> list[str]:
+        """Return sentences on which Mesos runs, and on what it cannot do here."""
+        state = self.state
+        origin = f"from {Path(state.programs.agent).parent}" if state.programs else "as a library"
+        lines = [f"Mesos {state.mesos_version} runs {origin}, with the {state.launcher} launcher."]
+        if state.launcher == "posix":
+            lines.append("Limits on CPU and memory are not enforced, and images cannot run.")
+        elif not state.enforces_limits:
+            lines.append(
+                "Limits on CPU and memory are not enforced: this machine lacks their controllers"
+                f" in cgroups v{state.cgroups.version}, which this Mesos uses."
+            )
+        return lines
+
     def leader(self) -> str:
         """Return the URL of the leading master, https:// if it uses TLS."""
         found = self._leader(self.state)
@@ -193,20 +208,22 @@ class Cluster:
                     f"{self.directory} contains other files than the playground's, and `down` "
                     "would delete them. Choose an empty or new directory."
                 )
-            requirements.check()
-            path = library()
-            launcher = launchers.choose(self.spec.launcher)
+            programs = builds.installed(self.spec)
+            supports_v2 = builds.supports_cgroups_v2(programs)
+            launcher = launchers.choose(self.spec.launcher, supports_v2)
             if self.spec.like and launcher != "linux":
                 why = launchers.obstacle_to_linux() or "leave out --launcher posix"
                 raise PlaygroundError(f"--like dcos needs the linux launcher: {why}.")
             if self.spec.network_namespaces:
                 network.check()
+            library = builds.provide_library(self.spec)
             self.layout.logs.mkdir(parents=True)
-            self._claim(
-                lambda block: write_state(
-                    self.directory, ClusterState(self.spec, block, launcher, str(path))
-                )
-            )
+
+            def store_state(block: addresses.Block) -> None:
+                state = ClusterState(self.spec, block, launcher, library, programs=programs)
+                write_state(self.directory, replace(state, cgroups=cgroups.available(supports_v2)))
+
+            self._claim(store_state)
             try:
                 self._start_all()
                 numbers = range(1, self.spec.agents + 1)
@@ -219,6 +236,18 @@ class Cluster:
         """End everything and delete all data. Can be repeated."""
         with locked(self.directory):
             self._clean(keep_logs)
+
+    def install_version(self, version: str) -> None:
+        """Replace the Mesos library, as an upgrade of a package does.
+
+        Each master and agent keeps its version until it is started again.
+        """
+        with locked(self.directory):
+            state = self.state
+            spec = replace(state.spec, mesos_version=version)
+            library = builds.provide_library(spec)
+            write_state(self.directory, replace(state, spec=spec, library=library))
+            mesos_command.write_launcher_programs(self.layout, library)
 
     def wait_for_agents(self, numbers: Collection[int], seconds: float = 60.0) -> None:
         """Return when these agents are registered and connected."""
@@ -305,7 +334,7 @@ class Cluster:
         with locked(self.directory):
             if number is None:
                 number = self.leading_master()
-            processes.kill([self._running(master_name(self._master_number(number)))])
+            processes.kill(self._server(master_name(self._master_number(number))))
         return number
 
     def master_start(self, number: int = 1) -> None:
@@ -352,7 +381,10 @@ class Cluster:
 
     def _start_all(self) -> None:
         state = self.state
-        mesos_command.write_launcher_programs(self.layout, state.library)
+        if state.programs:
+            mesos_command.link_launcher_programs(self.layout, state.programs)
+        else:
+            mesos_command.write_launcher_programs(self.layout, state.library)
         mesos_command.write_drill_program(self.layout)
         mesos_command.write_hosts_file(self.layout, state)
         self.layout.images.mkdir()
@@ -404,6 +436,9 @@ class Cluster:
         )
         machine, name = self.layout.agent(number), agent_name(number)
         machine.mkdir(exist_ok=True)
+        if state.launcher == "linux":
+            with locked(cgroups.SHARED):
+                cgroups.prepare(state.cgroups, mesos_command.cluster_cgroup(state))
         if not self.layout.storage.exists():  # also for a cluster of an earlier release
             storage.prepare(self.layout)
         if state.spec.agent_disk_mb is not None and not machine.is_mount():
@@ -454,7 +489,7 @@ class Cluster:
             disks.mount(image, megabytes, machine)
         else:
             leftovers.remove_mounts(machine)
-        leftovers.remove_cgroups(cgroup)
+        cgroups.remove(cgroup)
         leftovers.remove_directory(self.layout.agent_runtime(number))
         leftovers.remove_directory(self.layout.agent_root(number) / "tmp")
         boot_id = self.layout.agent_boot_id(number)
@@ -473,7 +508,9 @@ class Cluster:
             for number in range(1, state.spec.agents + 1):
                 storage.detach_loop_devices(self.layout.agent_attachments(number))
             leftovers.remove_mounts(self.directory)
-            leftovers.remove_cgroups(cgroup)
+            cgroups.remove(cgroup)
+            with locked(cgroups.SHARED):
+                cgroups.release(cgroup)
             if state.spec.network_namespaces:
                 Network(state.block).delete()
             for path in self.layout.run_data(state.spec):
@@ -490,7 +527,8 @@ class Cluster:
     def _signal(self, name: str, number: signal.Signals) -> None:
         wanted = "stopped" if number == signal.SIGSTOP else "running"
         with locked(self.directory):
-            processes.send(self._running(name), number)
+            for record in self._server(name):
+                processes.send(record, number)
             # A process with many threads needs a moment to stop.
             self._wait(
                 lambda: _state_of(self.state, name)[1] == wanted,
@@ -498,6 +536,13 @@ class Cluster:
                 lambda: f"{name} is not {wanted}",
                 10.0,
             )
+
+    def _server(self, name: str) -> list[ProcessRecord]:
+        """Return the processes of a server. An installed master has a parent that restarts it."""
+        record = self._running(name)
+        if self.state.programs and name.startswith(master_name("")):
+            return [record, *processes.children_of(record)]
+        return [record]
 
     def _running(self, name: str) -> ProcessRecord:
         record = self.state.processes.get(name)

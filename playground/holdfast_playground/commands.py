@@ -16,10 +16,11 @@ import click
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import MEGABYTES
 from holdfast.local_clusters import state_folder
-from holdfast_playground import access
+from holdfast_playground import access, builds
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import agent_name
+from holdfast_playground.library import DIGESTS, NEWEST
 from holdfast_playground.spec import Launcher, State
 from holdfast_playground.state import read_state
 
@@ -65,7 +66,26 @@ def start(directory: Path, spec: ClusterSpec) -> Cluster:
     cluster = Cluster.create(directory, replace(spec, registry=registry or None))
     cluster.up()
     access.hand_over(_handed_over(cluster), cluster.variables)
+    click.echo("\n".join(cluster.description))
     return cluster
+
+
+def mesos_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options that choose the Mesos of a cluster."""
+    version = click.option(
+        "--mesos-version",
+        type=click.Choice(list(DIGESTS)),
+        help="Release of Apache Mesos, which is loaded as a library."
+        f"  [default: ${builds.VERSION_VARIABLE}, or {NEWEST}]",
+    )
+    programs = click.option(
+        "--mesos-programs",
+        type=click.Path(file_okay=False, resolve_path=True),
+        metavar="DIR",
+        help="Run the mesos-master and mesos-agent that are installed in DIR instead."
+        f"  [default: ${builds.PROGRAMS_VARIABLE}]",
+    )
+    return version(programs(command))
 
 
 @contextmanager
@@ -141,6 +161,7 @@ def playground(context: click.Context, directory: Path) -> None:
     type=click.Choice(["dcos"]),
     help="Be as strict as a stock DC/OS: its flags, no zones, agents without Python. Needs root.",
 )
+@mesos_options
 @click.pass_obj
 def up(
     directory: Path,
@@ -155,6 +176,8 @@ def up(
     tls: bool,
     no_credentials: bool,
     like: str | None,
+    mesos_version: str | None,
+    mesos_programs: str | None,
 ) -> None:
     """Start ZooKeeper, masters and agents. The first start downloads Mesos (27 MB)."""
     with _errors_for_people():
@@ -170,6 +193,8 @@ def up(
             tls=tls,
             credentials=not no_credentials,
             like=like,
+            mesos_version=mesos_version,
+            mesos_programs=mesos_programs,
         )
         if like and (spec.zones, region) != (ClusterSpec().zones, ClusterSpec().region):
             raise PlaygroundError("Open DC/OS has no zones. Leave out --zones and --region.")
@@ -184,10 +209,7 @@ def up(
         click.echo(f"ZooKeeper  {cluster.zookeeper_address}")
         if tls:
             click.echo(f"Trust      {cluster.authority}")
-        click.echo(
-            f"{agents} agents, {cluster.state.launcher} launcher. To end the playground, type: "
-            f"{_command(directory)} down"
-        )
+        click.echo(f"{agents} agents. To end the playground, type: {_command(directory)} down")
         if login := access.how_to_log_in(cluster.layout.access):
             click.echo(f"On the web page of a scheduler, {login}")
         click.echo(f'To use it, type: eval "$({_command(directory)} env)"')
@@ -236,6 +258,8 @@ def _facts(cluster: Cluster) -> dict[str, Any]:
     return {
         "directory": str(cluster.directory),
         "launcher": cluster.state.launcher,
+        "mesos_version": cluster.state.mesos_version,
+        "enforces_limits": cluster.state.enforces_limits,
         "leader": leader,
         "master_url": cluster.master_url,
         "zookeeper": {"address": cluster.zookeeper_address, "state": cluster.zookeeper_state},
@@ -269,7 +293,8 @@ def _print_table(facts: dict[str, Any]) -> None:
     from rich.console import Console
     from rich.table import Table
 
-    table = Table(title=f"{facts['master_url']} ({facts['launcher']} launcher)")
+    mesos = f"Mesos {facts['mesos_version']}, {facts['launcher']} launcher"
+    table = Table(title=f"{facts['master_url']} ({mesos})")
     for column in ("name", "address", "zone", "process", "state", "in Mesos"):
         table.add_column(column)
 

@@ -66,13 +66,10 @@ def execute(mesos: LibMesos, name: str, arguments: Sequence[str]) -> int:
     return result
 
 
-def main(library: str, arguments: Sequence[str]) -> int:
-    """Run `mesos-containerizer SUBCOMMAND FLAGS`."""
-    if not arguments or arguments[0] not in SUBCOMMANDS:
-        raise SystemExit(
-            f"mesos-containerizer: unknown subcommand {arguments[:1]}; expected one of "
-            f"{sorted(SUBCOMMANDS)}"
-        )
+def adapt(arguments: Sequence[str]) -> Sequence[str]:
+    """Adapt a launch to the playground: change this process' environment, and return the
+    arguments to use.
+    """
     launch_info = os.environ.get(LAUNCH_INFO)
     if arguments[0] == "launch" and launch_info:
         if "PLAYGROUND_AGENT_ROOT" in os.environ:
@@ -83,5 +80,21 @@ def main(library: str, arguments: Sequence[str]) -> int:
             launch_info = hostnames.with_hosts_file(launch_info)
         os.environ[LAUNCH_INFO] = without_missing_mounts(launch_info)
     elif hostnames.HOSTS_FILE in os.environ:
-        arguments = hostnames.with_hosts_flag(arguments)
+        return hostnames.with_hosts_flag(arguments)
+    return arguments
+
+
+def main(library: str, arguments: Sequence[str]) -> int:
+    """Run `mesos-containerizer SUBCOMMAND FLAGS` from the library."""
+    if not arguments or arguments[0] not in SUBCOMMANDS:
+        raise SystemExit(
+            f"mesos-containerizer: unknown subcommand {arguments[:1]}; expected one of "
+            f"{sorted(SUBCOMMANDS)}"
+        )
+    arguments = adapt(arguments)
     return execute(LibMesos(library), arguments[0], arguments[1:])
+
+
+def run_installed(program: str, arguments: Sequence[str]) -> None:
+    """Become an installed `mesos-containerizer SUBCOMMAND FLAGS`."""
+    os.execv(program, [program, *adapt(arguments)])

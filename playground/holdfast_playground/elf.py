@@ -16,6 +16,12 @@ SONAMES: Final[Mapping[bytes, bytes]] = {
     b"libssl.so.1.0.0": b"libssl.so.3",
     b"libcrypto.so.1.0.0": b"libcrypto.so.3",
 }
+UNVERSIONED_SONAMES: Final[Mapping[bytes, bytes]] = {
+    b"libevent-2.0.so.5": b"libevent-2.1.so.7",
+    b"libevent_openssl-2.0.so.5": b"libevent_openssl-2.1.so.7",
+    b"libevent_pthreads-2.0.so.5": b"libevent_pthreads-2.1.so.7",
+}
+"""Mesos 1.7 and earlier need these libraries, which have no symbol versions."""
 VERSIONS: Final[Mapping[bytes, bytes]] = {
     b"OPENSSL_1.0.0": b"OPENSSL_3.0.0",
     b"OPENSSL_1.0.1": b"OPENSSL_3.0.0",
@@ -136,6 +142,11 @@ def renamed(image: bytes) -> bytes:
         if version:
             _put(result, requirement.version_at, version, len(requirement.version))
             struct.pack_into("<I", result, requirement.hash_at, elf_hash(version))
+    strings, size = sections(image)[".dynstr"]
+    for old, new in UNVERSIONED_SONAMES.items():
+        place = image.find(old + b"\0", strings, strings + size)
+        if place >= 0:
+            _put(result, place, new, len(old))
     return bytes(result)
 
 

@@ -2,54 +2,47 @@
 
 import os
 import subprocess
-from pathlib import Path
 from typing import Final, Literal
 
+from holdfast_playground import cgroups
+from holdfast_playground.cgroups import Cgroups
 from holdfast_playground.errors import PlaygroundError
-from holdfast_playground.leftovers import CGROUP_HIERARCHIES
 from holdfast_playground.spec import Launcher
 
-HIERARCHIES: Final = ("cpu", "cpuacct", "freezer", "memory")
 POSIX_ISOLATION: Final = "filesystem/posix,posix/cpu,posix/mem,posix/rlimits"
 LINUX_ISOLATION: Final = (
     "filesystem/linux,docker/runtime,cgroups/cpu,cgroups/mem,namespaces/pid,posix/rlimits,"
     "volume/sandbox_path"
 )
+NEEDS_ROOT: Final = "it needs root. Type `sudo -i` or `su -`, and repeat the command there"
+NEEDS_MACHINE: Final = "Use a virtual machine, or a container that is privileged"
 
 
-def choose(asked: Launcher, hierarchies: Path = CGROUP_HIERARCHIES) -> Literal["posix", "linux"]:
-    """Return the launcher to use. Raises PlaygroundError if `linux` was requested but does not
-    work.
+def choose(asked: Launcher, supports_v2: bool = False) -> Literal["posix", "linux"]:
+    """Return the launcher to use. `supports_v2` says whether the agents support cgroups v2.
+
+    Raises PlaygroundError if `linux` was requested but does not work.
     """
     if asked == "posix":
         return "posix"
-    obstacle = obstacle_to_linux(hierarchies)
+    obstacle = obstacle_to_linux(supports_v2)
     if obstacle is None:
         return "linux"
     if asked == "linux":
         raise PlaygroundError(
-            f"The linux launcher does not work here: {obstacle}. Use --launcher posix (or "
-            "auto): containers are then plain processes, without limits."
+            f"The linux launcher does not work here: {obstacle}. With --launcher posix (or "
+            "auto), containers are plain processes, without images and limits."
         )
     return "posix"
 
 
-def obstacle_to_linux(hierarchies: Path = CGROUP_HIERARCHIES) -> str | None:
-    """Return why the linux launcher does not work here, None if it does. Tries what the agent will
-    do.
+def obstacle_to_linux(supports_v2: bool = False) -> str | None:
+    """Return why the linux launcher does not work here, and the remedy; None if it works.
+
+    Tries what the agent will do.
     """
     if os.geteuid() != 0:
-        return "it needs root"
-    for name in HIERARCHIES:
-        # Mesos 1.11 supports only cgroup v1, with one mounted hierarchy for each controller.
-        if not (hierarchies / name / "cgroup.procs").exists():
-            return f"no cgroup v1 hierarchy at {hierarchies / name}"
-        probe = hierarchies / name / f"holdfast-probe-{os.getpid()}"
-        try:
-            probe.mkdir()
-            probe.rmdir()
-        except OSError as error:
-            return f"cannot make a cgroup in {hierarchies / name}: {error.strerror}"
+        return NEEDS_ROOT
     try:
         unshared = subprocess.run(
             ["unshare", "--mount", "--pid", "--fork", "true"],
@@ -59,7 +52,21 @@ def obstacle_to_linux(hierarchies: Path = CGROUP_HIERARCHIES) -> str | None:
             timeout=10,
         )
     except FileNotFoundError:
-        return "the command unshare (package util-linux) is missing"
+        return "the command unshare is missing. Install the package util-linux"
     if unshared.returncode != 0:
-        return f"cannot create namespaces: {unshared.stderr.strip()}"
+        return f"it cannot create namespaces ({unshared.stderr.strip()}). {NEEDS_MACHINE}"
+    if why := cgroups.why_unusable(cgroups.available(supports_v2)):
+        return f"{why}. {NEEDS_MACHINE}"
     return None
+
+
+def possible_isolators(wanted: str, used: Cgroups) -> str:
+    """Return an agent's `--isolation` without the cgroups that this machine cannot give it."""
+    if used.enforce_limits:
+        return wanted
+    isolators = [name for name in wanted.split(",") if not name.startswith("cgroups")]
+    if used.version == 2:
+        # Without an isolator for cgroups, the launcher of v2 aborts the agent at the first task.
+        # This is the one that needs no controller.
+        isolators.append("cgroups/devices")
+    return ",".join(isolators)

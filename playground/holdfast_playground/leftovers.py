@@ -1,4 +1,4 @@
-"""Finds and removes what a cluster can leave behind: containers, daemons, mounts, cgroups.
+"""Finds and removes what a cluster can leave behind: containers, daemons and mounts.
 
 Containers are designed to outlive their agent. They are found by the sandbox in their environment,
 their cgroup, their parents and their session; never by name.
@@ -13,8 +13,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
+from holdfast_playground import cgroups
+from holdfast_playground.mounts import mount_table
 from holdfast_playground.processes import (
-    POLL_SECONDS,
     ProcessFacts,
     ProcessRecord,
     all_processes,
@@ -24,7 +25,6 @@ from holdfast_playground.processes import (
     outlive_kill,
 )
 
-CGROUP_HIERARCHIES: Final = Path("/sys/fs/cgroup")
 # Mesos sets these variables for every executor; the first one always, with the host's path.
 SANDBOX_VARIABLES: Final = (b"MESOS_DIRECTORY", b"MESOS_SANDBOX")
 DRIVER_VARIABLE: Final = b"HOLDFAST_STORAGE_RUN"
@@ -56,7 +56,7 @@ def end_processes(roots: Iterable[ProcessRecord], directory: Path, cgroup: str) 
     # Descendants can be found only while the roots live, so look before the first kill.
     known: set[int] = {record.pid for record in roots if _is_that(record)}
     while True:
-        _thaw(cgroup)
+        cgroups.thaw(cgroup)
         found = _belonging(known, directory, cgroup)
         boot = boot_id()
         found.sort(key=lambda process: process.pid not in known)
@@ -141,46 +141,9 @@ def remove_mounts(directory: Path) -> None:
 
 def mounts_under(directory: Path) -> Iterator[Path]:
     """Return the mount points at or under `directory`, in the order they were mounted."""
-    for line in Path("/proc/self/mountinfo").read_text().splitlines():
-        # Field 5, with octal escapes for blanks and backslashes (proc(5)).
-        raw = line.split()[4].encode().decode("unicode_escape").encode("latin-1")
-        point = Path(os.fsdecode(raw))
-        if point == directory or directory in point.parents:
-            yield point
-
-
-def cgroups_of(cgroup: str) -> list[Path]:
-    """Return the directories of a cgroup and its children in every hierarchy, innermost first."""
-    tops = CGROUP_HIERARCHIES.glob(f"*/{cgroup}")
-    return [Path(folder) for top in tops for folder, _, _ in os.walk(top, topdown=False)]
-
-
-def remove_cgroups(cgroup: str) -> None:
-    """Remove a cgroup from every hierarchy; wait until the kernel allows it. Raises OSError."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
-        failed: OSError | None = None
-        for path in cgroups_of(cgroup):
-            try:
-                path.rmdir()
-            except FileNotFoundError:
-                continue
-            except OSError as error:
-                failed = error
-        if failed is None:
-            return
-        if time.monotonic() > deadline:
-            raise failed
-        time.sleep(POLL_SECONDS)
-
-
-def _thaw(cgroup: str) -> None:
-    # A frozen process does not end before it is thawed, not even after SIGKILL.
-    for state in (CGROUP_HIERARCHIES / "freezer" / cgroup).glob("**/freezer.state"):
-        try:
-            state.write_text("THAWED")
-        except FileNotFoundError:
-            continue
+    for mount in mount_table():
+        if mount.point == directory or directory in mount.point.parents:
+            yield mount.point
 
 
 def remove_directory(directory: Path) -> None:

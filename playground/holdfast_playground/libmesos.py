@@ -1,8 +1,8 @@
-"""The C++ entry points of libmesos 1.11.0, called through ctypes. Standard library only.
+"""The C++ entry points of libmesos 1.6 to 1.11, called through ctypes. Standard library only.
 
 libmesos has no C interface, so this module speaks the Itanium C++ ABI of its 2020 build: mangled
 names, `std::string` and `Option<T>` laid out by hand. Every layout used here was read from the
-Mesos 1.11.0 headers; none of it can change, because the library is one pinned file.
+Mesos 1.11.0 headers; none of it can change, because the libraries are pinned files.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ import json
 import os
 import tarfile
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,16 +24,42 @@ class Distribution:
     filename: str
     sha256: str
     member_ending: str
+    version: str = ""
+    """The version of Mesos, if the file has its library."""
 
 
-# The Apache Mesos project's own binary release for Python, which contains libmesos.
-MESOS: Final = Distribution(
-    project="mesos.scheduler",
-    filename="mesos.scheduler-1.11.0.linux-x86_64.tar.gz",
-    sha256="1d376f20bca6d05ee8b90c1c123a452b28753497ccc2f1c80ea3ac94c12e8f6e",
-    member_ending="/_scheduler.so",
-)
-LIBRARY_NAME: Final = "libmesos-1.11.0.so"
+NEWEST: Final = "1.11.0"
+DIGESTS: Final[Mapping[str, str]] = {
+    "1.6.2": "6744b50967fbc1cc634b711c1a73ebc709437c5c6783c3db687cfa7363e8a3d7",
+    "1.7.3": "14f75c9d6d849d71e8fe476b2e9d6ec2243964ec2a692eb1ffd9c6692051f89b",
+    "1.8.1": "3a0bfe4151ab0bfd7f94359743342f39fd9e21f72ab9c53151117f491200e2e0",
+    "1.9.0": "6829dc7ee6400b7a6d186e966a25d217638b365f5a9ba0b783222a5858f56dcf",
+    "1.10.0": "76f111c32a0cd82fc23aff61a85215d4d9ceebb34654d93264d8e64a27483ff5",
+    NEWEST: "1d376f20bca6d05ee8b90c1c123a452b28753497ccc2f1c80ea3ac94c12e8f6e",
+}
+"""The Apache Mesos project's own binary releases for Python, which contain libmesos."""
+LIBEVENT_BUILT_IN_SINCE: Final = (1, 8)
+"""Earlier libraries load the libevent of the machine."""
+
+
+def release(version: str) -> Distribution:
+    """Return the file that has the library of one of the versions in DIGESTS."""
+    filename = f"mesos.scheduler-{version}.linux-x86_64.tar.gz"
+    return Distribution("mesos.scheduler", filename, DIGESTS[version], "/_scheduler.so", version)
+
+
+def library_name(version: str) -> str:
+    """Return the name of a library in the cache."""
+    return f"libmesos-{version}.so"
+
+
+def as_numbers(version: str) -> tuple[int, ...]:
+    """Return (1, 10, 0) for 1.10.0."""
+    return tuple(map(int, version.split(".")))
+
+
+MESOS: Final = release(NEWEST)
+LIBRARY_NAME: Final = library_name(NEWEST)
 
 Download = Callable[[Distribution, Path], None]
 
@@ -85,7 +111,7 @@ def library(
     """
     directory = directory or cache_directory()
     directory.mkdir(parents=True, exist_ok=True)
-    target = directory / LIBRARY_NAME
+    target = directory / library_name(distribution.version)
     with _locked(directory / "lock"):
         if not is_intact(target):
             _install(target, distribution, download)

@@ -7,13 +7,14 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from holdfast_playground import access, hostnames, storage
+from holdfast_playground import access, cgroups, hostnames, programs, storage
 from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT, REGISTRY_PORT
 from holdfast_playground.certificates import authority, pair
 from holdfast_playground.dcos import flags
-from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION
+from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION, possible_isolators
 from holdfast_playground.layout import Layout, agent_name
 from holdfast_playground.mesos_process import REMOTE
+from holdfast_playground.programs import Programs
 from holdfast_playground.spec import ClusterSpec
 from holdfast_playground.state import ClusterState
 
@@ -48,6 +49,9 @@ def zookeeper_url(state: ClusterState) -> str:
 
 def mesos_command(kind: str, state: ClusterState) -> list[str]:
     """Return the command of a "master" or an "agent"; its settings are in the environment."""
+    if state.programs:
+        program = state.programs.master if kind == "master" else state.programs.agent
+        return python_command("installed_process", f"run_{kind}(sys.argv[1:])", program)
     return python_command(
         "mesos_process",
         "main()",
@@ -102,10 +106,40 @@ def master_environment(number: int, state: ClusterState, layout: Layout) -> dict
         "MESOS_WORK_DIR": str(layout.master(number)),
     }
     address = state.block.master(number)
+    if state.programs:
+        settings |= _flags_of_programs(address, MASTER_PORT, state) | {
+            "MESOS_QUORUM": str((spec.masters + 1) // 2),  # one of two masters can go on alone
+            "MESOS_ZK": zookeeper_url(state),
+        }
     common = _common_environment(address, MASTER_PORT, spec.domain(1), spec, layout)
     if spec.credentials:
         settings |= access.master_settings(layout.access)
     return common | settings | (flags.MASTER if spec.like else {}) | dict(spec.master_settings)
+
+
+def _flags_of_programs(ip: str, port: int, state: ClusterState) -> dict[str, str]:
+    """Return the flags that an installed master or agent reads in its own main function."""
+    return {
+        "MESOS_IP": ip,
+        "MESOS_PORT": str(port),
+        "MESOS_ZK_SESSION_TIMEOUT": f"{state.spec.zookeeper_session_seconds}secs",
+    }
+
+
+def _flags_of_installed_agent(
+    number: int, installed: Programs, state: ClusterState, layout: Layout
+) -> dict[str, str]:
+    flags = _flags_of_programs(state.block.agent(number), AGENT_PORT, state) | {
+        "MESOS_MASTER": zookeeper_url(state),
+        "MESOS_RUNTIME_DIR": str(layout.agent_runtime(number)),
+        "MESOS_WORK_DIR": str(layout.agent_work(number)),
+    }
+    subsystems = [programs.EXEC_SUBSYSTEM] if installed.guards_sessions else []
+    if state.enforces_limits and state.cgroups.version == 2:
+        subsystems += cgroups.LIMITS_V2  # the agent then enables them for its containers
+    if subsystems and state.launcher == "linux":
+        flags["MESOS_AGENT_SUBSYSTEMS"] = ",".join(subsystems)
+    return flags
 
 
 def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[str, str]:
@@ -141,6 +175,8 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
         }
     else:
         settings["MESOS_ISOLATION"] = POSIX_ISOLATION
+    if state.programs:
+        settings |= _flags_of_installed_agent(number, state.programs, state, layout)
     if spec.domain(number)[0] != spec.domain(1)[0]:
         settings[REMOTE] = "true"
     address = state.block.agent(number)
@@ -153,13 +189,15 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
         inherited |= basic_environment() | encryption
         del inherited["LIBPROCESS_SSL_CERT_FILE"], inherited["LIBPROCESS_SSL_KEY_FILE"]
     if spec.like:
-        settings |= flags.agent(layout, number)
+        settings |= flags.agent(layout, number, state.mesos_version)
         inherited = {k: v for k, v in inherited.items() if k.startswith("LIBPROCESS_SSL_")}
         inherited |= flags.EXECUTOR_VARIABLES
     settings["MESOS_EXECUTOR_ENVIRONMENT_VARIABLES"] = json.dumps(inherited)
     if spec.credentials:
         settings |= access.agent_settings(layout.access)
     settings |= dict(spec.settings(number))
+    if settings["MESOS_LAUNCHER"] == "linux":
+        settings["MESOS_ISOLATION"] = possible_isolators(settings["MESOS_ISOLATION"], state.cgroups)
     # Without this isolator containers have no mount namespace, and could not resolve the name.
     if layout.hosts.exists() and "filesystem/linux" in settings["MESOS_ISOLATION"].split(","):
         settings[hostnames.HOSTNAME] = agent_name(number)
@@ -191,21 +229,49 @@ def agent_cgroup(number: int, state: ClusterState) -> str:
 
 
 def write_launcher_programs(layout: Layout, library: str) -> None:
-    """Write the programs that an agent expects in its launcher_dir."""
+    """Write the programs that an agent from the library expects in its launcher_dir."""
     layout.launcher.mkdir(parents=True, exist_ok=True)
-    programs = {
-        "mesos-containerizer": python_command(
+    commands = {
+        programs.CONTAINERIZER: python_command(
             "containerizer", "main(sys.argv[1], sys.argv[2:])", library
         ),
         "mesos-io-switchboard": python_command(
             "switchboard", "main(sys.argv[1], sys.argv[2:])", library
         ),
-        "mesos-fetcher": python_command("fetcher", "main_and_exit()"),
+        programs.FETCHER: python_command("fetcher", "main_and_exit()"),
     }
-    for name, command in programs.items():
-        path = layout.launcher / name
-        path.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
-        path.chmod(0o755)
+    for name, command in commands.items():
+        _write_script(layout.launcher / name, f'exec {shlex.join(command)} "$@"')
+    # Without this file, Mesos 1.6, 1.8 and 1.9 leave `isGeneratedForCommandTask_` uninitialised.
+    # An agent may then omit its executors when it registers again, and the master refuses it.
+    (layout.launcher / "mesos-executor").touch()
+
+
+def link_launcher_programs(layout: Layout, installed: Programs) -> None:
+    """Fill the launcher_dir with the installed programs.
+
+    The agent's launches pass through a script, which gives containers the agents' host names.
+    """
+    layout.launcher.mkdir(parents=True, exist_ok=True)
+    for program in Path(installed.launcher_dir).glob("mesos-*"):
+        if program.name != programs.CONTAINERIZER:
+            (layout.launcher / program.name).symlink_to(program)
+    real = str(Path(installed.launcher_dir, programs.CONTAINERIZER))
+    adapted = python_command("containerizer", "run_installed(sys.argv[1], sys.argv[2:])", real)
+    _write_script(
+        layout.launcher / programs.CONTAINERIZER,
+        # Mesos' executors call it too, as a user who may be unable to read this package.
+        f'[ "$MESOS_LAUNCHER" != linux ] || exec {shlex.join(adapted)} "$@"',
+        f'exec {shlex.quote(real)} "$@"',
+    )
+
+
+def _write_script(path: Path, *lines: str) -> None:
+    """Replace the script atomically, because a running agent may call it at any time."""
+    draft = path.with_suffix(".new")
+    draft.write_text("\n".join(["#!/bin/sh", *lines, ""]))
+    draft.chmod(0o755)
+    draft.replace(path)
 
 
 def write_drill_program(layout: Layout) -> None:

@@ -92,6 +92,12 @@ def record_of(pid: int) -> ProcessRecord | None:
     return ProcessRecord(pid, facts.started, boot_id()) if facts else None
 
 
+def children_of(record: ProcessRecord) -> list[ProcessRecord]:
+    """Return the records of a running process' children."""
+    children = (each for each in all_processes() if each.parent == record.pid)
+    return [ProcessRecord(child.pid, child.started, record.boot) for child in children]
+
+
 def state_of(record: ProcessRecord) -> str | None:
     """Return the state letter of exactly that process, None if it has ended."""
     facts = facts_of(record.pid)

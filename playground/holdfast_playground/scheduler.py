@@ -13,7 +13,15 @@ from typing import Final
 import click
 import requests
 
-from holdfast_playground import access, commands, notifications, processes, storage_class
+from holdfast_playground import (
+    access,
+    builds,
+    commands,
+    launchers,
+    notifications,
+    processes,
+    storage_class,
+)
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
@@ -76,6 +84,27 @@ def is_own(url: str, directory: Path) -> bool:
 
 def _url(state: ClusterState) -> str:
     return f"http://{state.block.zookeeper}:{commands.RUN_PORT}"
+
+
+def why_no_images(directory: Path) -> str | None:
+    """Return why this playground cannot run images, and the remedy; None if it can.
+
+    If none was started yet, answer for the one that `for_many_services` would start. Raises
+    PlaygroundError.
+    """
+    state = read_state(directory)
+    if state is not None and state.launcher == "linux":
+        return None
+    programs = state.programs if state else builds.installed(builds.with_defaults(ClusterSpec()))
+    if obstacle := launchers.obstacle_to_linux(builds.supports_cgroups_v2(programs)):
+        return f"A playground can run images only with Mesos' linux launcher, and {obstacle}."
+    if state is not None:
+        return (
+            f"The playground in {directory} was started with the posix launcher, which cannot run"
+            " images. To start another one, repeat this command with --directory and a new"
+            " directory."
+        )
+    return None
 
 
 def for_many_services(directory: Path) -> tuple[str, Path]:

@@ -8,6 +8,7 @@ from typing import Final, Literal
 
 from holdfast_playground.addresses import MOST_AGENTS, MOST_MASTERS
 from holdfast_playground.errors import PlaygroundError
+from holdfast_playground.library import DIGESTS, LIBEVENT_BUILT_IN_SINCE, NEWEST, as_numbers
 
 Launcher = Literal["auto", "posix", "linux"]
 State = Literal["running", "stopped", "dead", "removed"]
@@ -35,6 +36,8 @@ class ClusterSpec:
     credentials, which `Cluster.variables` contains. `like="dcos"`: Mesos has the flags of DC/OS
     and no zones, and the tasks of each agent have a minimal root of their own (root only).
     `registry`: the URL for images that have no archive; without one, agents know only archives.
+    `mesos_version`: the release of Mesos that is loaded as a library. `mesos_programs`: the
+    directory of an installed Mesos instead. Without either, the environment chooses (builds.py).
     Raises PlaygroundError.
     """
 
@@ -56,6 +59,8 @@ class ClusterSpec:
     credentials: bool = False
     like: str | None = None
     registry: str | None = None
+    mesos_version: str | None = None
+    mesos_programs: str | None = None
 
     def __post_init__(self) -> None:
         _check("agents", self.agents, 1 <= self.agents <= MOST_AGENTS, f"1 to {MOST_AGENTS}")
@@ -76,6 +81,20 @@ class ClusterSpec:
         is_url = self.registry is None or self.registry.startswith(("http://", "https://"))
         _check("registry", self.registry, is_url, "a URL that begins with http:// or https://")
         _check("like", self.like, self.like in (None, "dcos"), "dcos")
+        is_known = self.mesos_version is None or self.mesos_version in DIGESTS
+        _check("mesos_version", self.mesos_version, is_known, f"one of {', '.join(DIGESTS)}")
+        if self.tls and as_numbers(self.mesos_version or NEWEST) < LIBEVENT_BUILT_IN_SINCE:
+            raise PlaygroundError(
+                f"The library of Mesos {self.mesos_version} cannot use TLS with today's libevent."
+                " Choose 1.8.1 or later, or leave out --tls."
+            )
+        if self.mesos_programs and self.mesos_version:
+            raise PlaygroundError("Choose a version of Mesos or installed programs, not both.")
+        if self.mesos_programs and self.like:
+            raise PlaygroundError(
+                "Installed programs of Mesos cannot run in the root of an agent like DC/OS. Leave"
+                " out one of the two."
+            )
         for name in ("allocation_interval_ms", "ping_timeout_seconds", "max_ping_timeouts"):
             _check(name, getattr(self, name), getattr(self, name) >= 1, "at least 1")
         _check(

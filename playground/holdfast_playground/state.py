@@ -11,9 +11,12 @@ from pathlib import Path
 from typing import Any, Final, Literal, Self
 
 from holdfast_playground.addresses import Block, claims_directory
+from holdfast_playground.cgroups import Cgroups
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
+from holdfast_playground.library import NEWEST
 from holdfast_playground.processes import ProcessRecord
+from holdfast_playground.programs import Programs
 from holdfast_playground.spec import ClusterSpec
 
 SCHEMA: Final = 1
@@ -27,8 +30,24 @@ class ClusterState:
     block: Block
     launcher: Literal["posix", "linux"]
     library: str
+    """The path of the Mesos library; empty with `programs`."""
     processes: Mapping[str, ProcessRecord] = field(default_factory=dict)
     removed: frozenset[int] = frozenset()
+    cgroups: Cgroups = field(default_factory=Cgroups)
+    """Only the linux launcher uses them."""
+    programs: Programs | None = None
+
+    @property
+    def mesos_version(self) -> str:
+        """Return the version of the masters and agents that are started from now on."""
+        if self.programs:
+            return self.programs.version
+        return self.spec.mesos_version or NEWEST
+
+    @property
+    def enforces_limits(self) -> bool:
+        """Return whether tasks are limited to their CPUs and memory."""
+        return self.launcher == "linux" and self.cgroups.enforce_limits
 
     def with_process(self, name: str, record: ProcessRecord) -> Self:
         """Return the state after that process was started."""
@@ -111,6 +130,8 @@ def _plain(state: ClusterState) -> dict[str, Any]:
         "library": state.library,
         "processes": {name: asdict(record) for name, record in state.processes.items()},
         "removed": sorted(state.removed),
+        "cgroups": asdict(state.cgroups),
+        "programs": asdict(state.programs) if state.programs else None,
     }
 
 
@@ -128,4 +149,6 @@ def _parse(plain: dict[str, Any]) -> ClusterState:
         library=plain["library"],
         processes={name: ProcessRecord(**record) for name, record in plain["processes"].items()},
         removed=frozenset(plain["removed"]),
+        cgroups=Cgroups(**plain.get("cgroups", {})),
+        programs=Programs(**plain["programs"]) if plain.get("programs") else None,
     )

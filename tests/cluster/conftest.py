@@ -18,7 +18,7 @@ _checked_library = cache(library)
 def _library_is_checked_once():
     """Otherwise each start of a cluster computes the digest of Mesos' 120 MB."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("holdfast_playground.cluster.library", _checked_library)
+        patch.setattr("holdfast_playground.builds.library", _checked_library)
         yield
 
 

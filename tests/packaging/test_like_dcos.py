@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from holdfast_playground import leftovers
+from holdfast_playground import cgroups
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.dcos.paths import PYTHON
 from tests import runtimes
@@ -74,7 +74,7 @@ def test_tasks_have_only_what_a_stock_agent_has(cluster_factory):
     programs, block = layout.stock_programs.resolve(), cluster.state.block
     cluster.down()
     assert not cluster.directory.exists()
-    assert traces.mounts(cluster.directory) == leftovers.cgroups_of(f"holdfast-{block}") == []
+    assert traces.mounts(cluster.directory) == cgroups.directories(f"holdfast-{block}") == []
     assert (programs / "bin/bash").exists()
 
 

@@ -143,7 +143,7 @@ def _run_image(
         if image.dry_run:
             click.echo(text, nl=False)
             return
-        api, folder = _framework(root, directory)
+        api, folder = _framework(root, directory, for_image=True)
         given = definition.given(api, draft, None, settings)
     key = definition.in_path(given.name)
     if key in [definition.in_path(each["service"]) for each in api.get("multi").data]:
@@ -225,7 +225,9 @@ def _with_drills(svc_yml: Path, options: dict[str, str]) -> dict[str, str]:
     return {DRILLS: "true", **options}
 
 
-def _framework(root: click.Context, directory: Path | None) -> tuple[Connection, Path | None]:
+def _framework(
+    root: click.Context, directory: Path | None, for_image: bool = False
+) -> tuple[Connection, Path | None]:
     """Return a scheduler for many services: the one that the user has chosen, or the playground's.
 
     Also return the folder with the secrets of the playground's scheduler, in its directory.
@@ -251,8 +253,11 @@ def _framework(root: click.Context, directory: Path | None) -> tuple[Connection,
     playground = playground_module("commands")
     directory = (directory or playground.default_directory()).absolute()
     click.echo(f"Using the playground in {directory}.")
+    scheduler = playground_module("scheduler")
     try:
-        url, folder = playground_module("scheduler").for_many_services(directory)
+        if for_image and (why := scheduler.why_no_images(directory)):
+            _refuse([why])
+        url, folder = scheduler.for_many_services(directory)
     except playground.PlaygroundError as error:
         raise Failure(str(error)) from error
     token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")

@@ -8,11 +8,12 @@ import json
 import re
 from typing import Final
 
+from holdfast_playground.cgroups import controllers_v1
 from holdfast_playground.dcos import root
 from holdfast_playground.dcos.launch import AGENT_MOUNTS, AGENT_ROOT
 from holdfast_playground.dcos.paths import SYSROOT
 from holdfast_playground.layout import Layout
-from holdfast_playground.leftovers import CGROUP_HIERARCHIES
+from holdfast_playground.library import as_numbers
 
 MASTER: Final = {
     "MESOS_FAIR_SHARING_EXCLUDED_RESOURCE_NAMES": "gpus",
@@ -36,8 +37,9 @@ EXECUTOR_VARIABLES: Final = {
 ISOLATORS: Final = (
     "cgroups/cpu,cgroups/mem,disk/du,network/cni,filesystem/linux,docker/runtime,docker/volume,"
     "volume/sandbox_path,volume/secret,posix/rlimits,namespaces/pid,namespaces/ipc,"
-    "linux/capabilities,linux/seccomp"
+    "linux/capabilities"
 )
+SECCOMP_SINCE: Final = (1, 8)
 FURTHER_CGROUPS: Final = ("blkio", "devices", "hugetlb", "net_cls", "net_prio", "pids")
 """DC/OS has `cgroups/all`, which would mount the missing hierarchies on this machine for good.
 `cpuset` fails if several agents create their common parent at the same time."""
@@ -51,9 +53,10 @@ REFUSED_CALLS: Final = (
 LATER_CALLS: Final = {"execveat", "preadv2", "pwritev2", "statx"}
 
 
-def agent(layout: Layout, number: int) -> dict[str, str]:
-    """Return the settings of an agent."""
-    cgroups = [f"cgroups/{one}" for one in FURTHER_CGROUPS if (CGROUP_HIERARCHIES / one).exists()]
+def agent(layout: Layout, number: int, mesos_version: str) -> dict[str, str]:
+    """Return the settings of an agent. Mesos ignores a variable for a flag that it lacks."""
+    cgroups = [f"cgroups/{one}" for one in FURTHER_CGROUPS if one in controllers_v1()]
+    seccomp = ["linux/seccomp"] if as_numbers(mesos_version) >= SECCOMP_SINCE else []
     return {
         "MESOS_ATTRIBUTES": "",
         "MESOS_CGROUPS_ENABLE_CFS": "true",
@@ -62,7 +65,7 @@ def agent(layout: Layout, number: int) -> dict[str, str]:
         "MESOS_EXECUTOR_REREGISTRATION_TIMEOUT": "10secs",
         "MESOS_GC_DELAY": "2days",
         "MESOS_GC_NON_EXECUTOR_CONTAINER_SANDBOXES": "true",
-        "MESOS_ISOLATION": ",".join([*cgroups, ISOLATORS]),
+        "MESOS_ISOLATION": ",".join([*cgroups, ISOLATORS, *seccomp]),
         "MESOS_RECONFIGURATION_POLICY": "additive",
         "MESOS_RECOVERY_TIMEOUT": "24hrs",
         "MESOS_SECCOMP_CONFIG_DIR": str(layout.launcher),

@@ -7,6 +7,7 @@ import signal
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from types import FrameType
 from typing import Final, NoReturn
@@ -15,6 +16,7 @@ import click
 
 from holdfast_playground.addresses import claims_directory
 from holdfast_playground.cluster import Cluster
+from holdfast_playground.commands import mesos_options
 from holdfast_playground.demo import ending, etcd, failures, opening, replicated
 from holdfast_playground.demo.checks import CheckFailed, NotYet
 from holdfast_playground.demo.narration import Narrator
@@ -42,13 +44,21 @@ def directory() -> Path:
     is_flag=True,
     help="Instead let a single Redis on a replicated volume lose its machine. Needs root.",
 )
-def main(keep: bool, on_ceph: bool) -> NoReturn:
+@mesos_options
+def main(
+    keep: bool, on_ceph: bool, mesos_version: str | None, mesos_programs: str | None
+) -> NoReturn:
     """Run etcd on a real Mesos cluster with Holdfast, and let everything below it fail."""
     narrator = Narrator()
     with _alone():
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, _interrupt)
-        cluster = Cluster.create(directory() / "cluster", replicated.SPEC if on_ceph else SPEC)
+        spec = replicated.SPEC if on_ceph else SPEC
+        try:
+            spec = replace(spec, mesos_version=mesos_version, mesos_programs=mesos_programs)
+            cluster = Cluster.create(directory() / "cluster", spec)
+        except PlaygroundError as error:
+            raise click.UsageError(str(error)) from error
         scheduler = replicated.scheduler(cluster) if on_ceph else Scheduler(cluster)
         play = replicated.play if on_ceph else _play
         sys.exit(_run(Stage(cluster, scheduler, narrator), play, keep))

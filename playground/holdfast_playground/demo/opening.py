@@ -20,6 +20,8 @@ def start_cluster(stage: Stage) -> None:
         stage.narrator.verified(
             f"ZooKeeper at {stage.cluster.zookeeper_address}, {masters} at {stage.cluster.leader()}"
         )
+        for line in stage.cluster.description:
+            stage.narrator.say(line)
         stage.narrator.table(
             ("agent", "zone", "address", "agent id"),
             [

@@ -3,7 +3,7 @@
 from typing import Final
 
 from holdfast_playground import ceph as playground_ceph
-from holdfast_playground import faults, launchers, processes
+from holdfast_playground import faults, processes
 from holdfast_playground.ceph import Ceph
 from holdfast_playground.checker.load import PREFIX, Load
 from holdfast_playground.checker.redis import RedisStore
@@ -31,7 +31,7 @@ def scheduler(cluster: Cluster) -> Scheduler:
 
 def play(stage: Stage) -> list[str]:
     """Run all steps. Return the commands with which to look at the server."""
-    if why := playground_ceph.obstacle() or launchers.obstacle_to_linux():
+    if why := playground_ceph.obstacle():
         raise CheckFailed(f"replicated volumes do not work on this machine: {why}")
     opening.start_cluster(stage)
     ceph = _start_ceph(stage)

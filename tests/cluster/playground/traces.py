@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from holdfast_playground.cgroups import SHARED, hierarchies
 from holdfast_playground.cluster import Cluster
 
 
@@ -31,7 +32,8 @@ def mounts(directory: Path) -> list[str]:
 
 def cgroups(block: str) -> list[Path]:
     """Cgroups of the cluster with those addresses."""
-    return list(Path("/sys/fs/cgroup").glob(f"*/*{block}*"))
+    places = [hierarchy.path for hierarchy in hierarchies()]
+    return [path for place in (*places, SHARED) for path in place.glob(f"*{block}*")]
 
 
 def network(block: str) -> list[str]:

@@ -82,6 +82,7 @@ def test_status_is_whole_in_a_pipe(
     _print_table(
         {
             **{"master_url": "http://127.131.11.1:5050", "launcher": "posix", "masters": []},
+            "mesos_version": "1.11.0",
             "zookeeper": {"address": "127.131.11.1:2181", "state": "running"},
             "agents": [{**agent, "state": "running", "id": id_}],
         }

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_playground import leftovers, processes
+from holdfast_playground import cgroups, leftovers, processes
+from holdfast_playground.launchers import obstacle_to_linux
 from holdfast_playground.processes import ProcessRecord
+from holdfast_playground.state import locked
 from tests.unit.playground.test_processes import wait_until
 
 NO_CGROUP = "holdfast-no-such-cgroup"
-FREEZER = leftovers.CGROUP_HIERARCHIES / "freezer"
 Start = Callable[[str, dict[str, str]], ProcessRecord]
 
 
@@ -93,29 +94,33 @@ def test_mount_points_are_read_with_their_escapes() -> None:
 @pytest.fixture
 def cgroup() -> Iterator[str]:
     name = f"holdfast-test-{os.getpid()}"
-    try:
-        (FREEZER / name).mkdir()
-    except OSError as error:
-        pytest.skip(f"no cgroup can be made here: {error}")
+    if why := obstacle_to_linux():
+        pytest.skip(why)
+    with locked(cgroups.SHARED):
+        cgroups.prepare(cgroups.Cgroups(), name)
+    (cgroups.controllers_v1()["freezer"] / name).mkdir()
     yield name
-    leftovers.remove_cgroups(name)
+    cgroups.remove(name)
+    with locked(cgroups.SHARED):
+        cgroups.release(name)
 
 
 def test_what_is_frozen_while_all_is_being_ended_ends_too(
     start: Start, cgroup: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An agent freezes a container to end it, and may be killed before it thaws it."""
-    thaw, thawed = leftovers._thaw, []
+    thaw, thawed = cgroups.thaw, []
+    freezer = cgroups.controllers_v1()["freezer"]
 
     def thaw_and_freeze(name: str) -> None:
         thaw(name)
         thawed.append(name)
         if len(thawed) == 1:
-            (FREEZER / name / "freezer.state").write_text("FROZEN")
+            (freezer / name / "freezer.state").write_text("FROZEN")
 
-    monkeypatch.setattr(leftovers, "_thaw", thaw_and_freeze)
+    monkeypatch.setattr(cgroups, "thaw", thaw_and_freeze)
     root = start("exec sleep 60", {})
-    (FREEZER / cgroup / "cgroup.procs").write_text(str(root.pid))
+    (freezer / cgroup / "cgroup.procs").write_text(str(root.pid))
 
     leftovers.end_processes([root], tmp_path / "cluster", cgroup)
 

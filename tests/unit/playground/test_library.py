@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from holdfast_playground.errors import PlaygroundError
-from holdfast_playground.library import LIBRARY_NAME, Distribution, is_intact, library
+from holdfast_playground.library import LIBRARY_NAME, NEWEST, Distribution, is_intact, library
 from tests.unit.playground.test_elf import OLD
 
 
@@ -28,6 +28,7 @@ SMALL = Distribution(
     filename="small-1.0.tar.gz",
     sha256=hashlib.sha256(ARCHIVE).hexdigest(),
     member_ending="/_scheduler.so",
+    version=NEWEST,
 )
 
 

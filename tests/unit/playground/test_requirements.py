@@ -2,10 +2,7 @@
 
 from pathlib import Path
 
-import pytest
-
-from holdfast_playground import launchers, requirements
-from holdfast_playground.errors import PlaygroundError
+from holdfast_playground import requirements
 
 
 def missing(
@@ -50,8 +47,7 @@ def test_the_linker_is_asked() -> None:
     assert not requirements.is_loadable("libno-such-library.so.9")
 
 
-def test_linux_launcher_needs_cgroup_v1(tmp_path: Path) -> None:
-    assert launchers.choose("posix", tmp_path) == "posix"
-    assert launchers.choose("auto", tmp_path) == "posix"
-    with pytest.raises(PlaygroundError, match="Use --launcher posix"):
-        launchers.choose("linux", tmp_path)
+def test_only_old_libraries_need_libevent() -> None:
+    assert "libevent-openssl-2.1-7" in requirements.shared_libraries("1.7.3").values()
+    assert "libevent-openssl-2.1-7" not in requirements.shared_libraries("1.10.0").values()
+    assert not requirements.shared_libraries(None)
