@@ -70,6 +70,11 @@ class Demo:
                 found.append(int(folder.name))
         return found
 
+    def assert_passes(self, *options: str) -> None:
+        assert self.start(*options).wait(DEMO_SECONDS) == 0, self.output()
+        assert "writes lost           0" in self.output()
+        self.assert_nothing_left()
+
     def assert_nothing_left(self) -> None:
         assert self.processes() == []
         assert list(mounts_under(self.directory)) == []
@@ -110,11 +115,15 @@ def test_runs_to_the_end_after_an_earlier_run_was_killed(demo: Demo) -> None:
 def test_a_single_server_comes_back_beside_a_copy(demo: Demo) -> None:
     if why := ceph.obstacle():
         pytest.skip(why)
-    assert demo.start("--replicated").wait(DEMO_SECONDS) == 0, demo.output()
-    said = demo.output()
-    assert said.count("beside a whole copy") == 3
-    assert "writes lost           0" in said
-    demo.assert_nothing_left()
+    demo.assert_passes("--replicated")
+    assert demo.output().count("beside a whole copy") == 3
+
+
+@pytest.mark.timeout(2 * DEMO_SECONDS)
+@pytest.mark.slow
+def test_runs_on_the_oldest_mesos(demo: Demo) -> None:
+    demo.assert_passes("--mesos-version", "1.6.2")
+    assert "Mesos 1.6.2 runs as a library" in demo.output()
 
 
 @pytest.mark.slow

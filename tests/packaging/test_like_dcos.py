@@ -1,5 +1,6 @@
 """The playground that is like DC/OS: what its tasks see, and what survives a power cut."""
 
+import json
 import os
 
 import pytest
@@ -12,6 +13,7 @@ from tests.cluster.image_archive import write_image
 from tests.cluster.playground import traces
 from tests.cluster.playground.minimal_framework import Framework
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
+from tests.runner import ROOT
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="--like dcos needs root")
 
@@ -76,6 +78,20 @@ def test_tasks_have_only_what_a_stock_agent_has(cluster_factory):
     assert not cluster.directory.exists()
     assert traces.mounts(cluster.directory) == cgroups.directories(f"holdfast-{block}") == []
     assert (programs / "bin/bash").exists()
+
+
+@pytest.mark.parametrize("mesos", ["1.7.3", "1.8.1"], ids=["DC/OS 1.12", "DC/OS 1.13"])
+def test_a_service_runs_on_the_mesos_of_the_oldest_dcos(cluster_factory, tmp_path, mesos):
+    listed = json.loads((ROOT / "universe-package/package.json").read_text())
+    assert listed["minDcosReleaseVersion"] == "1.12", "test the Mesos of that release instead"
+    cluster = cluster_factory(ClusterSpec(agents=1, like="dcos", mesos_version=mesos))
+    variables = {**cluster.variables, "HOLDFAST_RUNTIMES": str(runtimes.folder())}
+    (tmp_path / "svc.yml").write_text(SERVICE.partition("  boxed:")[0])
+    with Scheduler(cluster, tmp_path / "svc.yml", tmp_path, environment=variables).start() as one:
+        one.wait_well(120)
+        holdfast(one.url, "pod", "restart", "db-0", "--watch")
+        found = holdfast(one.url, "exec", "db-0", "--", "sh", "-c", "id -un; cat data/starts")
+        assert found.split() == ["nobody", "start", "start"]
 
 
 def test_a_service_survives_a_power_cut(cluster_factory, tmp_path):
