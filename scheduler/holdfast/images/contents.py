@@ -30,8 +30,7 @@ def with_contents(
     if not is_whole or not 0 < len(layers) <= MOST_LAYERS:
         raise ImageRefused(f"expected a config and 1 to {MOST_LAYERS} layers. Build it again")
     blobs = (config, *(layer["digest"] for layer in layers))
-    agents_read_it = rules.oci and "mediaType" in manifest.content
-    if repository.name.is_alias or (manifest.media_type == OCI_MANIFEST and not agents_read_it):
+    if repository.name.is_alias or manifest.media_type == OCI_MANIFEST:
         pin = replace(pin, source=repository.url, blobs=blobs)
     document = json_object(repository.blob(config) or b"")
     if document and not isinstance(document.get("config"), dict):

@@ -32,7 +32,7 @@ def resolve(repository: Repository, version: str, rules: ImageRules) -> ImagePin
     try:
         return _pin_of(named, repository, rules)
     except Unreachable as error:
-        if named.media_type in (OCI_INDEX, OCI_MANIFEST) and not rules.oci:
+        if named.media_type in (OCI_INDEX, OCI_MANIFEST):
             raise ImageRefused(str(error)) from None  # agents cannot pull it by its name either
         raise
 

@@ -63,7 +63,6 @@ def test_an_index_gets_a_translation_and_a_config_that_survive_in_a_label(public
     assert pin.blobs == tuple(each["digest"] for each in (manifest["config"], *manifest["layers"]))
     assert pin.config == ImageConfig(user="app", stop_signal="INT", volumes=("/data",))
     assert pin_in(pin_label(with_images("app:1", pin=pin).pods[0]), "app:1") == pin
-    assert check(public.url, oci=True).pins["p0"] == replace(pin, source="", blobs=())
 
 
 def test_the_label_of_an_earlier_release_is_read():

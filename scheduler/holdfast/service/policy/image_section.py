@@ -50,6 +50,8 @@ def read_images(top: Section, folder: Path) -> ImageRules:
     if not _PLATFORM.fullmatch(platform):
         section.error("platform", f"expected OS/ARCHITECTURE, as linux/arm64; found {platform!r}")
 
+    section.boolean("oci", False)  # It has no effect: neither Mesos nor clusterd pulls OCI images.
+
     def path(key: str) -> str:
         return str(folder / section.words(key)) if section.has(key) else ""
 
@@ -62,7 +64,6 @@ def read_images(top: Section, folder: Path) -> ImageRules:
         platform=platform,
         docker_config=path("docker-config"),
         ca_file=path("ca-file"),
-        oci=section.boolean("oci", False),
     )
 
 

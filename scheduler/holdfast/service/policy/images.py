@@ -56,7 +56,6 @@ class ImageRules:
     platform: str = DEFAULT_PLATFORM
     docker_config: str = ""
     ca_file: str = ""
-    oci: bool = False
 
     def exempts(self, image: str) -> bool:
         is_listed = any(fnmatchcase(image, pattern) for pattern in self.exempt)
