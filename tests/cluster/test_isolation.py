@@ -3,6 +3,7 @@
 import json
 import os
 from collections.abc import Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -12,6 +13,7 @@ import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
+from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
 from holdfast_playground.mesos_command import PATH
 from tests import collecting
@@ -150,7 +152,13 @@ def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
         "PATH": f"{folders['bin']}:{PATH}",
     }
     spec = ClusterSpec(agents=3, launcher="linux", agent_settings=({}, able, able))
-    with running(tmp_path / "cluster", spec, keep_logs=True) as cluster:
+    with ExitStack() as stack:
+        try:
+            cluster = stack.enter_context(running(tmp_path / "cluster", spec, keep_logs=True))
+        except PlaygroundError as error:
+            if "unsupported isolator 'linux/seccomp'" in str(error):
+                pytest.skip("this build of Mesos lacks the isolator linux/seccomp")
+            raise
         yield Machines(cluster, tmp_path)
 
 
