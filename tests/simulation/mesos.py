@@ -65,6 +65,7 @@ class Master:
         self._log = log
         self.up = True
         self.generation = 1
+        self.version = "1.11.0"
         self.framework_id: str | None = None
         self.knows_framework = False
         self.subscriber: Subscriber | None = None

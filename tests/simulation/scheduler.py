@@ -686,7 +686,7 @@ class Scheduler(MadeUpMaster):
                 master = MasterInfo(
                     f"master-{self._master.generation}",
                     "http://master:5050",
-                    "1.11.0",
+                    self._master.version,
                     region=REGION,
                 )
                 self.post(ev.Subscribed(body, master))

@@ -28,6 +28,7 @@ from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
 from holdfast.core.offers.batch import OfferBatch
+from holdfast.core.offers.versioned_keys import keys_too_new
 from holdfast.core.pacing import SLICE
 from holdfast.core.parts import Memory, Parts, Session
 from holdfast.core.plans.derive import stopped_words
@@ -41,6 +42,7 @@ from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.mesos.parse import parse_version
 
 
 class Core:
@@ -360,12 +362,15 @@ class Core:
         parts.evaluator.unexpected.releases.clear()
         parts.duplicates.clear()
         session.home_region = event.master.region
+        self.ledger.observed.master_version = master = parse_version(event.master.version)
         parts.demand.subscribed(parts.demand.suppressed)
         self.ledger.framework = self.ledger.framework.renewed(event.framework_id)
         parts.tasks.subscribed(now)
         parts.demand.sweep(now)
         parts.uninstall.subscribed(now)
         parts.out.log(f"subscribed to {event.master.url} as {event.framework_id}; reconciling")
+        for problem in keys_too_new(self.ledger.service, master):
+            parts.out.log(f"svc.yml: {problem}", warning=True)
 
     def _heard(self, status: TaskStatus, now: float) -> None:
         parts = self._parts

@@ -82,6 +82,8 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         given_up=ledger.given_up,
         evacuations=dict(ledger.evacuations),
         home_region=session.home_region,
+        master_version=ledger.observed.master_version,
+        agent_versions=parts.inspections.versions,
         replicas=ledger.replicas,
         adoption=ledger.adoption,
         adoption_waits=parts.adopter.waits,

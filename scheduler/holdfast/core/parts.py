@@ -117,7 +117,7 @@ class Parts:
         self.readiness = Readiness(ledger)
         checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, self.out, new_id)
-        self.inspections = Inspections(self.out)
+        self.inspections = Inspections(ledger, self.out)
         self.headroom = Headroom(ledger, settings.executor, self.inspections)
         paused = partial(recovery_pause, ledger)
         self.gate = Gate(

@@ -36,6 +36,7 @@ from holdfast.core.tasks.progress import Report
 from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.core.volumes.quarantined import Quarantined
+from holdfast.mesos.versions import Version
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -196,6 +197,9 @@ class View:
     """The ids of the tasks and resources that were given up on purpose."""
     evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
     home_region: str | None = None
+    master_version: Version = ()
+    agent_versions: Mapping[str, Version] = field(default_factory=dict)
+    """The versions of the agents that were asked, by their ids."""
     replicas: Replicas = field(default_factory=Replicas)
     adoption: Adoption | None = None
     twins: Sequence[Twin] = ()

@@ -9,6 +9,7 @@ from kazoo.handlers.threading import KazooTimeoutError
 from holdfast.doctor.report import Finding, Result
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Json, OperationStatus
+from holdfast.mesos.versions import OPERATION_FEEDBACK
 from holdfast.zookeeper.client import ZkTls, connect_problem, new_client
 from holdfast.zookeeper.settings import OPEN_RECORDS
 
@@ -39,7 +40,10 @@ def trial_operations(role: str, principal: str) -> list[Json]:
 def of_trial(status: OperationStatus | None) -> Finding:
     """Judge the error with which the master has answered a trial."""
     if status is None:
-        return Finding(Result.UNKNOWN, "this needs an offer, and Mesos 1.8 or later")
+        return Finding(Result.UNKNOWN, "this needs an offer, and no agent has made one")
+    if "requested feedback" in status.message:
+        text = f"this check needs {OPERATION_FEEDBACK.requirement}"
+        return Finding(Result.UNKNOWN, text, is_optional=True)
     if "does not contain" in status.message:
         return Finding(Result.YES, "allowed")
     if "authorized" in status.message:

@@ -32,6 +32,7 @@ class Facts(NamedTuple):
     """What an agent has. A limit of the task's cgroup is None if there is none.
 
     `tar_options` is the agent's variable TAR_OPTIONS, or None if the task cannot read it.
+    `has_only_cgroups_v2` is true if the host mounts the unified hierarchy at /sys/fs/cgroup.
     """
 
     python: str
@@ -50,6 +51,7 @@ class Facts(NamedTuple):
     trusts_scheduler: bool = True
     stamp_problem: str = ""
     tar_options: str | None = None
+    has_only_cgroups_v2: bool = False
 
 
 def find(cache: str, driver_mark: str) -> Facts:
@@ -72,6 +74,7 @@ def find(cache: str, driver_mark: str) -> Facts:
         has_driver=any(_contains(file, driver_mark) for file in drivers),
         stamp_problem=_stamp_problem(),
         tar_options=_tar_options(),
+        has_only_cgroups_v2=os.path.exists("/sys/fs/cgroup/cgroup.controllers"),
     )
 
 

@@ -8,8 +8,6 @@ from holdfast.mesos.messages import Json
 from holdfast.printable import printable
 
 ABILITIES = ("run", "move", "encrypt", "replicate")
-IMAGES = "images"
-"""A check that only root can make. If it is not made, the exit code stays as it is."""
 
 
 class Result(StrEnum):
@@ -34,6 +32,8 @@ class Finding:
 
     result: Result
     text: str = ""
+    is_optional: bool = False
+    """An optional finding is reported, but does not change the exit code."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,11 +58,10 @@ class Report:
     @property
     def result(self) -> Result:
         optional = set(ABILITIES).difference(self.required)
-        found = {each.result for each in self.cluster.values()}
+        findings = list(self.cluster.values())
         for agent in self.agents:
-            for name, each in agent.checks.items():
-                if name not in optional and (name, each.result) != (IMAGES, Result.UNKNOWN):
-                    found.add(each.result)
+            findings += (each for name, each in agent.checks.items() if name not in optional)
+        found = {each.result for each in findings if not each.is_optional}
         return next((each for each in _ENDINGS if each in found), Result.UNKNOWN)
 
     @property
@@ -70,7 +69,7 @@ class Report:
         return _ENDINGS[self.result][0]
 
     def as_json(self) -> Json:
-        return {"result": self.result, **asdict(self)}
+        return {"result": self.result, **asdict(self, dict_factory=_published)}
 
     def lines(self) -> Iterator[str]:
         yield from _table([(name, each.result, each.text) for name, each in self.cluster.items()])
@@ -92,6 +91,11 @@ class Report:
             yield printable(f"{name}: {each.result}, on {where}")
             yield printable(f"    {each.text}")
         yield from ("", _ENDINGS[self.result][1])
+
+
+def _published(fields: list[tuple[str, object]]) -> Json:
+    """Return the fields for JSON. `is_optional` is left out: the overall result reflects it."""
+    return {name: value for name, value in fields if name != "is_optional"}
 
 
 def _table(rows: list[tuple[str, ...]]) -> Iterator[str]:

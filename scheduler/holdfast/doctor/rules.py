@@ -1,33 +1,60 @@
 """Judges what was found out about the master and the agents. Pure functions."""
 
-import re
 from collections.abc import Iterator, Sequence
 
 from holdfast.core.events import AgentInspected
 from holdfast.core.offers.agent_features import REPLICATED_VOLUMES, isolators_of
 from holdfast.core.tasks.missing import not_started, with_remedy
 from holdfast.doctor.probe import Facts
-from holdfast.doctor.report import ABILITIES, IMAGES, Finding, Result
+from holdfast.doctor.report import ABILITIES, Finding, Result
 from holdfast.doctor.task import CPUS, MEMORY_MB
 from holdfast.engine.fetch_errors import fetch_error, start_error
 from holdfast.mesos.machines import AgentState, Machine
 from holdfast.mesos.messages import MasterInfo, TaskState, TaskStatus
+from holdfast.mesos.parse import parse_version
 from holdfast.mesos.status_signs import Sign
+from holdfast.mesos.versions import FEATURES, Component, Version, version_text, why_unsupported
 
 YES = Finding(Result.YES)
+IMAGES = "images"
 NO_THREADS = (
     "tasks cannot start threads, so most servers fail. Usually the agent's seccomp profile refuses"
     " clone3, which glibc 2.34 and later use. Start the agent without --seccomp_profile_name"
 )
 TAR_OPTIONS = "--numeric-owner --xattrs --xattrs-include=security.capability"
 """Mesos unpacks layers with a plain `tar -x`, which maps owners by name and drops capabilities."""
+ENFORCE_LIMITS = "Start the agent as root with --isolation=cgroups/cpu,cgroups/mem,..."
+ENFORCE_LIMITS_WITH_V2 = (
+    "The host has only cgroups v2, with which Apache Mesos cannot enforce limits. Boot the host"
+    " with systemd.unified_cgroup_hierarchy=0, or run clusterd, which supports cgroups v2. Then"
+    " start the agent as root with --isolation=cgroups/cpu,cgroups/mem,... To run images without"
+    " limits, Apache Mesos needs only a freezer: run `mount -t cgroup -o freezer none DIR/freezer`,"
+    " and start the agent with --cgroups_hierarchy=DIR --launcher=linux"
+)
+"""Both report the version 1.11.0, so the doctor cannot tell clusterd from Apache Mesos."""
 
 
 def of_master(master: MasterInfo) -> Finding:
     text = f"Mesos {master.version or 'of an unknown version'} leads at {master.url}"
-    if master.version and _version(master.version) < (1, 6):
-        return Finding(Result.NO, f"{text}. Upgrade it to 1.6 or later")
+    if why := why_unsupported(parse_version(master.version)):
+        return Finding(Result.NO, f"{text}, but {why}")
     return Finding(Result.YES, text)
+
+
+def of_version(version: Version, component: Component) -> dict[str, Finding]:
+    """Return the keys and commands that Holdfast refuses with this version, if there are any.
+
+    The master's version counts for all of them, because admission judges a definition by it.
+    """
+    lacking = [
+        f"{feature.used_by} ({version_text(feature.since)})"
+        for feature in FEATURES
+        if feature.is_newer_than(version)
+        and not feature.fallback
+        and (component is Component.MASTER or component in feature.needed_by)
+    ]
+    text = f"Mesos {version_text(version)} is too old for: {'; '.join(lacking)}"
+    return {"features": Finding(Result.NO, text, is_optional=True)} if lacking else {}
 
 
 def of_zones(machines: Sequence[Machine]) -> Finding:
@@ -97,6 +124,7 @@ def of_agent(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
         "replicate": replicate if agent.features or replicate != YES else Finding(Result.UNKNOWN),
         **{name: Finding(Result.WARNING, text) for name, text in _warnings(facts, agent)},
         **_of_images(facts, agent),
+        **of_version(agent.features.version if agent.features else (), Component.AGENT),
     }
 
 
@@ -110,7 +138,7 @@ def _of_images(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
             f"the task cannot see whether the agent's environment has {setting}, which keeps the"
             " owners and capabilities of files in images. Check that, or repeat with --user root"
         )
-        return {IMAGES: Finding(Result.UNKNOWN, text)}
+        return {IMAGES: Finding(Result.UNKNOWN, text, is_optional=True)}
     if set(TAR_OPTIONS.split()) <= set(facts.tar_options.split()):
         return {IMAGES: YES}
     text = (
@@ -128,7 +156,7 @@ def _unless(*problems: str) -> Finding:
 def _against_moves(facts: Facts) -> Iterator[str]:
     if not facts.rsync:
         yield "rsync is missing. Install it, or serve it with the scheduler's --runtimes"
-    elif _version(facts.rsync) < (3, 1, 2):
+    elif parse_version(facts.rsync) < (3, 1, 2):
         yield f"rsync {facts.rsync} is too old. Install 3.1.2 or later"
     if not facts.has_tls_1_3:
         yield "its Python has no TLS 1.3. Install a Python with OpenSSL 1.1.1 or later"
@@ -151,7 +179,7 @@ def _warnings(facts: Facts, agent: AgentInspected) -> Iterator[tuple[str, str]]:
     isolators = isolators_of(agent.features.isolation) if agent.features else frozenset()
     is_limited = facts.memory_limit is not None and facts.memory_limit <= MEMORY_MB << 20
     if not (is_limited or isolators & {"cgroups/mem", "cgroups/all"}):
-        remedy = "Start the agent as root with --isolation=cgroups/cpu,cgroups/mem,..."
+        remedy = ENFORCE_LIMITS_WITH_V2 if facts.has_only_cgroups_v2 else ENFORCE_LIMITS
         yield "memory", f"`memory` is not enforced, so one task can take all of it. {remedy}"
     if not facts.has_threads:
         yield "threads", NO_THREADS
@@ -170,7 +198,3 @@ def _warnings(facts: Facts, agent: AgentInspected) -> Iterator[tuple[str, str]]:
     if not facts.trusts_scheduler:
         text = "executors do not trust the API's certificate, so `holdfast exec` fails"
         yield "certificate", f"{text}. Add its authority to the machine's list"
-
-
-def _version(text: str) -> tuple[int, ...]:
-    return tuple(map(int, re.findall(r"\d{1,9}", text)))

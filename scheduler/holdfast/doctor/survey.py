@@ -13,7 +13,9 @@ from holdfast.mesos.agent_api import AgentApi, NoAnswer
 from holdfast.mesos.agents import AT_ONCE
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.machines import AgentState, Machine, ask_machines
+from holdfast.mesos.parse import parse_version
 from holdfast.mesos.sandbox import OutputWanted, read_output
+from holdfast.mesos.versions import Component
 
 CONNECT_SECONDS = 15.0
 
@@ -37,6 +39,7 @@ def survey(
                 found["master"] = Finding(Result.NO, framework.problem)
             return
         found["master"] = rules.of_master(master)
+        found |= rules.of_version(parse_version(master.version), Component.MASTER)
         found["register_frameworks"] = Finding(Result.YES, who)
         machines = sorted(ask_machines(access, master.url), key=lambda each: each.free.hostname)
         active = {each.free.agent_id for each in machines if each.state is AgentState.ACTIVE}

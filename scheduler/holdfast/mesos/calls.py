@@ -25,7 +25,7 @@ not even its own volumes."""
 SMALLEST_OFFERS = {"cpus": 0.01, "mem": 32.0}
 """An agent is offered if it has one of these amounts free, which is the default of Mesos. DC/OS
 asks for both and a port, so a move or a change of a volume would wait for CPUs that it does not
-need. Masters before Mesos 1.8 ignore the field."""
+need. A master without `versions.OFFER_FILTERS` ignores the field."""
 
 
 def framework_info(
@@ -76,7 +76,7 @@ def subscribe(
 def update_framework(
     info: Mapping[str, Any], framework_id: str, suppressed_roles: Sequence[str] = ()
 ) -> Json:
-    """UPDATE_FRAMEWORK (Mesos 1.9): change roles and capabilities while tasks keep running.
+    """UPDATE_FRAMEWORK: change roles and capabilities while tasks keep running.
 
     Roles not in `suppressed_roles` get offers from now on.
     """

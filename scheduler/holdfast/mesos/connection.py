@@ -217,7 +217,7 @@ class SchedulerConnection:
     def framework_update(self) -> Callable[[], CallResult]:
         """Return what sends the present FrameworkInfo and suppressed roles, if they have changed.
 
-        Masters before Mesos 1.9 do not support that: it subscribes to them again instead.
+        A master without `versions.UPDATE_FRAMEWORK` refuses the call, and gets a new subscription.
         """
         return partial(self._update_framework, self._info(), self._suppressed_roles())
 

@@ -20,9 +20,6 @@ NEW_KEY = "holdfast_resource_id"
 but dcos-commons before 0.57.3 destroys foreign volumes with that key. `Resource.labels` has the id
 under RESOURCE_ID in either case."""
 
-RELABELS_SINCE = (1, 10)
-"""An earlier Mesos does not know `source`, and would reserve the resources a second time."""
-
 
 class TaskState(StrEnum):
     """The states of mesos.v1.TaskState."""

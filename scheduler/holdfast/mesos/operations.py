@@ -203,7 +203,7 @@ def shrink_volume(volume: Mapping[str, Any], megabytes: float) -> Json:
 
 def grow_volume(volume: Mapping[str, Any], addition: Mapping[str, Any]) -> Json:
     """GROW_VOLUME: add a disk with the same reservation to a volume that nothing uses, both exactly
-    as they are then. Mesos 1.6 and later; not in one call with what uses the volume."""
+    as they are then. It must not be in one call with what uses the volume."""
     return _operation("GROW_VOLUME", {"volume": dict(volume), "addition": dict(addition)}, None)
 
 

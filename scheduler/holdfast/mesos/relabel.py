@@ -10,10 +10,11 @@ import requests
 from holdfast.http_session import ask
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import ANSWER_SECONDS, NoInventory, ask_operator
-from holdfast.mesos.messages import RELABELS_SINCE, Json
+from holdfast.mesos.messages import Json
 from holdfast.mesos.parse import parse_version
 from holdfast.mesos.service_account import LoginRefused
 from holdfast.mesos.stream import connection_problem
+from holdfast.mesos.versions import RELABELLING, version_text
 
 _REFUSALS = {
     403: "the master's ACLs must allow reserve_resources and unreserve_resources",
@@ -65,6 +66,7 @@ def _require_versions(session: requests.Session, master_url: str, agent_id: str)
     except NoInventory as error:
         raise NotRelabelled(str(error), True) from error
     for name, version in (("master", master), ("agent", agents.get(agent_id, ""))):
-        if parse_version(version) < RELABELS_SINCE:
+        if parse_version(version) < RELABELLING.since:
             has = version or "an unknown version"
-            raise NotRelabelled(f"that needs Mesos 1.10, and the {name} has {has}", True)
+            needed = version_text(RELABELLING.since)
+            raise NotRelabelled(f"that needs Mesos {needed}, and the {name} has {has}", True)

@@ -45,6 +45,17 @@ def no_master_leads(stage):
     return lambda: stage.wait(120.0)
 
 
+@STATES.row(Code.MESOS_TOO_OLD)
+def the_master_has_a_version_that_executors_crash(stage):
+    def elect(version):
+        stage.world.master.version = version
+        stage.world.fail_over(5.0)
+
+    stage.install()
+    elect("1.7.0")
+    return lambda: elect("1.7.1")
+
+
 @STATES.row(Code.ZOOKEEPER_LOST)
 def zookeeper_is_away(stage):
     """The notification is sent when ZooKeeper is back, because it is stored first."""

@@ -55,6 +55,15 @@ def test_the_same_definition_changes_nothing(source: Source) -> None:
     assert source.defined == []
 
 
+def test_a_key_that_the_master_is_too_old_for_is_refused(source: Source) -> None:
+    view = replace(source.view, master_version=(1, 8, 1))
+    body = check(Source(view), text(pod="count: 1, shm-size: 16"))
+    assert not body["accepted"]
+    (problem,) = body["problems"]
+    assert problem["path"] == "pods.node.shm-size"
+    assert problem["message"].startswith("needs Mesos 1.9 or later, but the master has 1.8.1")
+
+
 def test_secrets_are_compared_though_they_are_not_shown(source: Source) -> None:
     body = check(source, text("another"))
     assert [pod["action"] for pod in body["pods"]] == ["restart"]

@@ -12,6 +12,7 @@ from holdfast.mesos import operations
 from holdfast.mesos.machines import AgentState, Machine
 from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus
 from holdfast.mesos.parse import parse_resource, parse_task_status
+from holdfast.mesos.versions import Component
 from holdfast.runtimes.folder import NO_RUNTIMES
 
 GOOD = Facts("3.11.2", False, "6.1", "3.10.0", True, True, 2**27, None, "/c", "", "", True, True)
@@ -91,10 +92,53 @@ def test_the_cluster():
 
     assert of_zones(*"abc") == "yes"
     assert of_zones(*"aab") == of_zones(*"abc", None) == "warning"
-    assert rules.of_master(MasterInfo("m", "url", "1.5.3")).result == "no"
-    assert rules.of_master(MasterInfo("m", "url", "1.10.0-dev")).result == "yes"
-    old = OperationStatus("o", "OPERATION_ERROR", message="Operation requested feedback, but")
-    assert permissions.of_trial(old).result == permissions.of_trial(None).result == "not checked"
+
+
+def test_masters_that_are_too_old_or_that_executors_crash_are_refused():
+    def of_master(version):
+        return rules.of_master(MasterInfo("m", "url", version))
+
+    assert {of_master(each).result for each in ("1.5.3", "1.6.0", "1.6.1", "1.7.0")} == {"no"}
+    assert {of_master(each).result for each in ("1.6.2", "1.7.1", "1.10.0-dev", "")} == {"yes"}
+    assert of_master("1.7.0").text.endswith("9419). Upgrade it to 1.6.2 or later, except 1.7.0")
+
+
+@pytest.mark.parametrize(
+    ("message", "exit_code"),
+    [
+        ("Operation requested feedback, but it affects resources not managed by a resource", 0),
+        ("Operation on agent default resources requested feedback, but agent a does not have", 0),
+        ("Something else", 13),
+        (None, 13),
+    ],
+)
+def test_acls_that_an_old_mesos_cannot_check_leave_the_exit_code(message, exit_code):
+    status = message and OperationStatus("o", "OPERATION_ERROR", message=message)
+    finding = permissions.of_trial(status)
+    assert finding.result == "not checked"
+    assert ("needs Mesos 1.8 or later" in finding.text) == (exit_code == 0)
+    assert Report(["run"], {"master": rules.YES, "acl": finding}).exit_code == exit_code
+
+
+def test_features_that_the_cluster_is_too_old_for_are_named_and_leave_the_exit_code():
+    assert rules.of_version((1, 11, 0), Component.MASTER) == {}
+    flags = {"flags": {"isolation": "filesystem/linux,docker/volume"}}
+    checks = rules.of_agent(GOOD, AgentInspected("a", features(flags, {"version": "1.10.0"})))
+    cluster = rules.of_version((1, 8, 1), Component.MASTER)
+    found = Report(["run"], cluster, [AgentReport("a", "h", None, checks, None)])
+    assert found.exit_code == 0
+    assert "too old for: `ipc-mode`, `shm-size` (1.9); `image` (1.10);" in cluster["features"].text
+    assert found.as_json()["agents"][0]["checks"]["features"] == {
+        "result": "no",
+        "text": "Mesos 1.10.0 is too old for: `CSI` volumes (1.11)",
+    }
+
+
+def test_a_host_with_only_cgroups_v2_gets_advice_that_works_there():
+    assert "cgroups v2" not in judged(memory_limit=None)["memory"].text
+    text = judged(memory_limit=None, has_only_cgroups_v2=True)["memory"].text
+    assert "systemd.unified_cgroup_hierarchy=0" in text
+    assert "memory" not in judged(has_only_cgroups_v2=True), "clusterd enforces the limit"
 
 
 def report(*checks, required=("run",)):

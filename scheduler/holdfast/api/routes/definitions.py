@@ -39,7 +39,7 @@ from holdfast.core.triggers.preview import with_runs
 from holdfast.core.updates.leader_preview import with_leaders_last
 from holdfast.core.updates.present_preview import preview_now
 from holdfast.core.updates.risks import risks
-from holdfast.core.updates.update import as_ordered, order_refused
+from holdfast.core.updates.update import as_ordered, new_keys_too_new, order_refused
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
 from holdfast.service.changed_values import Change, changed_values
@@ -141,11 +141,12 @@ async def check_definition(
     warnings = [_problem(each) for each in (*unchecked, *volume_warnings(spec), *hostnames)]
     found = {"images": list(image_bodies(spec)), "warnings": warnings}
     images = {key: value for key, value in found.items() if value}
+    too_new = new_keys_too_new(view, spec, context.subject.master_version)
     if view is None:
-        body = _check_body((), pods=with_runs(preview_update({}, spec), None, spec))
+        body = _check_body(too_new, pods=with_runs(preview_update({}, spec), None, spec))
         return as_json({**body, **images})
     spec = as_ordered(view, spec)
-    refused = order_refused(view, spec, view.policy)
+    refused = too_new + order_refused(view, spec, view.policy)
     if refused:
         paths = [problem.path for problem in refused]
         body = _check_body(refused, pods=refused_update(view.service, paths))

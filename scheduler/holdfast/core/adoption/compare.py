@@ -13,8 +13,9 @@ from holdfast.core.records.index import Peers, Place
 from holdfast.core.records.pods import Pod, Port, Volume
 from holdfast.core.records.survey import OldAgent, OldInstance, OldService, Survey
 from holdfast.core.records.twins import Twin
-from holdfast.mesos.messages import RELABELS_SINCE, Resource
+from holdfast.mesos.messages import Resource
 from holdfast.mesos.scalars import scalar_text
+from holdfast.mesos.versions import RELABELLING, version_text
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
 
@@ -159,9 +160,10 @@ def _pairs(
 
 
 def _too_old(what: str, version: tuple[int, ...]) -> Iterator[str]:
-    if version < RELABELS_SINCE:
-        has = ".".join(map(str, version))
-        yield f"{what} has Mesos {has}, which cannot relabel volumes. Upgrade to 1.10. {BY_COPY}"
+    if version < RELABELLING.since:
+        has, needed = version_text(version), version_text(RELABELLING.since)
+        problem = f"{what} has Mesos {has}, which cannot relabel volumes"
+        yield f"{problem}. Upgrade to {needed}. {BY_COPY}"
 
 
 def _of_reservations(

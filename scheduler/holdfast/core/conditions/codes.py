@@ -87,6 +87,12 @@ class Code(StrEnum):
         "lacks a standby",
         "The data is not affected. If no scheduler is left, no failed task restarts.",
     )
+    MESOS_TOO_OLD = (
+        "mesos-too-old",
+        WARNING,
+        "needs a later Mesos",
+        "The data is kept, but an ignored key protects nothing: a read-only volume is writable.",
+    )
     NOTIFICATIONS_FAIL = (
         "notifications-fail",
         WARNING,

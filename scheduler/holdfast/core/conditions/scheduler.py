@@ -9,6 +9,7 @@ from holdfast.core.conditions.condition import SCHEDULER, About, Condition, Subj
 from holdfast.core.conditions.credentials import of_credentials
 from holdfast.core.conditions.guard import applied
 from holdfast.core.conditions.guardrails import of_policy_file
+from holdfast.core.conditions.mesos_versions import of_master_version
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.view import View
@@ -80,6 +81,7 @@ def _of_process(
             f" definition. Correct this, and restart the scheduler: {why}"
         )
         yield condition(Code.DEFINITION_REFUSED, SCHEDULER, min(since, now), text, "")
+    yield from of_master_version(views, begun)
     yield from of_api_certificate(vitals.api_certificate_ends, begun, now)
     yield from of_credentials(vitals, begun, now)
     yield from of_policy_file(views, now)

@@ -24,6 +24,7 @@ from holdfast.core.conditions.images import of_image_volumes
 from holdfast.core.conditions.instances import of_instances, too_many_down
 from holdfast.core.conditions.labels import of_labels
 from holdfast.core.conditions.leaving import of_leaving
+from holdfast.core.conditions.mesos_versions import of_versioned_keys
 from holdfast.core.conditions.moves import of_moves
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
 from holdfast.core.conditions.remedies.advice import with_remedies
@@ -101,6 +102,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
     found += _applied(of_guardrails, view) + _applied(of_image_volumes, view)
     found += _applied(of_duplicates, view) + _applied(of_leaving, view)
+    found += _applied(of_versioned_keys, view)
     return _with_remedies(view, found)
 
 

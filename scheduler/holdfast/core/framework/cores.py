@@ -17,6 +17,8 @@ from holdfast.core.framework.record_checks import RecordChecks
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.services import Services
 from holdfast.core.tasks.echo import Echo
+from holdfast.mesos.parse import parse_version
+from holdfast.mesos.versions import Version
 
 
 class Cores:
@@ -38,6 +40,11 @@ class Cores:
         self.checks = RecordChecks()
         self.withdrawing = False
         """Whether a core of this step has given up a launch that may still arrive."""
+
+    @property
+    def master_version(self) -> Version:
+        """The version of the leading master. It is unknown without a subscription."""
+        return parse_version(self.subscription.master.version) if self.subscription else ()
 
     def known(self) -> list[ev.Event]:
         """Return the events that a new core has missed."""

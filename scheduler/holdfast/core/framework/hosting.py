@@ -28,8 +28,10 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored, open_ledger
 from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.updates.update import new_keys_too_new
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
+from holdfast.service.model import ServiceSpec
 
 
 class Hosting:
@@ -115,7 +117,14 @@ class Hosting:
         rivals = self._services.rivals_of(claims_of(order.spec, roles(order.spec)))
         refused = cannot_be_hosted(order.hosted.name, order.spec, ledgers, ending, rivals)
         refused = refused or not_admitted(order.spec, ledgers, self.admission)
+        refused = refused or self._why_mesos_is_too_old(order.spec)
         return refused or source_is_going(ledgers, order, now)
+
+    def _why_mesos_is_too_old(self, spec: ServiceSpec) -> str | None:
+        known = self._services.ledgers.get(spec.name)
+        if problems := new_keys_too_new(known, spec, self._cores.master_version):
+            return f"{spec.name} was refused: {'; '.join(map(str, problems))}. Nothing was changed"
+        return None
 
     def note_definitions(self) -> None:
         """Take in the services that came, went or changed. Warn about their names."""

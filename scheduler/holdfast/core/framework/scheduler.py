@@ -51,6 +51,7 @@ from holdfast.core.tasks.echo import Echo, asks_for_echo, is_echo
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.mesos.messages import Offer, TaskStatus
+from holdfast.mesos.versions import why_unsupported
 from holdfast.service.image_pins import with_pins
 from holdfast.service.model import ServiceSpec
 from holdfast.state.seal import Handover
@@ -182,6 +183,7 @@ class FrameworkScheduler:
             policy=self._hosting.admission,
             definitions=self._views.definitions,
             heard_until=self._echo.heard_until,
+            master_version=self._cores.master_version,
         )
 
     @property
@@ -310,6 +312,8 @@ class FrameworkScheduler:
                 self._votes.void(offer_id)
             case ev.Subscribed():
                 self._cores.subscription = event
+                if why := why_unsupported(self._cores.master_version):
+                    self._out.effects.append(ef.Log(why, warning=True))
                 self._uninstall.subscribed()
                 self._failed_calls.clear()
                 self._votes.clear()

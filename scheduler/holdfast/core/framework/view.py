@@ -8,6 +8,7 @@ from holdfast.core.framework.guardrails import classes_in
 from holdfast.core.records.plan import Plan
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.view import View
+from holdfast.mesos.versions import Version
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.policy.model import NO_POLICY
@@ -37,6 +38,7 @@ class FrameworkView:
     """Two views that share it have the same `configs`."""
     heard_until: float = inf
     """It is proven to have all that the master had told by then."""
+    master_version: Version = ()
 
     @property
     def classes(self) -> dict[str, str]:

@@ -259,7 +259,7 @@ def _task(
 
 
 def _limits(limits: LimitsSpec) -> Json:
-    """TaskInfo.limits; agents before Mesos 1.10 refuse tasks that have any."""
+    """Return TaskInfo.limits, which needs `versions.RESOURCE_LIMITS`."""
     amounts = {"cpus": limits.cpus, "mem": limits.memory_mb}
     return {
         name: {"value": INFINITE if amount == UNLIMITED else amount}

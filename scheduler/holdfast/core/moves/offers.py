@@ -159,7 +159,7 @@ class MoveOffers:
             before = pool.free(spec.pre_reserved_role)
             found = (
                 closed(ledger, pool.hostname, pool.unavailability, now)
-                or self._inspections.refusal(spec, pool, now)
+                or self._inspections.refusal(spec, pool, now, pod)
                 or left_out(ledger, spec, pool, now)
                 or place(owner, spec, pod.name, pool, peers, region, self._new_id, held.ports)
             )

@@ -1,22 +1,24 @@
 """Remembers what agents support, and asks each agent once, when it first matters."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 
+from immutables import Map
+
 from holdfast.core.effects import InspectAgent
 from holdfast.core.events import AgentInspected
+from holdfast.core.offers.versioned_keys import VersionedKey, may_run_without, versioned_keys
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.pool import AgentPool
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import AgentFeatures
-from holdfast.service.model import LimitsSpec, PodSpec, SeccompSpec
+from holdfast.mesos.versions import Component, Version
+from holdfast.service.model import PodSpec, SeccompSpec
 
 RULE = "agent"
-NESTED_RESOURCES_SINCE = (1, 10)
-"""The version of Mesos that lets nested containers have cpus and memory of their own."""
-LIMITS_SINCE = (1, 10)
-"""The version of Mesos that brought TaskInfo.limits; agents before it refuse such tasks."""
 
 AGAIN_SECONDS = 60.0
 """An agent that did not answer, or could not do what was needed, is asked again after that time:
@@ -82,12 +84,10 @@ def _isolators(what: str, *names: str, further: str = "") -> Need:
 
 _IMAGE = Need(
     "image",
-    "it needs Mesos 1.10 or later, with --image_providers=docker --isolation=...,filesystem/linux,"
-    "docker/runtime",
+    "start it with --image_providers=docker --isolation=...,filesystem/linux,docker/runtime",
     lambda agent: (
         "docker" in agent.image_providers
         and _uses(agent, "filesystem/linux", "docker/runtime", "volume/sandbox_path")
-        and agent.version >= NESTED_RESOURCES_SINCE
     ),
 )
 _RLIMITS = _isolators("rlimits of tasks with an image", "posix/rlimits")
@@ -96,9 +96,6 @@ _NETWORKS = Need(
     "start it with --network_cni_config_dir=... --network_cni_plugins_dir=..., and without a"
     " network isolator other than network/cni and network/ports",
     lambda agent: _uses(agent, "network/cni") and agent.has_cni,
-)
-_LIMITS = Need(
-    "resource-limits", "it needs Mesos 1.10 or later", lambda agent: agent.version >= LIMITS_SINCE
 )
 _HOST_VOLUMES = _isolators("host-volumes", "filesystem/linux")
 _EXTERNAL_VOLUMES = _isolators(
@@ -109,7 +106,7 @@ _EXTERNAL_VOLUMES = _isolators(
 _CSI_VOLUMES = _isolators(
     "external-volumes of type CSI",
     *("filesystem/linux", "volume/csi"),
-    further=" --csi_plugin_config_dir=..., which needs Mesos 1.11 or later",
+    further=" --csi_plugin_config_dir=...",
 )
 REPLICATED_VOLUMES = _isolators(
     "replicated volumes",
@@ -144,13 +141,24 @@ def _needs(pod: PodSpec) -> Iterator[Need]:
         yield _SECCOMP
     if pod.ipc != (None, None) or any(task.has_own_ipc for task in pod.tasks):
         yield _IPC
-    if any(of.limits != LimitsSpec() for of in pod.reserved_sets):
-        yield _LIMITS
 
 
-def cannot(wanted: tuple[Need, ...], agent: AgentFeatures) -> Refusal | None:
-    """Return what of it the agent cannot do; None when it can do all."""
-    lacking = [f"{need.what} ({need.advice})" for need in wanted if not need.met(agent)]
+def cannot(
+    wanted: tuple[Need, ...],
+    agent: AgentFeatures,
+    keys: Iterable[VersionedKey] = (),
+    master: Version = (),
+) -> Refusal | None:
+    """Return the `keys` that Mesos is too old for, and the needs that the agent is not set up for.
+
+    Return None if the agent can do all.
+    """
+    lacking = [
+        f"{key.name} (it {key.needs(found)})"
+        for key in keys
+        if (found := key.feature.too_old(master, agent.version))
+    ]
+    lacking += [f"{need.what} ({need.advice})" for need in wanted if not need.met(agent)]
     detail = f"cannot: {'; '.join(lacking)}"
     return AgentRefusal(RULE, detail, "agent {host} " + detail) if lacking else None
 
@@ -172,22 +180,28 @@ class Inspection:
 class Inspections:
     """Remembers the answers of agents by their ids. Nothing of it is stored."""
 
-    def __init__(self, out: Outbox) -> None:
-        self._out = out
+    def __init__(self, ledger: Ledger, out: Outbox) -> None:
+        self._ledger, self._out = ledger, out
         self.answers = 0
+        self.versions: Map[str, Version] = Map()
+        """The versions that agents have last reported, by their ids."""
+        self._features = {key.feature for key in versioned_keys(*ledger.service.pods)}
         self._known: dict[str, Inspection] = {}
-        self._last: tuple[PodSpec | None, tuple[Need, ...]] = (None, ())
+        self._last: tuple[PodSpec | None, tuple[Need, ...], tuple[VersionedKey, ...]] = None, (), ()
         """What was last asked for: it is asked of many agents, and for many instances."""
 
-    def refusal(self, pod: PodSpec, pool: AgentPool, now: float) -> Refusal | None:
+    def refusal(
+        self, spec: PodSpec, pool: AgentPool, now: float, pod: Pod | None = None
+    ) -> Refusal | None:
         """Return why the pod cannot run on the agent, as far as is known; None when it can.
 
-        An agent that nothing is known of is refused for the moment, and will be asked.
+        An agent that nothing is known of is refused for the moment, and will be asked. `pod` is the
+        record of the instance, if it has one: it may have run without a key that Mesos ignores.
         """
-        if self._last[0] is not pod:
-            self._last = pod, needs(pod)
-        _, wanted = self._last
-        if not wanted:
+        if self._last[0] is not spec:
+            self._last = spec, needs(spec), versioned_keys(spec)
+        _, wanted, keys = self._last
+        if not wanted and not keys:
             return None
         known = self._known.get(pool.agent_id)
         if known is None:
@@ -199,10 +213,44 @@ class Inspections:
             if now - known.at > AGAIN_SECONDS:
                 self._ask(pool, now)
             return _unknown("it is not known what", f"supports: {known.reason}")
-        lacking = cannot(wanted, known.features)
+        master, agent = self._ledger.observed.master_version, known.features.version
+        too_new = [key for key in keys if key.feature.too_old(master, agent)]
+        required = [
+            key
+            for key in too_new
+            if pod is None
+            or not may_run_without(key, pod, self._ledger.configs, pool, master, agent)
+        ]
+        lacking = cannot(wanted, known.features, required, master)
         if lacking and now - known.at > AGAIN_SECONDS:
             self._ask(pool, now)
         return lacking
+
+    @property
+    def is_master_too_old(self) -> bool:
+        """Whether the service has a key that is newer than the master.
+
+        One agent may then accept an instance that has run before, and refuse a new one.
+        """
+        master = self._ledger.observed.master_version
+        return any(feature.is_newer_than(master) for feature in self._features)
+
+    def ask_for_versions(self, pools: Iterable[AgentPool], now: float) -> None:
+        """Ask the agents on which instances may run without a key, so that a condition can warn.
+
+        An agent that was too old is asked again after a while, because it may have been upgraded.
+        """
+        agents_may_ignore = any(Component.AGENT in each.ignored_by for each in self._features)
+        if not agents_may_ignore and not self.is_master_too_old:
+            return
+        for pool in pools:
+            if not self._ledger.index.on_agent(pool.agent_id):
+                continue
+            known, version = self._known.get(pool.agent_id), self.versions.get(pool.agent_id, ())
+            is_recent = known is not None and now - known.at <= AGAIN_SECONDS
+            is_too_old = any(feature.is_newer_than(version) for feature in self._features)
+            if not is_recent and (is_too_old or not version):
+                self._ask(pool, now)
 
     def features(self, agent_id: str) -> AgentFeatures | None:
         """Return what the agent has answered, if anything."""
@@ -219,14 +267,18 @@ class Inspections:
         if event.agent_id in self._known:
             self.answers += 1
             self._known[event.agent_id] = Inspection(now, event.features, event.reason)
+            if event.features is not None:
+                self.versions = self.versions.set(event.agent_id, event.features.version)
 
     def forget(self, agent_id: str) -> None:
         """The agent is gone; if it comes back it may have other settings."""
         self._known.pop(agent_id, None)
+        if agent_id in self.versions:
+            self.versions = self.versions.delete(agent_id)
 
     def _ask(self, pool: AgentPool, now: float) -> Refusal:
         while len(self._known) >= MOST_AGENTS:
-            del self._known[next(iter(self._known))]
+            self.forget(next(iter(self._known)))
         self._known[pool.agent_id] = Inspection(now)
         self._out.send(InspectAgent(pool.agent_id, pool.agent_url))
         return _ASKING

@@ -140,6 +140,7 @@ class OfferEvaluator:
         round_.pools, round_.most = kept, agents.fullest
         self._round = round_ if kept else None
         result.answered = frozenset(id_ for pool in answered.values() for id_ in pool.offer_ids)
+        self._inspections.ask_for_versions(answered.values(), now)
         for key, pool in answered.items():
             result.ask += in_use.get(key, ())
             if operations := self.unexpected.clean(pool, result.decisions, now):
@@ -334,7 +335,7 @@ class OfferEvaluator:
                 held = self._still_held(
                     pod, _to_be_offered(pod, pod.reservation, there), there, now
                 )
-                cannot = self._inspections.refusal(wanted.spec, there, now)
+                cannot = self._inspections.refusal(wanted.spec, there, now, pod)
                 resumed = cannot or resume(owner, wanted.spec, pod.name, held, there, self._new_id)
                 if isinstance(resumed, Placement):
                     return resumed, "again on its volumes"
@@ -406,7 +407,7 @@ class OfferEvaluator:
         def ask(pool: AgentPool) -> Placement | Refusal:
             return (
                 closed(self._ledger, pool.hostname, pool.unavailability, now)
-                or self._inspections.refusal(spec, pool, now)
+                or self._inspections.refusal(spec, pool, now, pod)
                 or left_out(self._ledger, spec, pool, now)
                 or place(owner, spec, name, pool, peers, home_region, self._new_id, ports)
             )
@@ -416,6 +417,7 @@ class OfferEvaluator:
 
         alike = not refusing and not (spec.placement and self._ledger.index.alive_of(name))
         alike = alike and not any(spreads(owner.guardrails, spec))
+        alike = alike and not self._inspections.is_master_too_old
         role = role_for(owner.service, spec.pre_reserved_role)
         if pod and home and home.preferred and not refusing and not spec.data_outlives_agent:
             offered = [pool for pool in agents.by_key.values() if pool.role == role]

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.agent_features import AgentRefusal, Inspections, needs
+from holdfast.core.offers.versioned_keys import versioned_keys
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare, role_for
@@ -54,7 +55,10 @@ class Headroom:
         held = pod.reservation
         if held is None:
             return False
-        new = set(needs(spec)) - set(needs(self._ledger.spec_of(pod)) if pod.tasks else ())
+        new = {*needs(spec), *versioned_keys(spec)}
+        if new and pod.tasks:
+            former = self._ledger.spec_of(pod)
+            new -= {*needs(former), *versioned_keys(former)}
         return bool(new) or lacking(self._executor, spec, held, Free()) is not None
 
     def refusal(self, pod: Pod, spec: PodSpec, now: float) -> Reason | None:
@@ -115,7 +119,7 @@ class Headroom:
             if pool is None:
                 continue
             free = pool.free(held.pre_reserved_role)
-            lacks = self._inspections.refusal(spec, pool, now) or lacking(
+            lacks = self._inspections.refusal(spec, pool, now, pod) or lacking(
                 self._executor, spec, held, free
             )
             if lacks is None:

@@ -7,6 +7,7 @@ from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.index import Place
 from holdfast.core.records.restores import Restores
 from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.mesos.versions import Version
 from holdfast_executor.contract.stamp import Generation
 from holdfast_executor.contract.volume_use import VolumeUse
 
@@ -33,6 +34,8 @@ class Observed:
         """Where the hosts are that moves have named, by their last offers."""
         self.cannot_encrypt: dict[tuple[str, str], tuple[float, str]] = {}
         """By agent id and pod type, until when the agent is left out, and why."""
+        self.master_version: Version = ()
+        """The version of the master that the scheduler has last subscribed to."""
         self.policy_changed = 0.0
         self.has_own_times = False
         """Whether the times in the records fit the clock of this process."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from holdfast.core.adoption.orders import refused_update
 from holdfast.core.errors import Outcome
 from holdfast.core.instances.availability import never_started
+from holdfast.core.offers.versioned_keys import keys_too_new
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -17,6 +18,7 @@ from holdfast.core.updates.hand_over import refused_returns, takes_back
 from holdfast.core.updates.images import as_started, unproven_images
 from holdfast.core.updates.risks import risks
 from holdfast.inputs.problems import Problem
+from holdfast.mesos.versions import Version
 from holdfast.service.admission.admit import Source
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.differences import differences
@@ -110,6 +112,19 @@ def order_refused(
     if known.uninstalling is not None:
         return (Problem(0, "", _ending(known)),)
     return forbidden(known, definition, Source.UPDATE, policy)
+
+
+def new_keys_too_new(
+    known: StoredService | None, definition: ServiceSpec, master: Version
+) -> tuple[Problem, ...]:
+    """Return the keys that the definition adds to the service, and the master is too old for.
+
+    `known` is None for a new service. A service may keep the keys that it has or runs with.
+    """
+    problems = keys_too_new(definition, master)
+    if problems and known is not None:
+        return keys_too_new(definition, master, existing(known).formers)
+    return problems
 
 
 def _ending(known: StoredService) -> str:

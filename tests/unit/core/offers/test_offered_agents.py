@@ -67,7 +67,7 @@ class Services:
     def __init__(self, spec: ServiceSpec) -> None:
         ids = itertools.count()
         self.ledger: Ledger = open_ledger({}, spec, FrameworkIds("framework"))
-        inspections = Inspections(Outbox())
+        inspections = Inspections(self.ledger, Outbox())
         self._evaluator = OfferEvaluator(
             *(self.ledger, SETTINGS, lambda: f"id-{next(ids)}"),
             *(inspections, Headroom(self.ledger, SETTINGS.executor, inspections)),

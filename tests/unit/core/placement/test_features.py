@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.offers.agent_features import cannot, needs
+from holdfast.core.offers.versioned_keys import versioned_keys
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import (
     ExternalVolumeSpec,
@@ -46,8 +47,8 @@ def test_a_plain_pod_needs_nothing() -> None:
     [
         (replace(POD, image="x"), without("docker/runtime"), "with --image_providers=docker"),
         (replace(POD, image="x"), without("filesystem/linux"), "linux,docker/runtime)"),
-        (replace(POD, image="x"), replace(ABLE, version=(1, 9, 5)), "it needs Mesos 1.10 or later"),
-        (replace(POD, image="x"), replace(ABLE, image_providers=frozenset()), "image (it needs"),
+        (replace(POD, image="x"), replace(ABLE, version=(1, 9, 5)), "image (it needs Mesos 1.10"),
+        (replace(POD, image="x"), replace(ABLE, image_providers=frozenset()), "image (start it"),
         (
             replace(POD, image="x", rlimits=(RLimitSpec("RLIMIT_AS", 1, 1),)),
             without("posix/rlimits"),
@@ -79,13 +80,13 @@ def test_a_plain_pod_needs_nothing() -> None:
         (
             replace(POD, tasks=(replace(TASK, limits=LimitsSpec(cpus=1.0)),)),
             replace(ABLE, version=(1, 9, 5)),
-            "resource-limits (it needs Mesos 1.10 or later)",
+            "tasks.node.resource-limits (it needs Mesos 1.10 or later, but the agent has 1.9.5)",
         ),
     ],
 )
 def test_what_an_agent_lacks(pod: PodSpec, lacking: AgentFeatures, message: str) -> None:
-    assert cannot(needs(pod), ABLE) is None
-    refusal = cannot(needs(pod), lacking)
+    assert cannot(needs(pod), ABLE, versioned_keys(pod)) is None
+    refusal = cannot(needs(pod), lacking, versioned_keys(pod))
     assert refusal is not None
     assert str(refusal).startswith("agent: cannot: ")
     assert message in refusal.detail
