@@ -7,6 +7,8 @@ import ssl
 from collections.abc import Mapping
 from socket import socket
 
+from holdfast_executor.contract.ciphers import with_mesos_ciphers
+
 PREFIX = "LIBPROCESS_SSL_"
 
 
@@ -28,7 +30,7 @@ class Tls:
             environment.get(PREFIX + name, "").lower() in ("1", "true")
             for name in ("VERIFY_SERVER_CERT", "VERIFY_CERT", "REQUIRE_CERT")
         )
-        self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self._context = with_mesos_ciphers(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
         self._context.check_hostname = verify
         self._context.verify_mode = ssl.CERT_REQUIRED if verify else ssl.CERT_NONE
         certificate = environment.get(PREFIX + "CERT_FILE")

@@ -10,7 +10,7 @@ from typing import Final
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import NameOID
 
 LIFETIME: Final = datetime.timedelta(days=365)
@@ -27,7 +27,7 @@ def make(folder: Path, addresses: Iterable[str]) -> None:
     ours = _builder(AUTHORITY, key).add_extension(signed, critical=True)
     _write(authority(folder), ours.sign(key, hashes.SHA256()))
     for address in addresses:
-        its_key = ec.generate_private_key(ec.SECP256R1())
+        its_key = rsa.generate_private_key(65537, 2048)  # Mesos' default ciphers need RSA
         names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address(address))])
         its = _builder(_name(address), its_key).add_extension(names, critical=False)
         file, key_file = pair(folder, address)
@@ -52,7 +52,9 @@ def pair(folder: Path, address: str) -> tuple[Path, Path]:
     return folder / f"{address}.crt", folder / f"{address}.key"
 
 
-def _builder(subject: x509.Name, key: ec.EllipticCurvePrivateKey) -> x509.CertificateBuilder:
+def _builder(
+    subject: x509.Name, key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
+) -> x509.CertificateBuilder:
     now = datetime.datetime.now(datetime.UTC)
     return (
         x509.CertificateBuilder()

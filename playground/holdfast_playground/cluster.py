@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final, Self
 from urllib.parse import urlsplit
 
+from holdfast_executor.contract.ciphers import with_mesos_ciphers
 from holdfast_playground import (
     access,
     addresses,
@@ -586,7 +587,9 @@ class Cluster:
 
     @property
     def _trust(self) -> mesos_view.Trust:
-        return ssl.create_default_context(cafile=self.authority) if self.spec.tls else None
+        if not self.spec.tls:
+            return None
+        return with_mesos_ciphers(ssl.create_default_context(cafile=self.authority))
 
     def _wait(
         self,

@@ -8,6 +8,7 @@ from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase, HTTPBasicAuth
 
 from holdfast.http_session import Login, open_session
+from holdfast.mesos.tls import MesosAdapter
 
 
 def leader_at(master_url: str, location: str) -> str | None:
@@ -40,6 +41,7 @@ class Access:
 
     def session(self, url: str | None, adapter: HTTPAdapter | None = None) -> requests.Session:
         """Return a session for the master or agent at `url`. No other origin gets the login."""
+        adapter = adapter or MesosAdapter(pool_maxsize=8)
         session = open_session(self.verify, adapter=adapter, login=self.login(url))
         session.cert = self.certificate
         return session

@@ -16,9 +16,10 @@ from urllib.parse import urlsplit
 
 import requests
 import urllib3
-from urllib3.connection import HTTPConnection, HTTPSConnection
+from urllib3.connection import HTTPConnection
 
 from holdfast.http_session import CONNECT_SECONDS
+from holdfast.mesos.tls import MesosTlsConnection
 
 MOST_CALLS = 100
 """At once. Their answers fit the buffers of a connection, so the master never waits for us."""
@@ -136,7 +137,7 @@ class Pipeline:
         is_folder = trusted is not None and os.path.isdir(trusted)
         own = self._session.cert
         certificate, key = own if isinstance(own, tuple) else (own, None)
-        return HTTPSConnection(
+        return MesosTlsConnection(
             parts.hostname or "",
             parts.port,
             timeout=CONNECT_SECONDS,

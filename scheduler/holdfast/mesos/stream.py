@@ -13,7 +13,7 @@ import orjson
 import requests
 import urllib3
 from requests.adapters import HTTPAdapter
-from urllib3.connection import HTTPConnection, HTTPSConnection
+from urllib3.connection import HTTPConnection
 from urllib3.connectionpool import HTTPConnectionPool, HTTPSConnectionPool
 
 from holdfast.http_session import CONNECT_SECONDS
@@ -21,6 +21,7 @@ from holdfast.mesos.access import Access
 from holdfast.mesos.messages import Json
 from holdfast.mesos.recordio import RecordDecoder, RecordIOError
 from holdfast.mesos.service_account import LoginFailed, LoginRefused
+from holdfast.mesos.tls import MesosTlsConnection
 
 _READ_BYTES = 1 << 18
 _REASON_BYTES = 2000
@@ -206,7 +207,7 @@ class _SocketReportingAdapter(HTTPAdapter):
                 super().connect()
                 opened(self.sock)
 
-        class TlsConnection(HTTPSConnection):
+        class TlsConnection(MesosTlsConnection):
             def connect(self) -> None:
                 super().connect()
                 opened(self.sock)

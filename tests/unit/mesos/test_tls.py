@@ -17,6 +17,7 @@ from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.detector import detector_for
 from holdfast.mesos.leader import MasterAddressError
 from holdfast.mesos.leader_zookeeper import ZooKeeperDetector
+from holdfast_executor.tls import Tls
 from tests.unit.mesos.fake_master import FakeMaster
 from tests.unit.mesos.recorder import Recorder, until
 
@@ -26,16 +27,32 @@ pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="needs o
 @pytest.fixture(scope="module")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("tls")
-    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
+    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048"]
     command += ["-nodes", "-days", "2", "-subj", "/CN=127.0.0.1", "-keyout", "key.pem"]
     command += ["-addext", "subjectAltName=IP:127.0.0.1", "-out", "cert.pem"]
     subprocess.run(command, cwd=folder, check=True, capture_output=True)
     return folder / "cert.pem"
 
 
+@pytest.fixture(autouse=True)
+def _ciphers_of_upstream_python(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Debian's Python offers all ciphers of OpenSSL. Other builds have this list."""
+    new = ssl.SSLContext.__new__
+
+    def with_few_ciphers(*arguments, **named):
+        context = new(*arguments, **named)
+        context.set_ciphers("@SECLEVEL=2:ECDH+AESGCM:ECDH+CHACHA20:ECDH+AES:DHE+AES:!aNULL:!SHA1")
+        return context
+
+    monkeypatch.setattr(ssl.SSLContext, "__new__", with_few_ciphers)
+
+
 @pytest.fixture
 def master(certificate: Path) -> Iterator[FakeMaster]:
+    """A master with the default TLS settings of libprocess (openssl.cpp)."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    context.set_ciphers("AES128-SHA:AES256-SHA:DHE-RSA-AES128-SHA:DHE-RSA-AES256-SHA")
     context.load_cert_chain(certificate, certificate.with_name("key.pem"))
     fake = FakeMaster(context)
     yield fake
@@ -57,6 +74,13 @@ def test_subscription_calls_and_stop(master: FakeMaster, certificate: Path) -> N
         connection.stop()
     assert not connection.connected
     assert [what for what, _ in heard.told] == ["subscribed"]
+
+
+def test_an_executor_offers_the_default_ciphers_of_mesos(master: FakeMaster) -> None:
+    host, port = master.address.split(":")
+    with Tls({}).wrap(socket.create_connection((host, int(port)), 5), host) as connection:
+        connection.do_handshake()
+        assert connection.cipher()[0] == "AES128-SHA"
 
 
 def test_an_unknown_authority_is_refused(master: FakeMaster) -> None:
