@@ -130,6 +130,7 @@ def _flags_of_installed_agent(
     number: int, installed: Programs, state: ClusterState, layout: Layout
 ) -> dict[str, str]:
     flags = _flags_of_programs(state.block.agent(number), AGENT_PORT, state) | {
+        "MESOS_FETCHER_CACHE_DIR": str(layout.agent_work(number).with_name("fetch")),
         "MESOS_MASTER": zookeeper_url(state),
         "MESOS_RUNTIME_DIR": str(layout.agent_runtime(number)),
         "MESOS_WORK_DIR": str(layout.agent_work(number)),
@@ -148,7 +149,6 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
     machine = layout.agent(number)
     settings = {
         "MESOS_ATTRIBUTES": f"rack:r{number}",
-        "MESOS_FETCHER_CACHE_DIR": str(machine / "fetched"),
         "MESOS_REGISTRATION_BACKOFF_FACTOR": "200ms",
         "MESOS_HOSTNAME_LOOKUP": "false",
         "MESOS_LAUNCHER": state.launcher,

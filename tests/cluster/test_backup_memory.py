@@ -5,14 +5,14 @@ import os
 import pytest
 
 from holdfast_playground.cluster import ClusterSpec, running
-from holdfast_playground.launchers import obstacle_to_linux
 from tests.cluster.data_service import place
+from tests.cluster.limits import obstacle_to_limits
 from tests.cluster.running_service import holdfast, wait_until
 from tests.cluster.test_backups import backups, scheduler
 from tests.restics import current
 
 pytestmark = [
-    pytest.mark.skipif(obstacle_to_linux() is not None, reason="needs the linux launcher"),
+    pytest.mark.skipif(obstacle_to_limits() is not None, reason="needs limits on memory"),
     pytest.mark.long,
 ]
 

@@ -20,8 +20,10 @@ from click.testing import CliRunner
 
 from holdfast_cli.errors import EXIT_TROUBLE
 from holdfast_cli.main import main
+from holdfast_playground.cgroups import controllers_v1
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from holdfast_playground.launchers import obstacle_to_linux
+from tests.cluster.limits import obstacle_to_limits
 from tests.cluster.running_service import DEADLINE_SECONDS, Scheduler, wait_until
 
 pytestmark = pytest.mark.skipif(
@@ -34,6 +36,12 @@ PORTS = range(7000, 31001)
 AGENT, FULL_AGENT, LOST_AGENT = 1, 2, 3
 PING = 'said=$(redis-cli -p $PORT_REDIS -a wrong ping 2>&1); echo "$said"; test "$said" = PONG'
 OFTEN: dict[str, Any] = {"interval": 1, "delay": 0, "timeout": 5}
+OBSTACLES = {
+    "image-0": obstacle_to_linux(),
+    "memory-0": obstacle_to_limits(),
+    "machine-0": obstacle_to_linux()
+    or (None if "memory" in controllers_v1() else "needs the memory controller of cgroups v1"),
+}
 
 FAILS: dict[str, dict[str, Any]] = {
     "fetch": {"uris": ["{{{FILES}}}/none.tgz"], "cmd": "exec sleep 1000"},
@@ -187,7 +195,7 @@ def resources(disk: Path, size_mb: int) -> str:
 def memory_of_machine() -> Iterator[Path]:
     """A group of processes that have so little memory together as a machine that is full."""
     group = Path(f"/sys/fs/cgroup/memory/holdfast-test-{os.getpid()}")
-    if obstacle_to_linux():
+    if OBSTACLES["machine-0"]:
         yield group
         return
     group.mkdir()
@@ -272,8 +280,8 @@ def wait_told(service: Scheduler, words: list[str], *command: str, row: str = ""
 
 @pytest.mark.parametrize("pod", TOLD)
 def test_the_first_command_tells_the_cause(service: Scheduler, taken: int, pod: str) -> None:
-    if pod in ("memory-0", "machine-0", "image-0") and (obstacle := obstacle_to_linux()):
-        pytest.skip(f"agents neither limit memory nor know images here: {obstacle}")
+    if obstacle := OBSTACLES.get(pod):
+        pytest.skip(obstacle)
     words = [text.format(TAKEN=taken) for text in TOLD[pod]]
     wait_told(service, words, "explain", pod)
     # It fails again and again, and why a fetch has failed is read from the agent a moment later.

@@ -28,7 +28,7 @@ pytestmark = [
     ),
 ]
 
-ISOLATORS = "namespaces/ipc,linux/seccomp,docker/volume"
+ISOLATORS = "namespaces/ipc,docker/volume"
 SERVICE = """\
 name: isolated
 scheduler:
@@ -44,7 +44,7 @@ pods:
     ipc-mode: PRIVATE
     shm-size: {{SHM_SIZE}}
     share-pid-namespace: true
-    seccomp-unconfined: true
+    seccomp-unconfined: {{SECCOMP}}
     tasks:
       one:
         goal: RUNNING
@@ -129,6 +129,10 @@ class Machines:
     def state(self) -> Path:
         return self.folder / "network/state"
 
+    @property
+    def has_seccomp(self) -> bool:
+        return "linux/seccomp" in self.cluster.spec.settings(2)["MESOS_ISOLATION"]
+
     def sandboxes(self, pod: str) -> list[Path]:
         """Those an instance has had, the oldest first."""
         pattern = f"slaves/*/frameworks/*/executors/isolated__{pod}__*/runs/*-*"
@@ -144,22 +148,27 @@ def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
         folder.mkdir()
     (folders["host"] / "in").write_text("from the host\n")
     _program(folders["bin"] / "dvdcli", DVDCLI % folders["volumes"])
-    able = {
-        "MESOS_DOCKER_VOLUME_CHECKPOINT_DIR": str(tmp_path / "checkpoints"),
-        "MESOS_ISOLATION": f"{LINUX_ISOLATION},{ISOLATORS}",
-        **cni_network(tmp_path / "network", "playground"),
-        "MESOS_SECCOMP_CONFIG_DIR": str(tmp_path),
-        "PATH": f"{folders['bin']}:{PATH}",
-    }
-    spec = ClusterSpec(agents=3, launcher="linux", agent_settings=({}, able, able))
+    start = partial(_cluster, tmp_path, cni_network(tmp_path / "network", "playground"))
     with ExitStack() as stack:
         try:
-            cluster = stack.enter_context(running(tmp_path / "cluster", spec, keep_logs=True))
+            cluster = stack.enter_context(start(f"{ISOLATORS},linux/seccomp"))
         except PlaygroundError as error:
-            if "unsupported isolator 'linux/seccomp'" in str(error):
-                pytest.skip("this build of Mesos lacks the isolator linux/seccomp")
-            raise
+            if "unsupported isolator 'linux/seccomp'" not in str(error):
+                raise
+            cluster = stack.enter_context(start(ISOLATORS))  # as clusterd's packages
         yield Machines(cluster, tmp_path)
+
+
+def _cluster(tmp_path, network, isolators):
+    able = {
+        **network,
+        "MESOS_DOCKER_VOLUME_CHECKPOINT_DIR": str(tmp_path / "checkpoints"),
+        "MESOS_ISOLATION": f"{LINUX_ISOLATION},{isolators}",
+        "MESOS_SECCOMP_CONFIG_DIR": str(tmp_path),
+        "PATH": f"{tmp_path / 'bin'}:{PATH}",
+    }
+    spec = ClusterSpec(agents=3, launcher="linux", agent_settings=({}, able, able))
+    return running(tmp_path / "cluster", spec, keep_logs=True)
 
 
 def _program(path: Path, text: str) -> None:
@@ -173,6 +182,7 @@ def scheduler(machines: Machines) -> Iterator[Scheduler]:
     svc_yml = machines.folder / "svc.yml"
     svc_yml.write_text(SERVICE)
     environment = {"HOST": str(machines.host), "SHM_SIZE": "128"}
+    environment["SECCOMP"] = json.dumps(machines.has_seccomp)
     with Scheduler(
         machines.cluster, svc_yml, machines.folder, environment=environment
     ).start() as started:
@@ -218,8 +228,10 @@ def test_share_pid_namespace(shared: Path) -> None:
     assert "/proc/" in (shared / "seen").read_text(), "one task sees the other's process"
 
 
-def test_seccomp(shared: Path) -> None:
+def test_seccomp(machines: Machines, shared: Path) -> None:
     """Unconfined; a profile takes an older kernel than most machines have."""
+    if not machines.has_seccomp:
+        pytest.skip("this build of Mesos lacks the isolator linux/seccomp")
     assert (shared / "seccomp").read_text().split() == ["Seccomp:", "0"]
 
 
@@ -286,7 +298,7 @@ def test_what_an_agent_cannot_do_is_explained(machines: Machines, scheduler: Sch
     assert agents[unable] == (
         "agent: cannot: seccomp (start it with --isolation=...,linux/seccomp)"
     )
-    assert agents[able].startswith("rack:IS:r1: ")
+    assert agents[able].startswith("rack:IS:r1: " if machines.has_seccomp else agents[unable])
     with pytest.raises(AssertionError, match="found no slaves/"):
         machines.sandboxes("bound-0")
     placed = {one["agent"] for one in scheduler.instances().values()}
