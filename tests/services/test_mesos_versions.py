@@ -1,12 +1,16 @@
 """Every release of Mesos that the playground can load: the main job, and an upgrade in place."""
 
+import getpass
+
 import psutil
 import pytest
 import requests
 
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import cluster_factory
-from holdfast_playground.library import DIGESTS
+from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
+from holdfast_playground.library import DIGESTS, as_numbers
+from tests.cluster.doctor_command import doctor
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.cluster.small_service import small_service
 from tests.cluster.test_demo import DEMO_SECONDS, demo
@@ -17,6 +21,8 @@ from tests.services.test_etcd_cluster import numbers, writing
 __all__ = ["cluster_factory", "demo"]
 
 pytestmark = harness.needs("etcd", "etcdctl", "restic")
+USER = f"--user={getpass.getuser()}"
+EXIT_WARNINGS = 11
 each_version = pytest.mark.parametrize("version", DIGESTS)
 
 
@@ -55,6 +61,46 @@ def test_a_service_is_updated_grows_and_is_removed(cluster_factory, tmp_path, ve
         assert reserved(cluster)["disk"] >= 48
         holdfast(scheduler.url, "service", "remove", "demo", "--confirm", "demo", "--watch")
         wait_until("nothing is reserved", lambda: not reserved(cluster))
+
+
+@pytest.mark.timeout(600)
+@each_version
+def test_the_doctor_approves_and_names_what_is_lacking(cluster_factory, version):
+    cluster = cluster_factory(ClusterSpec(3, credentials=True, mesos_version=version))
+    code, checks, agents = doctor(cluster, USER)
+    assert code == (0 if cluster.state.enforces_limits else EXIT_WARNINGS), (checks, agents)
+    lacking = checks.get("features", {}).get("text", "")
+    assert ("`shm-size`" in lacking) == (version in ("1.6.2", "1.7.3", "1.8.1"))
+    assert ("`image`" in lacking) == (version not in ("1.10.0", "1.11.0"))
+
+
+@pytest.mark.skipif(bool(obstacle_to_linux()), reason="needs the linux launcher")
+@pytest.mark.timeout(600)
+@each_version
+def test_a_key_takes_effect_or_is_refused(cluster_factory, tmp_path, version):
+    isolation = {"MESOS_ISOLATION": f"{LINUX_ISOLATION},namespaces/ipc"}
+    cluster = cluster_factory(ClusterSpec(1, mesos_version=version, agent_settings=(isolation,)))
+    (tmp_path / "host").mkdir()
+    host = {"host-path": str(tmp_path / "host"), "container-path": "host", "mode": "RO"}
+    cases = {  # the keys, the first Mesos that honours them, and a command that proves it
+        "read-only": ({"host-volumes": {"host": host}}, (1, 7), "! touch host/file"),
+        "shm": (
+            {"ipc-mode": "PRIVATE", "shm-size": 16},
+            (1, 9),
+            "test $(df --output=size /dev/shm | tail -1) = 16384",
+        ),
+    }
+    with Scheduler(cluster, None, tmp_path, multi="many").start() as scheduler:
+        wait_until("it is subscribed", scheduler.answers)
+        for name, (keys, since, proof) in cases.items():
+            (tmp_path / "svc.yml").write_text(small_service(name, **keys))
+            add = ("service", "add", str(tmp_path / "svc.yml"), "--watch")
+            if as_numbers(version) < since:
+                refusal = " ".join(holdfast(scheduler.url, *add, fails=True).split())
+                assert f"Mesos 1.{since[1]} or later, but the master has {version}" in refusal
+            else:
+                holdfast(scheduler.url, *add)
+                holdfast(scheduler.url, "-s", name, "exec", "app-0", "--", "sh", "-c", proof)
 
 
 def reserved(cluster):
