@@ -82,6 +82,7 @@ class Block:
         return f"{self}.{HOST}"
 
 
+ALL_ADDRESSES: Final = "0.0.0.0"
 LOOPBACK_BLOCKS: Final = tuple(Block(x, y) for x in SECOND_BYTES for y in range(256))
 BENCHMARK_BLOCKS: Final = tuple(
     Block(x, y, BENCHMARK) for x in BENCHMARK_SECOND_BYTES for y in range(256)
@@ -93,7 +94,7 @@ def is_free(block: Block) -> bool:
 
     A scheduler that is left from an earlier cluster would answer instead of the new one's.
     """
-    if any(ip.startswith(f"{block}.") for ip in _listening()):
+    if any(ip.startswith(f"{block}.") for ip, _ in _listening()):
         return False
     doors = (
         (block.zookeeper, ZOOKEEPER_PORT),
@@ -103,17 +104,28 @@ def is_free(block: Block) -> bool:
     return all(_can_bind(ip, port) for ip, port in doors)
 
 
-def _listening() -> Iterator[str]:
-    """Return every IPv4 address of this machine with a listening socket (proc(5),
-    /proc/net/tcp).
-    """
+def check_ports() -> None:
+    """Raise PlaygroundError if a server has one of a cluster's ports on all addresses."""
+    servers = {ZOOKEEPER_PORT: "ZooKeeper", MASTER_PORT: "Mesos master", AGENT_PORT: "Mesos agent"}
+    for ip, port in _listening():
+        if ip == ALL_ADDRESSES and port in servers:
+            raise PlaygroundError(
+                f"A server, probably a {servers[port]}, listens on port {port} of all addresses, so"
+                " the playground cannot use that port. Bind that server to one address, or use"
+                " another machine."
+            )
+
+
+def _listening() -> Iterator[tuple[str, int]]:
+    """Return the IPv4 address and port of every listening socket (proc(5), /proc/net/tcp)."""
     for path in SOCKETS:
         lines = path.read_text().splitlines()[1:] if path.exists() else []
         for _, local, _, state, *_ in map(str.split, lines):
             if state == LISTENS:
                 # In the byte order of the machine; the last part of an IPv6 address can be an IPv4
                 # address.
-                yield socket.inet_ntoa(bytes.fromhex(local.partition(":")[0][-8:])[::-1])
+                address, _, port = local.partition(":")
+                yield socket.inet_ntoa(bytes.fromhex(address[-8:])[::-1]), int(port, 16)
 
 
 def _can_bind(ip: str, port: int) -> bool:

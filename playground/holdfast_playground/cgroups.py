@@ -5,10 +5,12 @@ Apache Mesos supports only cgroups v1, but a current Linux mounts only v2. There
 freezer of v1, which such a machine can still mount.
 """
 
+import fcntl
 import os
 import subprocess
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
@@ -21,10 +23,11 @@ SYSTEM: Final = Path("/sys/fs/cgroup")
 SHARED: Final = Path("/run/holdfast-playground-cgroups")
 """Has the freezer that playgrounds have mounted, and an empty file for each cluster that uses it.
 
-All clusters share one mount, because an agent takes the first freezer in the machine's mount table,
+All clusters share one mount, because an agent takes the freezer whose path sorts first,
 whatever its flags say."""
 OWN_FREEZER: Final = SHARED / "freezer"
 MOUNT_FREEZER: Final = ("mount", "--types", "cgroup", "--options", "freezer", "freezer")
+DEFAULT_ROOT_OF_AGENTS: Final = "mesos"
 LIMITS_V1: Final = frozenset({"cpu", "cpuacct", "memory"})
 LIMITS_V2: Final = ("cpu", "memory")
 REMOVAL_SECONDS: Final = 15.0
@@ -59,16 +62,31 @@ def hierarchies() -> list[Hierarchy]:
 
 
 def controllers_v1() -> dict[str, Path]:
-    """Return the mount point of each controller of cgroups v1 that is mounted."""
-    return {name: each.path for each in hierarchies() if each.version == 1 for name in each.options}
+    """Return the mount point of each controller of cgroups v1: the one that Mesos takes."""
+    found: dict[str, Path] = {}
+    for hierarchy in sorted(hierarchies(), key=lambda each: str(each.path)):
+        if hierarchy.version == 1:
+            for name in hierarchy.options:
+                found.setdefault(name, hierarchy.path)
+    return found
 
 
 def available(supports_v2: bool) -> Cgroups:
     """Return the cgroups that a build of Mesos uses on this machine."""
     if supports_v2 and any(each.version == 2 for each in hierarchies()):
-        controllers = (SYSTEM / "cgroup.controllers").read_text().split()
-        return Cgroups(2, enforce_limits=set(LIMITS_V2) <= set(controllers))
+        return Cgroups(2, enforce_limits=set(LIMITS_V2) <= _usable_controllers_v2())
     return Cgroups(1, enforce_limits=controllers_v1().keys() >= LIMITS_V1)
+
+
+def _usable_controllers_v2() -> set[str]:
+    """Return the controllers that a new cgroup can get.
+
+    In a container the top cgroup is not the machine's root, which alone lacks `cgroup.type`. There
+    the kernel refuses to enable more controllers, because that cgroup has processes.
+    """
+    is_root = not (SYSTEM / "cgroup.type").exists()
+    listing = "cgroup.controllers" if is_root else "cgroup.subtree_control"
+    return set((SYSTEM / listing).read_text().split())
 
 
 def misplaced_v2() -> Path | None:
@@ -100,7 +118,7 @@ def why_unusable(cgroups: Cgroups) -> str | None:
 def prepare(cgroups: Cgroups, cluster: str) -> None:
     """Provide what an agent needs before it starts. `cluster` names the cluster's cgroup.
 
-    Can be repeated. The caller holds the lock of SHARED. Raises PlaygroundError.
+    Can be repeated. Raises PlaygroundError.
     """
     if cgroups.version == 2:
         # An agent creates its own cgroup, but no parent of it.
@@ -109,31 +127,51 @@ def prepare(cgroups: Cgroups, cluster: str) -> None:
             for parent in (SYSTEM, SYSTEM / cluster):
                 (parent / "cgroup.subtree_control").write_text(f"+{' +'.join(LIMITS_V2)}")
         return
-    freezer = controllers_v1().get("freezer")
-    if freezer in (None, OWN_FREEZER):
-        OWN_FREEZER.mkdir(parents=True, exist_ok=True)
-        (SHARED / cluster).touch()
-    if freezer is None:
-        _run(*MOUNT_FREEZER, str(OWN_FREEZER))
+    with _locked():
+        freezer = controllers_v1().get("freezer")
+        if freezer in (None, OWN_FREEZER):
+            OWN_FREEZER.mkdir(parents=True, exist_ok=True)
+            (SHARED / cluster).touch()
+        if freezer is None:
+            _run(*MOUNT_FREEZER, str(OWN_FREEZER))
 
 
 def release(cluster: str) -> None:
     """Undo `prepare` after the cluster's cgroups were removed. The last one unmounts the freezer.
 
-    Can be repeated. The caller holds the lock of SHARED. Raises PlaygroundError.
+    Can be repeated. Raises PlaygroundError.
     """
     marker = SHARED / cluster
     if not marker.exists():
         return
-    is_last = set(SHARED.iterdir()) <= {marker, OWN_FREEZER}
-    if is_last and controllers_v1().get("freezer") == OWN_FREEZER:
-        _wait_for_removed_cgroups()
-        _run("umount", "--lazy", str(OWN_FREEZER))
-    marker.unlink()
-    if is_last:
+    with _locked():
+        is_last = set(SHARED.iterdir()) <= {marker, OWN_FREEZER}
+        if not is_last or _is_used_by_another_agent():
+            marker.unlink()
+            return
+        if any(each.path == OWN_FREEZER for each in hierarchies()):
+            _wait_for_removed_cgroups()
+            _run("umount", "--lazy", str(OWN_FREEZER))
+        marker.unlink()
         with suppress(FileNotFoundError):
             OWN_FREEZER.rmdir()
         SHARED.rmdir()
+
+
+def _is_used_by_another_agent() -> bool:
+    """Return whether an agent outside all playgrounds has found this freezer, and relies on it."""
+    return (OWN_FREEZER / DEFAULT_ROOT_OF_AGENTS).exists()
+
+
+@contextmanager
+def _locked() -> Iterator[None]:
+    """Let one process at a time change SHARED. The lock is on its parent, which always exists."""
+    descriptor = os.open(SHARED.parent, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
 
 
 def _wait_for_removed_cgroups() -> None:

@@ -217,6 +217,7 @@ class Cluster:
                 raise PlaygroundError(f"--like dcos needs the linux launcher: {why}.")
             if self.spec.network_namespaces:
                 network.check()
+            addresses.check_ports()
             library = builds.provide_library(self.spec)
             self.layout.logs.mkdir(parents=True)
 
@@ -438,8 +439,7 @@ class Cluster:
         machine, name = self.layout.agent(number), agent_name(number)
         machine.mkdir(exist_ok=True)
         if state.launcher == "linux":
-            with locked(cgroups.SHARED):
-                cgroups.prepare(state.cgroups, mesos_command.cluster_cgroup(state))
+            cgroups.prepare(state.cgroups, mesos_command.cluster_cgroup(state))
         if not self.layout.storage.exists():  # also for a cluster of an earlier release
             storage.prepare(self.layout)
         if state.spec.agent_disk_mb is not None and not machine.is_mount():
@@ -510,8 +510,7 @@ class Cluster:
                 storage.detach_loop_devices(self.layout.agent_attachments(number))
             leftovers.remove_mounts(self.directory)
             cgroups.remove(cgroup)
-            with locked(cgroups.SHARED):
-                cgroups.release(cgroup)
+            cgroups.release(cgroup)
             if state.spec.network_namespaces:
                 Network(state.block).delete()
             for path in self.layout.run_data(state.spec):

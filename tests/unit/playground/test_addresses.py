@@ -185,3 +185,11 @@ def test_claims_go_to_the_runtime_directory(
     directory = addresses.claims_directory()
     assert directory.parent == tmp_path
     assert directory.stat().st_mode & 0o777 == 0o700
+
+
+def test_a_server_on_all_addresses_is_named(monkeypatch):
+    monkeypatch.setattr(addresses, "_listening", lambda: [("10.0.0.1", 5050), ("0.0.0.0", 22)])
+    addresses.check_ports()
+    monkeypatch.setattr(addresses, "_listening", lambda: [("0.0.0.0", 5051)])
+    with pytest.raises(PlaygroundError, match="Mesos agent, listens on port 5051"):
+        addresses.check_ports()

@@ -51,6 +51,20 @@ def test_clusterd_uses_the_version_that_is_mounted(machine, tmp_path):
     assert cgroups.available(supports_v2=True) == Cgroups(2, enforce_limits=False)
 
 
+def test_a_container_has_only_the_controllers_that_are_enabled(machine, tmp_path):
+    machine(v2(tmp_path))
+    (tmp_path / "cgroup.type").write_text("domain\n")
+    (tmp_path / "cgroup.subtree_control").write_text("")
+    assert cgroups.available(supports_v2=True) == Cgroups(2, enforce_limits=False)
+
+
+def test_of_two_mounts_the_one_that_mesos_takes_counts(machine):
+    own, other = (Hierarchy(Path(p), 1, frozenset({"freezer"})) for p in ("/run/h", "/run/m"))
+    for mounts in ((own, other), (other, own)):
+        machine(*mounts)
+        assert cgroups.controllers_v1()["freezer"] == own.path
+
+
 @pytest.mark.parametrize(
     ("used", "expected"),
     [

@@ -9,7 +9,6 @@ import pytest
 from holdfast_playground import cgroups, leftovers, processes
 from holdfast_playground.launchers import obstacle_to_linux
 from holdfast_playground.processes import ProcessRecord
-from holdfast_playground.state import locked
 from tests.unit.playground.test_processes import wait_until
 
 NO_CGROUP = "holdfast-no-such-cgroup"
@@ -96,13 +95,11 @@ def cgroup() -> Iterator[str]:
     name = f"holdfast-test-{os.getpid()}"
     if why := obstacle_to_linux():
         pytest.skip(why)
-    with locked(cgroups.SHARED):
-        cgroups.prepare(cgroups.Cgroups(), name)
+    cgroups.prepare(cgroups.Cgroups(), name)
     (cgroups.controllers_v1()["freezer"] / name).mkdir()
     yield name
     cgroups.remove(name)
-    with locked(cgroups.SHARED):
-        cgroups.release(name)
+    cgroups.release(name)
 
 
 def test_what_is_frozen_while_all_is_being_ended_ends_too(

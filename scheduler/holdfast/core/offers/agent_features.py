@@ -215,23 +215,31 @@ class Inspections:
             return _unknown("it is not known what", f"supports: {known.reason}")
         master, agent = self._ledger.observed.master_version, known.features.version
         too_new = [key for key in keys if key.feature.too_old(master, agent)]
+        records = self._records_of(pod) if too_new else []
         required = [
             key
             for key in too_new
-            if pod is None
-            or not may_run_without(key, pod, self._ledger.configs, pool, master, agent)
+            if not may_run_without(key, records, self._ledger.configs, pool, master, agent)
         ]
         lacking = cannot(wanted, known.features, required, master)
         if lacking and now - known.at > AGAIN_SECONDS:
             self._ask(pool, now)
         return lacking
 
-    @property
-    def is_master_too_old(self) -> bool:
-        """Whether the service has a key that is newer than the master.
+    def _records_of(self, pod: Pod | None) -> list[Pod]:
+        """Return the record of an instance, and those of its retired volumes."""
+        if pod is None:
+            return []
+        retired = self._ledger.index.left_by(pod.name)
+        return [pod, *(self._ledger.retired[id_].former for id_ in retired)]
 
-        One agent may then accept an instance that has run before, and refuse a new one.
-        """
+    def may_make_exception_for(self, name: str) -> bool:
+        """Return whether an agent may accept this instance although it refuses a new one."""
+        has_retired_volumes = bool(self._ledger.index.left_by(name))
+        return bool(self._features) and (has_retired_volumes or self._is_master_too_old())
+
+    def _is_master_too_old(self) -> bool:
+        """Return whether the service has a key that is newer than the master."""
         master = self._ledger.observed.master_version
         return any(feature.is_newer_than(master) for feature in self._features)
 
@@ -241,7 +249,7 @@ class Inspections:
         An agent that was too old is asked again after a while, because it may have been upgraded.
         """
         agents_may_ignore = any(Component.AGENT in each.ignored_by for each in self._features)
-        if not agents_may_ignore and not self.is_master_too_old:
+        if not agents_may_ignore and not self._is_master_too_old():
             return
         for pool in pools:
             if not self._ledger.index.on_agent(pool.agent_id):

@@ -417,7 +417,7 @@ class OfferEvaluator:
 
         alike = not refusing and not (spec.placement and self._ledger.index.alive_of(name))
         alike = alike and not any(spreads(owner.guardrails, spec))
-        alike = alike and not self._inspections.is_master_too_old
+        alike = alike and not self._inspections.may_make_exception_for(name)
         role = role_for(owner.service, spec.pre_reserved_role)
         if pod and home and home.preferred and not refusing and not spec.data_outlives_agent:
             offered = [pool for pool in agents.by_key.values() if pool.role == role]

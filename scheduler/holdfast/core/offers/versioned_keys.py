@@ -4,7 +4,7 @@ An older Mesos runs a task without some of these keys, and reports no error. No 
 there. An instance that an earlier release of Holdfast started there keeps starting as it did.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.placement.pool import AgentPool
@@ -97,7 +97,7 @@ def keys_too_new(
 
 def may_run_without(
     key: VersionedKey,
-    pod: Pod,
+    records: Sequence[Pod],
     configs: Mapping[str, ServiceSpec],
     pool: AgentPool,
     master: Version,
@@ -105,19 +105,20 @@ def may_run_without(
 ) -> bool:
     """Return whether the instance may start on this agent, although Mesos is too old for the key.
 
-    The instance must have run with the key before, and Mesos must ignore the key instead of failing
-    the task. Then it may restart on its own agent. It may go to another agent, as in a failover or
-    a restore, only if the master is too old as well: otherwise a better agent may exist.
+    `records` are the instance's present record and those of its retired volumes. The instance must
+    have run with the key before, and Mesos must ignore the key instead of failing the task. Then it
+    may start on an agent that has one of its volumes, also after a restore. It may go to another
+    agent only if the master is too old as well: otherwise a better agent may exist.
     """
     if not set(key.feature.too_old(master, agent)) <= set(key.feature.ignored_by):
         return False
-    held = pod.reservation
-    is_own_agent = held is not None and (
-        held.agent_id == pool.agent_id or held.hostname == pool.hostname
+    reservations = (record.reservation for record in records if record.reservation is not None)
+    is_own_agent = any(
+        held.agent_id == pool.agent_id or held.hostname == pool.hostname for held in reservations
     )
     if not is_own_agent and not key.feature.is_newer_than(master):
         return False
-    return key in _keys_it_ran_with(pod, configs)
+    return any(key in _keys_it_ran_with(record, configs) for record in records)
 
 
 def _keys_it_ran_with(pod: Pod, configs: Mapping[str, ServiceSpec]) -> tuple[VersionedKey, ...]:

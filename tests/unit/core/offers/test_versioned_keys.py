@@ -168,11 +168,15 @@ def test_an_update_restarts_the_instance_with_its_key_but_adds_no_instance():
     assert "shm-size (it needs Mesos 1.9" in world.why("db-1").agents["host-2"]
 
 
-@pytest.mark.parametrize(("master", "starts"), [("1.8.1", True), (NEW, False)])
-def test_a_replacement_keeps_the_key_only_if_the_whole_cluster_is_too_old(master, starts):
+@pytest.mark.parametrize("master", ["1.8.1", NEW])
+def test_an_instance_that_gets_a_new_volume_is_not_stranded(master):
+    """With a new master, only the agent of its retired volume may run it without the key."""
     world = upgraded(SHM, master, "1.8.1")
+    former = world.pod("db-0").reservation
     assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
-    assert bool(world.settle(30).running()) == starts
+    assert world.settle(30).running() == {"db-0-node"}
+    assert world.pod("db-0").reservation.volumes != former.volumes
+    assert master != NEW or world.pod("db-0").reservation.hostname == former.hostname
 
 
 def test_a_key_that_fails_the_task_is_not_kept():
