@@ -19,6 +19,8 @@ from holdfast.mesos.parse import (
     parse_task_status,
 )
 
+_STARTED = (TaskState.RUNNING, TaskState.KILLING, TaskState.FINISHED)
+
 
 @dataclass(frozen=True, slots=True)
 class SeenFramework:
@@ -67,6 +69,8 @@ class SeenTask:
     status: TaskStatus | None
     first: float
     last: float
+    has_started: bool
+    """Whether a status update shows that its command ran, which a stamp must have allowed."""
 
     @property
     def lives(self) -> bool:
@@ -82,10 +86,10 @@ class SeenTask:
     def may_be_refused(self) -> bool:
         """Whether it has ended without a status update that shows a start or a refusal.
 
-        The agent holds further updates back while no scheduler acknowledges the first one.
+        It may have failed before its stamps were checked, as when its executor could not be fetched.
+        And the agent holds further updates back while no scheduler acknowledges the first one.
         """
-        early = (TaskState.STAGING, TaskState.STARTING)
-        return not self.lives and (self.status is None or self.status.state in early)
+        return not self.lives and not self.has_started
 
     @property
     def launched(self) -> float:
@@ -204,6 +208,7 @@ def _task(message: Json) -> SeenTask:
         status=parse_task_status(statuses[-1]) if statuses else None,
         first=min(times, default=0.0),
         last=max(times, default=0.0),
+        has_started=any(one["state"] in _STARTED for one in statuses),
     )
 
 

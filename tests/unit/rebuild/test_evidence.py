@@ -227,8 +227,13 @@ def test_a_launch_that_a_stamp_has_refused_is_not_the_later_one(spec):
     assert (world.volume_ids()["db-0"], world.volume_ids()["retired"]) == ({new}, {old})
 
 
-def test_a_launch_whose_end_no_scheduler_has_received_decides_nothing(spec):
-    """A stamp may have refused it. The master has its state, but only its first status update."""
+@pytest.mark.parametrize(
+    "states",
+    [["TASK_STARTING"], ["TASK_FAILED"], ["TASK_STARTING", "TASK_FAILED"]],
+    ids=["no scheduler has received its end", "the fetch failed", "the executor died"],
+)
+def test_a_launch_that_never_ran_decides_nothing(spec, states):
+    """A stamp may have refused it, or would have."""
     world, former, _, _ = moved(spec)
     world.stop("db-0")
     known = len(world.ended)
@@ -236,8 +241,8 @@ def test_a_launch_whose_end_no_scheduler_has_received_decides_nothing(spec):
     world.stop("db-0")
     world.now += 100
     for task in world.ended[known:]:
-        first = {"state": "TASK_STARTING", "timestamp": world.now}
-        task["statuses"] = [{**task["statuses"][-1], **first}]
+        last = {**task["statuses"][-1], "timestamp": world.now}
+        task["statuses"] = [{**last, "state": state} for state in states]
     with pytest.raises(CannotRebuild, match="--rebuild-use"):
         rebuilt(world, spec)
 

@@ -49,6 +49,7 @@ class Watched(World):
     def __init__(self, spec: ServiceSpec, agents: int) -> None:
         self.ended: list[dict[str, Any]] = []
         self.launch_times: dict[str, float] = {}
+        self.have_run: set[str] = set()
         self.name, self.role = spec.name, spec.role
         super().__init__(spec, agents)
 
@@ -99,6 +100,8 @@ class Watched(World):
         }
 
     def _report(self, agent: Agent, running: Running, state: TaskState) -> None:
+        if state is TaskState.RUNNING:
+            self.have_run.add(running.info["task_id"]["value"])
         super()._report(agent, running, state)
         if running.info["task_id"]["value"] not in agent.tasks:
             self.ended.append(self._task(agent, running))
@@ -107,13 +110,15 @@ class Watched(World):
         info = running.info
         told = ("name", "task_id", "agent_id", "labels", "discovery", "resources")
         status = {"task_id": info["task_id"], "state": running.state.value, "timestamp": self.now}
+        has_run = info["task_id"]["value"] in self.have_run
+        earlier = ["TASK_STARTING", "TASK_RUNNING"] if has_run else ["TASK_STARTING"]
         begun = self.launch_times[info["task_id"]["value"]]
         return {
             **{key: info[key] for key in told if key in info},
             "framework_id": {"value": "framework"},
             "executor_id": info["executor"]["executor_id"],
             "state": running.state.value if agent.reachable else "TASK_UNREACHABLE",
-            "statuses": [{**status, "state": "TASK_STARTING", "timestamp": begun}, status],
+            "statuses": [*({**status, "state": s, "timestamp": begun} for s in earlier), status],
         }
 
     def told(self) -> Cluster:
