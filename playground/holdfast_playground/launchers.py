@@ -60,13 +60,12 @@ def obstacle_to_linux(supports_v2: bool = False) -> str | None:
     return None
 
 
-def possible_isolators(wanted: str, used: Cgroups) -> str:
+def possible_isolators(wanted: str, used: Cgroups, supports_v2: bool) -> str:
     """Return an agent's `--isolation` without the cgroups that this machine cannot give it."""
     if used.enforce_limits:
         return wanted
     isolators = [name for name in wanted.split(",") if not name.startswith("cgroups")]
-    if used.version == 2:
-        # Without an isolator for cgroups, the launcher of v2 aborts the agent at the first task.
-        # This is the one that needs no controller.
+    if supports_v2:
+        # Such an agent aborts without an isolator for cgroups. This one needs no controller of v2.
         isolators.append("cgroups/devices")
     return ",".join(isolators)

@@ -9,6 +9,7 @@ from typing import Final
 
 from holdfast_playground import access, cgroups, hostnames, programs, storage
 from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT, REGISTRY_PORT
+from holdfast_playground.builds import supports_cgroups_v2
 from holdfast_playground.certificates import authority, pair
 from holdfast_playground.dcos import flags
 from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION, possible_isolators
@@ -197,7 +198,8 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
         settings |= access.agent_settings(layout.access)
     settings |= dict(spec.settings(number))
     if settings["MESOS_LAUNCHER"] == "linux":
-        settings["MESOS_ISOLATION"] = possible_isolators(settings["MESOS_ISOLATION"], state.cgroups)
+        wanted, supports_v2 = settings["MESOS_ISOLATION"], supports_cgroups_v2(state.programs)
+        settings["MESOS_ISOLATION"] = possible_isolators(wanted, state.cgroups, supports_v2)
     # Without this isolator containers have no mount namespace, and could not resolve the name.
     if layout.hosts.exists() and "filesystem/linux" in settings["MESOS_ISOLATION"].split(","):
         settings[hostnames.HOSTNAME] = agent_name(number)

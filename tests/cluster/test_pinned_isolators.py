@@ -6,17 +6,18 @@ import pytest
 
 from holdfast.core.offers.agent_features import isolators_of
 from holdfast_playground.cluster import ClusterSpec
-from holdfast_playground.launchers import obstacle_to_linux
+from tests.cluster.limits import obstacle_to_limits
 
 # With `cgroups` as its only isolator of that kind, Mesos 1.11 aborts (cgroups.cpp:155).
+# Without any of that kind, clusterd does.
 FLAGS = (
     "filesystem/linux,docker/runtime,cgroups,cgroups/cpu",
-    "filesystem/linux,docker/runtime,process,posix/disk",
+    "filesystem/linux,docker/runtime,process,posix/disk,cgroups/mem",
 )
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(obstacle_to_linux() is not None, reason="no linux launcher on this machine")
+@pytest.mark.skipif(obstacle_to_limits() is not None, reason="needs the isolators of cgroups")
 def test_the_scheduler_expects_the_isolators_that_an_agent_logs(cluster_factory):
     settings = tuple({"MESOS_ISOLATION": flag} for flag in FLAGS)
     cluster = cluster_factory(ClusterSpec(agents=2, launcher="linux", agent_settings=settings))

@@ -86,7 +86,7 @@ class SeenTask:
     def may_be_refused(self) -> bool:
         """Whether it has ended without a status update that shows a start or a refusal.
 
-        It may have failed before its stamps were checked, as when its executor could not be fetched.
+        It may have failed before its stamps were checked, for example when a fetch failed.
         And the agent holds further updates back while no scheduler acknowledges the first one.
         """
         return not self.lives and not self.has_started

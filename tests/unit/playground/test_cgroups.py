@@ -76,7 +76,7 @@ def test_of_two_mounts_the_one_that_mesos_takes_counts(machine):
 )
 def test_agents_get_only_isolators_that_can_start(used, expected):
     wanted = "cgroups/cpu,filesystem/linux,cgroups/mem"
-    assert launchers.possible_isolators(wanted, used) == expected
+    assert launchers.possible_isolators(wanted, used, supports_v2=used.version == 2) == expected
 
 
 def test_another_user_than_root_gets_the_posix_launcher_or_a_remedy(monkeypatch):
