@@ -14,10 +14,16 @@ from holdfast.service.redact import without_logins
 from holdfast_executor.contract.start_command import CANNOT_START
 
 LINES = 100
-_FAILED = re.compile(r"Failed to fetch '([^']+)': (.+)")
-"""How the fetcher of Mesos ends (fetcher.cpp); the rest of the line is the reason."""
-_NO_REASON = re.compile(r"[IW]\d{4} |(\S+Z )?holdfast-executor: |Failed to set .*limit")
-"""Notes of Mesos and of the executor. The core has better words for a refused limit."""
+_FAILED = re.compile(r"(?m)^(?:cp: (.+)\n)?.*?Failed to fetch '([^']+)': (.+)")
+"""How the fetcher of Mesos ends (fetcher.cpp); the rest of the line is the reason.
+
+For a file of the agent that is only a status, and the line of `cp` before it has the reason.
+"""
+_NO_REASON = re.compile(r"[IW](\d{4}|\d{8}) |(\S+Z )?holdfast-executor: |Failed to set .*limit")
+"""Notes of Mesos, with or without a year, and of the executor.
+
+The core has better words for a refused limit.
+"""
 
 log = structlog.get_logger("holdfast.engine.fetch_errors")
 
@@ -62,5 +68,6 @@ def fetch_error(output: str) -> str:
     found = _FAILED.findall(output)
     if not found:
         return ""
-    uri, reason = found[-1]
+    of_cp, uri, of_fetcher = found[-1]
+    reason = of_cp or of_fetcher
     return f"cannot fetch {without_logins(uri)}: {without_logins(reason, anywhere=True)}"

@@ -1,18 +1,20 @@
 """Why files could not be fetched, of what the agent's fetcher wrote."""
 
+import pytest
+
 from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import FetchErrorRead
-from holdfast.engine.fetch_errors import FetchErrorReader, fetch_error
+from holdfast.engine.fetch_errors import FetchErrorReader, fetch_error, start_error
 from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import Output, OutputWanted
 
 WROTE = """\
 I1222 03:46:58.123 7 fetcher.cpp:577] Fetching URI 'http://me:pw@files/db.tgz'
 E1222 03:46:58.223 7 fetcher.cpp:615] EXIT with status 1: Failed to fetch \
-'http://me:pw@files/db.tgz': Error downloading resource: received HTTP return code 404
+'http://me:pw@files/db.tgz': Error downloading resource, received HTTP return code 404
 """
 TOLD = (
-    "cannot fetch http://(not shown)@files/db.tgz: Error downloading resource:"
+    "cannot fetch http://(not shown)@files/db.tgz: Error downloading resource,"
     " received HTTP return code 404"
 )
 
@@ -20,6 +22,24 @@ TOLD = (
 def test_the_reason_is_told_without_passwords() -> None:
     assert fetch_error(WROTE) == TOLD
     assert fetch_error("Fetched everything\n") == ""
+
+
+def test_the_reason_for_a_file_of_the_agent_is_that_of_cp() -> None:
+    wrote = (
+        "cp: cannot open '/opt/db.tgz' for reading: Permission denied\n"
+        "E1222 03:46:58.223 7 fetcher.cpp:615] EXIT with status 1: Failed to fetch '/opt/db.tgz':"
+        " cp failed with status: 256\n"
+    )
+    assert fetch_error(wrote) == (
+        "cannot fetch /opt/db.tgz: cannot open '/opt/db.tgz' for reading: Permission denied"
+    )
+
+
+@pytest.mark.parametrize("date", ["1222", "20261222"])
+def test_a_note_of_the_fetcher_is_not_why_an_executor_ended(date: str) -> None:
+    note = f"I{date} 03:46:58.223 7 fetcher.cpp:623] Successfully fetched all URIs into '/a'\n"
+    assert start_error(note) == ""
+    assert start_error(f"{note}sh: 1: python3: not found\n") == "sh: 1: python3: not found"
 
 
 def test_the_failed_launch_is_read_although_another_has_begun() -> None:
