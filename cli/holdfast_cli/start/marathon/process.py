@@ -114,6 +114,9 @@ def read_artifacts(pod: Pod, task: Task, key: str) -> None:
             step = f"chmod +x {in_sandbox(name)}" if mode == 755 else ""
         if step and not task.run_first(step):
             artifact.note("", f"is fetched as the plain file {name}; begin a `cmd` with: {step}")
+        if name != posixpath.basename(uri.strip()) and not artifact.text("destPath"):
+            text = f"is saved as {name}, but Mesos kept the text from ? or # on in the file's name"
+            artifact.note("uri", f"{text}; check how the command names the file")
         if not artifact.flag("extract", True) and name.endswith(_ARCHIVES):
             artifact.note("extract", "left out: the archive is kept, but is also unpacked")
         elif target.endswith(_ARCHIVES) and not name.endswith(_ARCHIVES):

@@ -231,6 +231,7 @@ def test_a_volume_set_of_portworx_has_one_instance_on_each_of_its_agents(importe
         (app(portDefinitions=[{"name": "größe=1"}]), "name: is now gr-e-1"),
         (app(env={"REGION": "eu"}), "Holdfast also sets REGION"),
         (app(cmd="a", fetch=[{"uri": "http://a.example/1", "destPath": "a.tgz"}]), "not unpacked"),
+        (app(cmd="a", fetch=[{"uri": "http://a.example/a.tgz?v=1"}]), "is saved as a.tgz, but"),
         (app(cpus=0, mem=0, env={"DATA_PATH": "s3://a"}), "has no writable volume"),
         (
             app(healthChecks=[{"protocol": "COMMAND", "command": {"value": r"sh -c \"db ping\""}}]),
