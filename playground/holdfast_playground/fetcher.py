@@ -4,6 +4,10 @@ The agent runs it with a FetcherInfo as JSON in MESOS_FETCHER_INFO (mesos/fetche
 1.11), and redirects stdout and stderr to the sandbox. The agent manages its cache; this program
 only processes one item after the other.
 
+Names, modes and lines on stderr follow src/launcher/fetcher.cpp, and so does what a failure leaves
+behind. Unlike that program, this one writes nothing outside the sandbox and the cache, and never
+finds a Hadoop client.
+
 It runs at every launch, so slow modules are imported only when an item needs them. An agent looks
 for its end ten times a second, so a few milliseconds can cost a hundred.
 """
@@ -14,19 +18,17 @@ import _json
 import os
 import pwd
 import sys
+import time
 
 TYPE_CHECKING = False  # without the import of `typing`
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-    from io import BufferedIOBase
+    from collections.abc import Mapping, Sequence
     from typing import Any, Final
 
-NET_SCHEMES: Final = ("http", "https", "ftp")
-TAR_ENDINGS: Final = (".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz")
+NET_PREFIXES: Final = ("http://", "https://", "ftp://", "ftps://")
+ARCHIVES: Final = (".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip")
 EXECUTABLE: Final = 0o755
-DEFAULT_STALL_SECONDS: Final = 60.0
 NANOSECONDS: Final = 1_000_000_000
-CHUNK: Final = 1 << 20
 HAS_OWN_ROOT: Final = "PLAYGROUND_AGENT_ROOT" in os.environ
 
 
@@ -34,259 +36,211 @@ class FetchError(Exception):
     """The file cannot be fetched, or must not be written to the given place."""
 
 
-def scheme_of(uri: str) -> str | None:
-    """Return the scheme in lower case; None for a path."""
-    scheme, separator, _ = uri.partition("://")
-    return scheme.lower() if separator else None
+def log(severity: str, line: int, text: str) -> None:
+    """Write a line as glog does. `line` is where fetcher.cpp writes that text."""
+    seconds, microseconds = divmod(time.time_ns() // 1000, 1_000_000)
+    when = f"{time.strftime('%m%d %H:%M:%S', time.localtime(seconds))}.{microseconds:06}"
+    print(f"{severity}{when} {os.getpid():5} fetcher.cpp:{line}] {text}", file=sys.stderr)
+
+
+def name_of(uri: str) -> str:
+    """Return the text after the last slash, also with a query or fragment. Raises FetchError."""
+    if any(character in uri for character in "\\'\0"):
+        raise FetchError("Illegal characters in URI")
+    scheme, separator, rest = uri.partition("://")
+    if not separator or len(scheme) <= 1:
+        return os.path.basename(uri.rstrip("/"))
+    if not rest.partition("/")[2]:
+        raise FetchError(f"Malformed URI (missing path): {uri}")
+    return rest.rpartition("/")[2]
 
 
 def local_path(uri: str, frameworks_home: str | None) -> str | None:
     """Return the path of a path or file:// URI; None for other schemes. Raises FetchError."""
-    scheme = scheme_of(uri)
-    if scheme not in (None, "file"):
+    is_file_uri = uri.startswith("file://")
+    if "://" in uri and not is_file_uri:
         return None
-    path = uri
-    if scheme == "file":
-        path = uri[len("file://") :].removeprefix("localhost")
-        if not path.startswith("/"):
-            raise FetchError(f"file URIs must name an absolute path: {uri}")
+    path = uri.removeprefix("file://").removeprefix("localhost")
     if path.startswith("/"):
         return path
+    if is_file_uri:
+        raise FetchError("File URI only supports absolute paths")
     if not frameworks_home:
-        raise FetchError(f"{uri} is relative, and the agent has no --frameworks_home")
+        raise FetchError(
+            "A relative path was passed for the resource but the Mesos framework home was not"
+            " specified. Please either provide this config option or avoid using a relative path"
+        )
     return os.path.join(frameworks_home, path)
-
-
-def name_of(uri: str) -> str:
-    """Return the file name at the end of a URI, without its query. Raises FetchError if there is
-    none.
-    """
-    path = uri
-    if scheme_of(uri) in NET_SCHEMES:
-        path = uri.partition("://")[2].partition("#")[0].partition("?")[0]
-        if "/" not in path:
-            raise FetchError(f"{uri} names a host but no file")
-    name = path.rpartition("/")[2]
-    if name in ("", ".", ".."):
-        raise FetchError(f"{uri} does not end in a file name")
-    return name
 
 
 def target_in(sandbox: str, uri: Mapping[str, Any]) -> str:
     """Return the path in the sandbox for an item, and create its directories. Raises FetchError."""
     name = uri.get("output_file") or name_of(uri["value"])
-    target = os.path.normpath(os.path.join(sandbox, name))
-    if os.path.isabs(name) or not target.startswith(os.path.join(sandbox, "")):
-        raise FetchError(f"output_file {name!r} leads out of the sandbox")
-    os.makedirs(os.path.dirname(target), exist_ok=True)
+    target = os.path.join(sandbox, name.lstrip("/"))
+    if not f"{os.path.realpath(target)}/".startswith(f"{os.path.realpath(sandbox)}/"):
+        raise FetchError(f"'{name}' leads out of the sandbox")
+    try:
+        os.makedirs(os.path.dirname(target.rstrip("/")), exist_ok=True)
+    except OSError as error:
+        raise FetchError(
+            f"Unable to create subdirectory {os.path.dirname(name)} in sandbox: {error.strerror}"
+        ) from error
     return target
 
 
-def download(uri: str, target: str, frameworks_home: str | None, stall_seconds: float) -> None:
-    """Copy the file at the URI to `target`, completely or not at all."""
-    partial = f"{target}.partial"
-    try:
-        source = local_path(uri, frameworks_home)
-        if source is not None:
-            if HAS_OWN_ROOT:
-                from holdfast_playground.dcos.launch import outside
+def download(uri: str, target: str, info: Mapping[str, Any]) -> None:
+    """Copy the file at the URI to `target`. Raises FetchError."""
+    uri = uri.lstrip()
+    name_of(uri)  # refuses a malformed URI also if the item has an `output_file`
+    source = local_path(uri, info.get("frameworks_home"))
+    if source is not None:
+        if HAS_OWN_ROOT:
+            from holdfast_playground.dcos.launch import outside
 
-                source = outside(source)
-            _copy(source, partial)
-        elif scheme_of(uri) in NET_SCHEMES:
-            _download(uri, partial, stall_seconds)
-        else:
-            raise FetchError(
-                f"{uri}: unsupported scheme {scheme_of(uri)}; this fetcher supports paths, "
-                "file, http, https and ftp"
-            )
-        os.replace(partial, target)
-    finally:
-        if os.path.lexists(partial):
-            os.unlink(partial)
+            source = outside(source)
+        _copy(source, target)
+    elif uri.startswith(NET_PREFIXES):
+        stall = info.get("stall_timeout")
+        _download(uri, target, int(stall["nanoseconds"]) // NANOSECONDS if stall else None)
+    else:
+        raise FetchError(
+            "Failed to create HDFS client: Hadoop client is not available, exit status: 32512"
+        )
 
 
-def _download(uri: str, target: str, stall_seconds: float) -> None:
+def _download(uri: str, target: str, stall_seconds: int | None) -> None:
     from holdfast_playground import libcurl
 
+    log("I", 175, f"Downloading resource from '{uri}' to '{target}'")
     try:
-        libcurl.download(uri, target, stall_seconds)
+        code = libcurl.download(uri, target, stall_seconds)
     except libcurl.DownloadError as error:
-        raise FetchError(str(error)) from error
+        raise FetchError(f"Error downloading resource: {error}") from error
+    protocol, complete = ("FTP", 226) if uri.startswith("ftp") else ("HTTP", 200)
+    if code != complete:
+        raise FetchError(f"Error downloading resource, received {protocol} return code {code}")
 
 
 def _copy(source: str, target: str) -> None:
-    with open(source, "rb") as stream:
-        _write(stream, target)
+    """Copy with `cp`, which keeps the permissions, and writes its own line about a failure."""
+    for role, path in (("source", source), ("destination", target)):
+        if os.path.isdir(path) or path.endswith("/"):
+            raise FetchError(f"`{role}` was a directory")
+    if status := _wait_status(["cp", source, target]):
+        raise FetchError(f"cp failed with status: {status}")
 
 
-def _write(stream: BufferedIOBase, target: str) -> None:
-    with open(target, "wb") as file:
-        while chunk := stream.read(CHUNK):
-            file.write(chunk)
+def _wait_status(command: list[str], *file_actions: tuple[Any, ...]) -> int:
+    child = os.posix_spawnp(command[0], command, os.environ, file_actions=file_actions)
+    return os.waitpid(child, 0)[1]
 
 
 def extract(archive: str, sandbox: str) -> bool:
-    """Unpack an archive into the sandbox; return False if its name is not that of an archive.
+    """Unpack a file into the sandbox; return False if its name is not that of an archive.
 
-    Raises FetchError for members that lead out of the sandbox, devices and the like.
+    Raises FetchError.
     """
-    if archive.endswith(TAR_ENDINGS):
-        unpack = _extract_tar
-    elif archive.endswith(".zip"):
-        unpack = _extract_zip
+    if archive.endswith(ARCHIVES):
+        from holdfast_playground import fetcher_archives
+
+        try:
+            fetcher_archives.extract(archive, sandbox)
+        except fetcher_archives.ArchiveError as error:
+            raise FetchError(
+                f"Failed to extract archive '{archive}' to '{sandbox}': {error}"
+            ) from error
     elif archive.endswith(".gz"):
-        unpack = _extract_gz
+        _gunzip(archive, sandbox)
     else:
         return False
-
-    import lzma
-    import zlib
-
-    try:
-        unpack(archive, sandbox)
-    except (EOFError, zlib.error, lzma.LZMAError, OSError) as error:
-        raise FetchError(f"cannot extract {archive}: {words(error)}") from error
     return True
 
 
-def _extract_gz(archive: str, sandbox: str) -> None:
-    import gzip
-
-    target = os.path.join(sandbox, os.path.basename(archive)[: -len(".gz")])
-    with gzip.open(archive) as packed:
-        _write(packed, target)
-
-
-def _extract_tar(archive: str, sandbox: str) -> None:
-    import tarfile
-
-    inside = os.path.join(os.path.realpath(sandbox), "")
-
-    def checked(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
-        """Do the same as tarfile's filter "tar", which Debian 12's Python lacks.
-
-        Links may lead anywhere, such as a JRE's to /etc, but nothing is written through them: each
-        member is checked after those before it exist.
-        """
-        for member in tar:
-            member.name = member.name.lstrip("/")
-            names = [member.name, member.linkname] if member.islnk() else [member.name]
-            for name in names:
-                target = os.path.realpath(os.path.join(sandbox, name))
-                if not f"{target}/".startswith(inside):
-                    raise tarfile.ExtractError(f"{name!r} leads out of the sandbox")
-            if member.isdev():
-                raise tarfile.ExtractError(f"{member.name!r} is a device or a pipe")
-            member.mode &= 0o755
-            yield member
-
-    try:
-        with tarfile.open(archive) as tar:
-            tar.extraction_filter = lambda member, _path: member  # `checked` is the filter
-            tar.extractall(sandbox, members=checked(tar))
-    except tarfile.TarError as error:
-        raise FetchError(f"cannot extract {archive}: {error}") from error
-
-
-def _extract_zip(archive: str, sandbox: str) -> None:
-    import stat
-    import zipfile
-
-    inside = os.path.join(os.path.realpath(sandbox), "")
-    try:
-        with zipfile.ZipFile(archive) as packed:
-            for member in packed.infolist():
-                target = os.path.realpath(os.path.join(sandbox, member.filename))
-                if not f"{target}/".startswith(inside):
-                    raise FetchError(f"{archive}: {member.filename!r} leads out of the sandbox")
-                mode = member.external_attr >> 16
-                if stat.S_ISLNK(mode):
-                    raise FetchError(f"{archive}: {member.filename!r} is a symbolic link")
-                packed.extract(member, sandbox)
-                if mode & 0o777 and not member.is_dir():
-                    # zipfile does not restore permissions, but programs must stay executable.
-                    os.chmod(target, mode & 0o777)
-    except (zipfile.BadZipFile, zipfile.LargeZipFile) as error:
-        raise FetchError(f"cannot extract {archive}: {error}") from error
+def _gunzip(archive: str, sandbox: str) -> None:
+    target = target_in(sandbox, {"output_file": os.path.basename(archive.removesuffix(".gz"))})
+    status = _wait_status(
+        ["gunzip", "-d", "-c"],
+        (os.POSIX_SPAWN_OPEN, 0, archive, os.O_RDONLY, 0),
+        (os.POSIX_SPAWN_OPEN, 1, target, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644),
+    )
+    if status:
+        raise FetchError(
+            f"Failed to extract '{archive}': 'gunzip -d -c' failed:"
+            f" exited with status {os.waitstatus_to_exitcode(status)}"
+        )
+    log("I", 132, f"Extracted '{archive}' into '{sandbox}'")
 
 
 def fetch(item: Mapping[str, Any], info: Mapping[str, Any]) -> str:
     """Fetch one item; return its path. Raises FetchError, OSError."""
     uri = item["uri"]
+    value = uri["value"]
     sandbox: str = info["sandbox_directory"]
-    home = info.get("frameworks_home")
-    stall = info.get("stall_timeout", {}).get("nanoseconds")
-    stall_seconds = stall / NANOSECONDS if stall else DEFAULT_STALL_SECONDS
-    value = uri["value"].lstrip()
-    action = item.get("action", "BYPASS_CACHE")
-    target = target_in(sandbox, {**uri, "value": value})
+    unpacks = uri.get("extract", True) and not uri.get("executable")
+    log("I", 459, f"Fetching URI '{value}'")
 
-    if action == "BYPASS_CACHE":
-        download(value, target, home, stall_seconds)
-        if uri.get("executable"):
-            os.chmod(target, EXECUTABLE)
-        elif uri.get("extract", True) and not extract(target, sandbox):
-            _warn_not_an_archive(value)
-        return target
-
-    cached = _cached_file(item, info)
-    if action == "DOWNLOAD_AND_CACHE":
-        download(value, cached, home, stall_seconds)
-    elif action != "RETRIEVE_FROM_CACHE":
-        raise FetchError(f"unknown action {action!r}")
-    if not uri.get("executable") and uri.get("extract", True):
-        if extract(cached, sandbox):
-            return sandbox
-        _warn_not_an_archive(value)
-    _copy(cached, target)
+    if item["action"] == "BYPASS_CACHE":
+        log("I", 290, f"Fetching '{value}' directly into the sandbox directory")
+        target = target_in(sandbox, uri)
+        download(value, target, info)
+        if unpacks and not extract(target, sandbox):
+            _warn_not_an_archive(332, value)
+    else:
+        cached = _cached_file(item, info)
+        if item["action"] == "DOWNLOAD_AND_CACHE" and not os.path.lexists(cached):
+            download(value, cached, info)
+        log("I", 349, f"Fetching URI '{value}' from cache")
+        target = target_in(sandbox, uri)
+        if unpacks:
+            if extract(cached, sandbox):
+                return sandbox
+            _warn_not_an_archive(394, value)
+        _copy(cached, target)
     if uri.get("executable"):
         os.chmod(target, EXECUTABLE)
     return target
 
 
 def _cached_file(item: Mapping[str, Any], info: Mapping[str, Any]) -> str:
-    directory, name = info.get("cache_directory"), item.get("cache_filename")
-    if not directory or not name:
-        raise FetchError("the agent gave no place in its cache")
-    return os.path.join(str(directory), str(name))
+    if not info.get("cache_directory"):
+        raise FetchError("Cache directory not specified")
+    if not item.get("cache_filename"):
+        raise FetchError(f"No cache file name for: {item['uri']['value']}")
+    return f"{info['cache_directory']}/{item['cache_filename']}"
 
 
-def _warn_not_an_archive(uri: str) -> None:
-    print(f"Copied, not extracted: {uri} does not have the name of an archive", file=sys.stderr)
+def _warn_not_an_archive(line: int, uri: str) -> None:
+    text = "Copying instead of extracting resource from URI with 'extract' flag"
+    log("W", line, f"{text}, because it does not seem to be an archive: {uri}")
 
 
 def make_cache_directory(info: Mapping[str, Any]) -> None:
     """Create the user's cache directory if an item uses it, owned by that user."""
     directory = info.get("cache_directory")
-    actions = {item.get("action", "BYPASS_CACHE") for item in info.get("items", ())}
-    if not directory or actions <= {"BYPASS_CACHE"}:
+    if not directory or all(item["action"] == "BYPASS_CACHE" for item in info.get("items", ())):
         return
     os.makedirs(directory, exist_ok=True)
-    user = info.get("user")
-    if user and os.geteuid() == 0:
-        os.chown(directory, _account(user).pw_uid, -1)
+    if info.get("user") and os.geteuid() == 0:
+        entry = _account(info["user"])
+        os.chown(directory, entry.pw_uid, entry.pw_gid)
 
 
 def prepare_imports(items: Sequence[Mapping[str, Any]]) -> None:
     """Import what the items will need while this Python's own files can still be read."""
-    values = [item["uri"]["value"].lstrip() for item in items]
-    names = [*values, *(item["uri"].get("output_file", "") for item in items)]
-    if any(item.get("action") != "RETRIEVE_FROM_CACHE" for item in items):
+    uris = [item["uri"] for item in items]
+    if any(item["action"] != "RETRIEVE_FROM_CACHE" for item in items):
         from holdfast_playground import libcurl  # noqa: F401
-    if any(name.endswith((*TAR_ENDINGS, ".gz")) for name in names):
-        import gzip  # noqa: F401
-        import tarfile  # noqa: F401
-    if any(name.endswith(".zip") for name in names):
-        import encodings.cp437  # noqa: F401 - of member names
-        import zipfile  # noqa: F401
+    unpacked = (uri for uri in uris if uri.get("extract", True))
+    names = (uri.get(key, "") for uri in unpacked for key in ("value", "output_file"))
+    if any(name.endswith(ARCHIVES) for name in names):
+        from holdfast_playground import fetcher_archives  # noqa: F401
 
 
 def _account(user: str) -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(user)
     except KeyError as error:
-        raise FetchError(f"there is no user {user!r} on this agent") from error
+        raise FetchError(f"Fetcher could not execute `os::su()` for user '{user}'") from error
 
 
 def become(user: str) -> None:
@@ -297,14 +251,6 @@ def become(user: str) -> None:
     os.initgroups(user, entry.pw_gid)
     os.setgid(entry.pw_gid)
     os.setuid(entry.pw_uid)
-
-
-def words(error: Exception) -> str:
-    """Return why an item could not be fetched, without what Python wraps around the reason."""
-    if isinstance(error, OSError) and error.strerror:
-        where = f": {error.filename}" if error.filename else ""
-        return f"{error.strerror}{where}"
-    return str(error)
 
 
 def run(info: Mapping[str, Any]) -> None:
@@ -323,8 +269,9 @@ def run(info: Mapping[str, Any]) -> None:
         try:
             result = fetch(item, info)
         except (FetchError, OSError) as error:
-            raise FetchError(f"Failed to fetch '{value}': {words(error)}") from error
-        print(f"Fetched '{value}' to '{result}'", file=sys.stderr)
+            raise FetchError(f"Failed to fetch '{value}': {error}") from error
+        log("I", 618, f"Fetched '{value}' to '{result}'")
+    log("I", 623, f"Successfully fetched all URIs into '{info['sandbox_directory']}'")
 
 
 def parsed(text: str) -> Any:
@@ -347,10 +294,11 @@ def main() -> int:
             file=sys.stderr,
         )
         return 1
+    log("I", 562, f"Fetcher Info: {text}")
     try:
         run(parsed(text))
     except (FetchError, OSError) as error:
-        print(error, file=sys.stderr)
+        log("E", 615, f"EXIT with status 1: {error}")
         return 1
     return 0
 

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from holdfast.api.auth.credentials import digest_of
+from holdfast_playground import builds, libcurl
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from holdfast_playground.mesos_command import basic_environment
@@ -44,9 +45,13 @@ def authority(tmp_path: Path) -> Path:
 @pytest.fixture
 def cluster(cluster_factory: ClusterFactory, authority: Path) -> Cluster:
     """Agents that trust that authority, as if it were installed on their machines."""
-    trust = {"SSL_CERT_FILE": str(authority)}
-    executors = json.dumps({**basic_environment(), **trust})
-    settings = {**trust, "MESOS_EXECUTOR_ENVIRONMENT_VARIABLES": executors}
+    if os.environ.get(builds.PROGRAMS_VARIABLE):
+        pytest.skip("an installed fetcher trusts only the authorities of this machine")
+    executors = json.dumps({**basic_environment(), "SSL_CERT_FILE": str(authority)})
+    settings = {
+        libcurl.AUTHORITIES: str(authority),
+        "MESOS_EXECUTOR_ENVIRONMENT_VARIABLES": executors,
+    }
     return cluster_factory(ClusterSpec(agents=2, agent_settings=(settings,)))
 
 

@@ -100,7 +100,7 @@ AGENTS = {"disk": FULL_AGENT, "agent": LOST_AGENT}
 
 TOLD = {
     "slow-0": ["is being started", "fetches http://", "/slow.tgz"],
-    "fetch-0": ["cannot fetch", "/none.tgz: the server answered HTTP 404"],
+    "fetch-0": ["cannot fetch", "/none.tgz: Error downloading", "HTTP return code 404"],
     "crash-0": ["exit code 3", "FATAL: no license key"],
     "option-0": ["exit code 1", "appendonyl"],
     "password-0": ["not ready", "WRONGPASS"],
