@@ -1,8 +1,9 @@
 """Stand-ins for dcos-commons and Marathon on a real Mesos, and what the real ones have stored.
 
 `recorded/` is from dcos-commons 0.57.0 and 0.58.0 with its svc.yml, and from Marathon 90619da70,
-each on Mesos 1.11.0. The playground has neither the default nor the command executor, so the
-stand-ins start their commands with Holdfast's.
+each on Mesos 1.11.0. The library of Mesos has neither the default nor the command executor, so the
+stand-ins start their commands with Holdfast's. With installed programs of Mesos, the command
+executor runs Marathon's apps that have no image.
 """
 
 import base64

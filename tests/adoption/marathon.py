@@ -231,7 +231,8 @@ class Marathon(OldFramework):
         instance.version = self.version
         instance.state = "TASK_STAGING"
         env = {f"PORT{n}": str(port) for n, port in enumerate(instance.ports)}
-        launch = TaskLaunch(self.app.get("cmd", ""), env | self.app.get("env", {}))
+        env |= self.app.get("env", {})
+        launch = TaskLaunch(self.app.get("cmd", ""), env)
         if image := self.container.get("docker", {}).get("image"):
             mapped = (each for each in self.container["volumes"] if "hostPath" in each)
             launch = launch._replace(
@@ -246,17 +247,22 @@ class Marathon(OldFramework):
         ports = [{"host_port": n, "container_port": each["containerPort"]} for n, each in pairs]
         network = {"name": "mesos-bridge", "port_mappings": ports}
         bridged = {"container": {"type": "MESOS", "network_infos": [network]}} if ports else {}
-        # An agent gives the command executor its share in addition, too.
-        share = [operations.scalar("cpus", 0.1), operations.scalar("mem", 32)]
         info = {
             "name": self.prefix,
             "task_id": {"value": instance.task_id},
             "agent_id": {"value": offer.agent_id},
             "resources": [each.raw for each in own.values()],
-            "executor": self.executor(instance.task_id, [*share, *volumes], **bridged),
-            "data": launch.encode(),
             "kill_policy": {"grace_period": {"nanoseconds": 10 * 10**9}},
         }
+        if self.cluster.state.programs and not image:
+            variables = [{"name": name, "value": value} for name, value in env.items()]
+            command = {"value": self.app["cmd"], "environment": {"variables": variables}}
+            info |= {"command": command, "resources": [*info["resources"], *volumes], **bridged}
+        else:
+            # An agent gives the command executor its share in addition, too.
+            share = [operations.scalar("cpus", 0.1), operations.scalar("mem", 32)]
+            executor = self.executor(instance.task_id, [*share, *volumes], **bridged)
+            info |= {"executor": executor, "data": launch.encode()}
         return [operations.launch([info])]
 
     def _agent(self, instance):

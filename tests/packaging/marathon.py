@@ -3,6 +3,8 @@
 A deployment ends when a task of the new version runs and has passed its health check, if it has one
 (ReadinessBehavior.scala). It kills the former task only while that is healthy, with or without
 `force` (TaskReplaceActor.scala). The TaskInfo follows one that the real Marathon sent.
+
+With installed programs, Mesos' command executor runs the app. Otherwise `app_executor.py` does.
 """
 
 import base64
@@ -13,15 +15,16 @@ import sys
 import threading
 import time
 import uuid
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
 from holdfast_playground.dcos.paths import PYTHON
-from tests.cluster.playground.minimal_framework import ROLE, Framework
+from tests.cluster.playground.minimal_framework import Framework
 from tests.cluster.running_service import wait_until
 
 EXECUTOR = Path(__file__).with_name("app_executor.py")
+ROLE = "slave_public"
 TERMINAL = ("TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_LOST", "TASK_ERROR", "TASK_GONE")
 SECONDS = 180
 
@@ -37,6 +40,7 @@ class Task:
     running: bool = False
     healthy: bool = False
     killed: bool = False
+    statuses: list[dict] = field(default_factory=list)
 
     @property
     def ready(self):
@@ -48,6 +52,9 @@ class Marathon(Framework):
 
     def __init__(self, cluster):
         super().__init__(cluster.leader())
+        self.info["roles"] = [ROLE]
+        self.info["capabilities"].append({"type": "TASK_KILLING_STATE"})
+        self._has_command_executor = cluster.state.programs is not None
         self._executor = f"exec {sys.executable} -I {EXECUTOR}"
         if cluster.spec.like:
             self._executor = f"exec {PYTHON} -I {shutil.copy(EXECUTOR, cluster.layout.shared)}"
@@ -119,6 +126,7 @@ class Marathon(Framework):
         self.driver.acknowledgeStatusUpdate(status)
         if self.task is None or status["task_id"]["value"] != self.task.id:
             return
+        self.task.statuses.append(status)
         if status["state"] == "TASK_RUNNING":
             self.task.running, self.task.healthy = True, status.get("healthy", False)
         elif status["state"] in TERMINAL:
@@ -157,7 +165,7 @@ class Marathon(Framework):
             for item in app["fetch"]
         ]
         variables = [{"name": name, "value": value} for name, value in _variables(task).items()]
-        command = {"value": self._executor, "user": app["user"], "uris": uris}
+        command = {"user": app["user"], "uris": uris, "environment": {"variables": variables}}
         info = {
             "name": app["id"].strip("/"),
             "task_id": {"value": task.id},
@@ -172,15 +180,20 @@ class Marathon(Framework):
                     "allocation_info": {"role": ROLE},
                 },
             ],
-            "executor": {
+        }
+        if self._has_command_executor:
+            info["command"] = command | {"value": app["cmd"]}
+        else:
+            info["data"] = base64.b64encode(app["cmd"].encode()).decode()
+            info["executor"] = {
                 "type": "CUSTOM",
                 "executor_id": {"value": task.id},
                 "framework_id": self.info["id"],
-                "command": command | {"environment": {"variables": variables}},
+                "command": command | {"value": self._executor},
                 "resources": [_scalar("cpus", 0.1), _scalar("mem", 32)],
-            },
-            "data": base64.b64encode(app["cmd"].encode()).decode(),
-        }
+            }
+        if (seconds := app.get("taskKillGracePeriodSeconds")) is not None:
+            info["kill_policy"] = {"grace_period": {"nanoseconds": seconds * 10**9}}
         if app.get("healthChecks"):
             info["health_check"] = _health_check(port, *app["healthChecks"])
         self.driver.launchTasks(offer["id"], [info])
@@ -205,7 +218,6 @@ def _variables(task):
         "MARATHON_APP_VERSION": app["version"],
         "MARATHON_APP_ENFORCE_GROUP_ROLE": "FALSE",
         "MESOS_TASK_ID": task.id,
-        "MESOS_ALLOCATION_ROLE": "slave_public",  # Mesos adds the role that Marathon has on DC/OS
         **app["env"],
     }
 

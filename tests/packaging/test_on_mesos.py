@@ -15,6 +15,8 @@ from kazoo.exceptions import NoAuthError
 
 from holdfast import __version__
 from holdfast.state.zookeeper import service_root
+from holdfast_playground import libcurl
+from holdfast_playground.builds import PROGRAMS_VARIABLE
 from holdfast_playground.checker.etcd import EtcdStore
 from holdfast_playground.checker.load import PREFIX, Load
 from holdfast_playground.cluster import Cluster, ClusterSpec
@@ -36,6 +38,8 @@ INSTALL = script("dcos", "repo add")
 FOLLOW = script("dcos", "plan list")
 BUILD = script("installing", "package serve").splitlines()[0]
 ARCHIVE = "/etc/holdfast/credentials.tar.gz"
+PLAIN_IF_INSTALLED = {"like": None} if os.environ.get(PROGRAMS_VARIABLE) else {}
+"""Installed programs cannot run like DC/OS, but they have the real fetcher and command executor."""
 HELLO = """
 name: {{FRAMEWORK_NAME}}
 scheduler:
@@ -67,8 +71,10 @@ def shell(shell, built):
 
 @pytest.fixture
 def cluster(request, cluster_factory, shell):
+    if request.param.get("like", "dcos") is None:
+        return cluster_factory(ClusterSpec(**request.param))
     # As on DC/OS, the fetcher has another list of authorities than the agent's machine.
-    fetcher = {"SSL_CERT_FILE": str(shell.checkout / "private" / "authority.pem")}
+    fetcher = {libcurl.AUTHORITIES: str(shell.checkout / "private" / "authority.pem")}
     cluster = cluster_factory(ClusterSpec(like="dcos", agent_settings=(fetcher,), **request.param))
     hosts = (cluster.layout.agent_root(1) / "etc" / "hosts").read_text()
     address = cluster.zookeeper_address.split(":")[0]
@@ -293,7 +299,7 @@ def scheduler_process(task):
     raise AssertionError(f"no process of {task.id}")
 
 
-@on(agents=1)
+@on(agents=1, **PLAIN_IF_INSTALLED)
 def test_marathon_restarts_the_app_and_takes_a_correction_without_force(shell, cluster, dcos):
     marathon, file = dcos.marathon, shell.checkout / "private" / "marathon.json"
     shell.run(BUILD)
@@ -322,7 +328,8 @@ def test_marathon_restarts_the_app_and_takes_a_correction_without_force(shell, c
         wait_for_health(status)
 
     scheduler_process(marathon.task).kill()
-    wait_until("Marathon is told", lambda: ("TASK_FAILED", "exit code -9") in marathon.ended)
+    killed = "TASK_FAILED", "Command terminated with signal Killed"
+    wait_until("Marathon is told", lambda: killed in marathon.ended)
     wait_for_health(200)
     assert tasks(cluster, "etcd") == before
 
