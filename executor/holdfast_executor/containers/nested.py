@@ -148,8 +148,16 @@ def wait_for_debug(
 
 def session_refusal(status: int | None, text: str) -> Refusal:
     """Return why the agent did not start a debug container, with the remedy."""
+    lasts = status in (401, 403)
     if "container_exec" in text:  # clusterd, src/slave/http.cpp
         remedy = "Add container_exec to its --agent_subsystems, and restart the agent"
+    elif "Failed to prepare controllers: Unknown container" in text:
+        # clusterd, Cgroups2IsolatorProcess::isolate: its test for shared cgroups is inverted.
+        lasts = True
+        remedy = (
+            "With cgroups v2 and the isolator cgroups/mem, clusterd cannot run a command in a"
+            " container. Use `tcp` or `http` checks, or see clusterd in the support matrix"
+        )
     elif status == 403:
         remedy = (
             "Start it with --authenticate_http_executors, or allow"
@@ -161,7 +169,7 @@ def session_refusal(status: int | None, text: str) -> Refusal:
     else:
         remedy = "The agent's log may tell more"
     said = f": {text.rstrip('.')}" if text else ""
-    return Refusal(f"the agent refused to run it ({status}){said}. {remedy}", status in (401, 403))
+    return Refusal(f"the agent refused to run it ({status}){said}. {remedy}", lasts)
 
 
 def _refused(answer: Answer) -> str:

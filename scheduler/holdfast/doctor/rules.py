@@ -123,8 +123,26 @@ def of_agent(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
         "replicate": replicate if agent.features or replicate != YES else Finding(Result.UNKNOWN),
         **{name: Finding(Result.WARNING, text) for name, text in _warnings(facts, agent)},
         **_of_images(facts, agent),
+        **_of_commands_in_images(facts, agent),
         **of_version(agent.features.version if agent.features else (), Component.AGENT),
     }
+
+
+def _of_commands_in_images(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:
+    """Return a warning for the flags with which clusterd cannot start a debug container.
+
+    It is optional, because a build in which this is fixed reports the same version.
+    """
+    if agent.features is None or "docker" not in agent.features.image_providers:
+        return {}
+    limits_memory = isolators_of(agent.features.isolation) & {"cgroups/mem", "cgroups/all"}
+    if not (facts.has_only_cgroups_v2 and limits_memory):
+        return {}
+    text = (
+        "with cgroups v2 and the isolator cgroups/mem, clusterd 0.9.0 cannot run command checks and"
+        " `holdfast exec` in images. See clusterd in the support matrix"
+    )
+    return {"exec": Finding(Result.WARNING, text, is_optional=True)}
 
 
 def _of_images(facts: Facts, agent: AgentInspected) -> dict[str, Finding]:

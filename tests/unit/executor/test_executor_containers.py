@@ -230,7 +230,12 @@ DISABLED = (
 
 @pytest.mark.parametrize(
     ("status", "text", "remedy"),
-    [(403, DISABLED, "Add container_exec"), (403, "", "in its ACLs"), (500, "no", "agent's log")],
+    [
+        (403, DISABLED, "Add container_exec"),
+        (403, "", "in its ACLs"),
+        (400, "Collect failed: Failed to prepare controllers: Unknown container", "cgroups v2"),
+        (500, "no", "agent's log"),
+    ],
 )
 def test_a_refused_check_neither_fails_nor_passes(
     agent, executor, containers, status, text, remedy
