@@ -141,6 +141,16 @@ def test_a_host_with_only_cgroups_v2_gets_advice_that_works_there():
     assert "memory" not in judged(has_only_cgroups_v2=True), "clusterd enforces the limit"
 
 
+@pytest.mark.parametrize(
+    ("isolation", "only_v2", "warns"),
+    [("cgroups/mem", True, True), ("cgroups/cpu", True, False), ("cgroups/mem", False, False)],
+)
+def test_clusterd_with_cgroups_v2_runs_no_command_in_an_image(isolation, only_v2, warns):
+    flags = {"image_providers": "docker", "isolation": isolation}
+    agent = AgentInspected("a", features({"flags": flags}, {"version": "1.11.0"}))
+    assert ("exec" in rules.of_agent(GOOD._replace(has_only_cgroups_v2=only_v2), agent)) == warns
+
+
 def report(*checks, required=("run",)):
     agents = [AgentReport("a", f"h{n}", None, each, None) for n, each in enumerate(checks)]
     return Report(required, {"master": rules.YES}, agents)
