@@ -21,11 +21,13 @@ umount --all --lazy --types cgroup,cgroup2
 mount -t cgroup2 none /sys/fs/cgroup
 mount -t tmpfs none /run
 """
+# The image listens on all addresses, so it must leave Redis' usual port to other tests.
 TWO_PLAYGROUNDS = f"""
 holdfast playground --directory first up --agents 1 --mesos-version 1.11.0
 holdfast playground --directory second up --agents 1 --mesos-version 1.11.0
 holdfast playground --directory first down
-holdfast run --directory second --image redis:8 --volume /data:32 --port 6379 --timeout 120
+holdfast run --directory second --image redis:8 --volume /data:32 --timeout 120 \\
+    --port 16379 -- --port 16379
 holdfast --context playground exec redis-0 -- sh -c 'echo kept >/data/note'
 holdfast --context playground pod restart redis-0 --watch
 holdfast --context playground exec redis-0 -- cat /data/note

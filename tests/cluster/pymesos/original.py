@@ -31,7 +31,7 @@ def build(folder: Path) -> Path:
         source = next(one for one in packages if one.filename == "http-parser-0.9.0.tar.gz")
         index.download_package(source, folder / source.filename)
     with tarfile.open(folder / source.filename) as archive:
-        archive.extractall(folder, filter="data")
+        archive.extractall(folder)  # Debian 12 has a Python whose tarfile knows no filters
     parser = folder / "http-parser-0.9.0"
     (parser / "setup.py").write_text(SETUP)
     _run(str(python.with_name("cython")), "-3", str(parser / "http_parser" / "parser.pyx"))
