@@ -75,8 +75,16 @@ def _essence(pod: Record) -> dict[str, Any]:
         for task in pod["tasks"]
         if not _is_ended_run(task)
     }
-    reservation = {**pod["reservation"], "used": None} if pod["reservation"] else None
+    reservation = pod["reservation"]
+    if reservation:
+        volumes = [_without_stamp_history(volume) for volume in reservation["volumes"]]
+        reservation = {**reservation, "used": None, "volumes": volumes}
     return {**pod, "tasks": tasks, "reservation": reservation, "executor": None}
+
+
+def _without_stamp_history(volume: Record) -> Record:
+    """Keep only a mismatch of the stamp: the former release would start on that wrong data."""
+    return {**volume, "stamp": volume.get("stamp", {}).get("wrong")}
 
 
 def _is_ended_run(task: Mapping[str, Any]) -> bool:
