@@ -169,7 +169,7 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
             "MESOS_DOCKER_STORE_DIR": str(machine / "images"),
             "MESOS_IMAGE_PROVIDERS": "docker",
             "MESOS_IMAGE_PROVISIONER_BACKEND": "copy",
-            "MESOS_ISOLATION": f"{LINUX_ISOLATION},{storage.ISOLATOR}",
+            "MESOS_ISOLATION": f"{LINUX_ISOLATION},namespaces/ipc,{storage.ISOLATOR}",
             "PATH": f"{layout.drivers}:{PATH}",
             "TAR_OPTIONS": TAR_OPTIONS,
             **storage.agent_settings(layout, number, state.block.agent(number)),

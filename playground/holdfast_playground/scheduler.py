@@ -13,6 +13,7 @@ from typing import Final
 import click
 import requests
 
+from holdfast.mesos.versions import IMAGES
 from holdfast_playground import (
     access,
     builds,
@@ -25,6 +26,7 @@ from holdfast_playground import (
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
+from holdfast_playground.library import NEWEST, as_numbers
 from holdfast_playground.mesos_command import basic_environment, python_command, write_drill_program
 from holdfast_playground.spec import PORTS
 from holdfast_playground.state import ClusterState, locked, read_state, write_state
@@ -93,17 +95,24 @@ def why_no_images(directory: Path) -> str | None:
     PlaygroundError.
     """
     state = read_state(directory)
+    if state is None:
+        spec = builds.with_defaults(ClusterSpec())
+        programs = builds.installed(spec)
+        version = programs.version if programs else spec.mesos_version or NEWEST
+        remedy = f"Choose a later Mesos with {builds.VERSION_VARIABLE}."
+    else:
+        programs, version = state.programs, state.mesos_version
+        remedy = (
+            "To start another playground, repeat this command with --directory and a new directory."
+        )
+    if IMAGES.is_newer_than(as_numbers(version)):
+        return f"Images need {IMAGES.requirement}, but the playground has {version}. {remedy}"
     if state is not None and state.launcher == "linux":
         return None
-    programs = state.programs if state else builds.installed(builds.with_defaults(ClusterSpec()))
     if obstacle := launchers.obstacle_to_linux(builds.supports_cgroups_v2(programs)):
         return f"A playground can run images only with Mesos' linux launcher, and {obstacle}."
     if state is not None:
-        return (
-            f"The playground in {directory} was started with the posix launcher, which cannot run"
-            " images. To start another one, repeat this command with --directory and a new"
-            " directory."
-        )
+        return f"The playground has the posix launcher, which cannot run images. {remedy}"
     return None
 
 

@@ -125,6 +125,7 @@ class Parts:
             Switchovers(ledger, self.out, KnownRoles(ledger), new_id, memory.switchovers),
             self.news,
             memory.overdue,
+            self.headroom.why_unsupported,
         )
         if settings.runtimes is not None:
             self.gate.shortage = Shortage(runtimes=frozenset(settings.runtimes.digests))

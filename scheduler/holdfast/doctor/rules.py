@@ -25,10 +25,10 @@ TAR_OPTIONS = "--numeric-owner --xattrs --xattrs-include=security.capability"
 """Mesos unpacks layers with a plain `tar -x`, which maps owners by name and drops capabilities."""
 ENFORCE_LIMITS = "Start the agent as root with --isolation=cgroups/cpu,cgroups/mem,..."
 ENFORCE_LIMITS_WITH_V2 = (
-    "The host has only cgroups v2, with which Apache Mesos cannot enforce limits. Run clusterd"
-    " instead or, with systemd 255 or older, boot the host with systemd.unified_cgroup_hierarchy=0."
-    " Then start the agent as root with --isolation=cgroups/cpu,cgroups/mem,... The support matrix"
-    " has the other flags for such a host"
+    "The host has only cgroups v2. If the agent is clusterd, start it as root with"
+    " --isolation=cgroups/cpu,cgroups/mem,..., which needs the controllers cpu and memory in"
+    " /sys/fs/cgroup. Apache Mesos needs cgroups v1: with systemd 255 or older, boot the host with"
+    " systemd.unified_cgroup_hierarchy=0. The support matrix has the other flags"
 )
 """Both report the version 1.11.0, so the doctor cannot tell clusterd from Apache Mesos."""
 

@@ -64,6 +64,15 @@ def test_a_key_that_the_master_is_too_old_for_is_refused(source: Source) -> None
     assert problem["message"].startswith("needs Mesos 1.9 or later, but the master has 1.8.1")
 
 
+def test_such_a_key_that_the_service_has_already_is_warned_of(source: Source) -> None:
+    (pod,) = source.view.service.pods
+    service = replace(source.view.service, pods=(replace(pod, shm_size_mb=16),))
+    view = replace(source.view, master_version=(1, 8, 1), service=service)
+    body = check(Source(view), text(pod="count: 2, shm-size: 16"))
+    assert body["accepted"], body
+    assert "an instance that you add will not start" in str(body["warnings"])
+
+
 def test_secrets_are_compared_though_they_are_not_shown(source: Source) -> None:
     body = check(source, text("another"))
     assert [pod["action"] for pod in body["pods"]] == ["restart"]

@@ -35,6 +35,7 @@ from holdfast.core.adoption.status import in_adoption
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.offers.versioned_keys import keys_without_effect
 from holdfast.core.triggers.preview import with_runs
 from holdfast.core.updates.leader_preview import with_leaders_last
 from holdfast.core.updates.present_preview import preview_now
@@ -138,18 +139,22 @@ async def check_definition(
     if cannot is not None:
         return as_json(_check_body([cannot]))
     hostnames = unkept_hostnames(view.service if view else None, spec)
-    warnings = [_problem(each) for each in (*unchecked, *volume_warnings(spec), *hostnames)]
+    too_new = new_keys_too_new(view, spec, context.subject.master_version)
+    ignored = () if too_new else keys_without_effect(spec, context.subject.master_version)
+    doubts = (*unchecked, *volume_warnings(spec), *hostnames, *ignored)
+    warnings = [_problem(each) for each in doubts]
     found = {"images": list(image_bodies(spec)), "warnings": warnings}
     images = {key: value for key, value in found.items() if value}
-    too_new = new_keys_too_new(view, spec, context.subject.master_version)
     if view is None:
         body = _check_body(too_new, pods=with_runs(preview_update({}, spec), None, spec))
         return as_json({**body, **images})
     spec = as_ordered(view, spec)
-    refused = too_new + order_refused(view, spec, view.policy)
+    refused = order_refused(view, spec, view.policy)
     if refused:
         paths = [problem.path for problem in refused]
-        body = _check_body(refused, pods=refused_update(view.service, paths))
+        body = _check_body(too_new + refused, pods=refused_update(view.service, paths))
+    elif too_new:
+        body = _check_body(too_new)
     else:
         on_data = risks(view, spec, view.roles)
         pods = with_leaders_last(preview_now(view, spec), view, spec)

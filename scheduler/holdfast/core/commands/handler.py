@@ -66,6 +66,8 @@ DENIED = {
     " the same, repeat the command with --force",
     Rule.STORAGE: "{name} was left as it is, because it could not start again: {why}. To go on all"
     " the same, repeat the command with --force",
+    Rule.SUPPORTED: "{name} was not stopped: {why}. First undo the update with `holdfast update"
+    " rollback`. If another agent can run it, repeat the command with --force.",
     Rule.IMAGE: "{name} was not stopped: {why}. To try the image on this instance, repeat the"
     " command with --force",
     Rule.STOPPABLE: "{name} was left as it is: {why}. To go on all the same, repeat the command"

@@ -44,6 +44,7 @@ class Rule(Enum):
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
     IMAGE = auto()  # the image of its next launch was checked, or has run before
+    SUPPORTED = auto()  # no update of its type waits for an agent that lacks a feature
     UNLOCKED = auto()  # it is not down for want of a key
     GUARDRAILS = auto()  # the operator's policy allows it a new place, and new volumes
     WAY_BACK = auto()  # no old scheduler may get it back
@@ -68,6 +69,7 @@ class Rule(Enum):
 
 CAN_START = (Rule.RECOVERY, Rule.SECRETS)
 ANEW = (Rule.WAY_BACK, *CAN_START, Rule.GUARDRAILS)
+NEXT_WORKS = (Rule.IMAGE, Rule.SUPPORTED)
 AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
 CAN_RESTART = (Rule.FILES, *CAN_START, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE)
@@ -78,7 +80,7 @@ DRILLED = (*AT_ONCE, Rule.RECONCILED, *ORDERED, Rule.ECHO)
 OF_LEADERS = (Rule.LAST, Rule.ACTIVITY, Rule.ROLE, Rule.HAND_OVER)
 FORCE_SKIPS = frozenset(
     {Rule.WAY_BACK, Rule.FILES, Rule.IMAGE, Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE}
-    | {*AT_ONCE, *ORDERED}
+    | {Rule.SUPPORTED, *AT_ONCE, *ORDERED}
 )
 
 
@@ -125,13 +127,13 @@ class Action(Enum):
     # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
     RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, *ORDERED, urgent=True)
     PAUSE = Row(Kind.PAUSE, Rule.FILES, *CAN_START, Rule.STORAGE, *ORDERED, urgent=True)
-    REPLACE = Row(Kind.REPLACE, *ANEW, Rule.IMAGE, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
-    RESTORE = Row(Kind.REPLACE, *ANEW, Rule.IMAGE, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
-    RESTORE_ALL = Row(Kind.REPLACE, *ANEW, Rule.IMAGE)
+    REPLACE = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
+    RESTORE = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
+    RESTORE_ALL = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS)
     RECOVER = Row(Kind.REPLACE, *ANEW)
     # The fault of a drill; the second one ends in a replacement.
     DRILL = Row(Kind.RESTART, *CAN_RESTART, *DRILLED, urgent=True)
-    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, Rule.IMAGE, *DRILLED, urgent=True)
+    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS, *DRILLED, urgent=True)
     # By a timer or a command. The instance is down, and loses nothing.
     FAILOVER = Row(Kind.RESTART, *ANEW, Rule.STORAGE)
 
@@ -196,9 +198,12 @@ class Gate:
         switchovers: Switchovers,
         news: News,
         overdue: OverdueReports,
+        unsupported: Callable[[str], str | None],
     ) -> None:
         """`room` says why an instance cannot grow, `paused` what holds up its recovery, and
-        `repository` why the task of a backup may not get its data there."""
+        `repository` why the task of a backup may not get its data there. `unsupported` says why an
+        agent cannot run the present definition of a pod type."""
+        self._unsupported = unsupported
         self._repository = repository
         self._ledger, self._room, self._paused = ledger, room, paused
         self.checks, self.news = checks, news
@@ -266,6 +271,8 @@ class Gate:
             case Rule.IMAGE:
                 why = why_image_may_fail(ledger, pod, config_id)
                 return why if why and not self.down.fails(pod.name) else None
+            case Rule.SUPPORTED:
+                return None if self.down.fails(pod.name) else self._unsupported(pod.type)
             case Rule.ACTIVITY:
                 return self._under_way(request, fails_to_start(ledger, pod, now))
             case Rule.LAST | Rule.ROLE | Rule.HAND_OVER:

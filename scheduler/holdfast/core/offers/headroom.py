@@ -94,6 +94,23 @@ class Headroom:
             text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
         return Reason(f"{text}{self._way_back(pod)}", needs_room=True)
 
+    def why_unsupported(self, pod_type: str) -> str | None:
+        """Return why an update of the pod type waits, if an agent lacks a feature for it.
+
+        An instance that gets new volumes starts with that update, and may then find no agent.
+        """
+        for name, spec in self.waiting.items():
+            lacks, pod = self._lacking_feature(name), self._ledger.pods.get(name)
+            if spec.type == pod_type and lacks and pod and pod.reservation:
+                cause = lacks.about(pod.reservation.hostname)
+                return f"it would start again with the update that waits, and {cause}"
+        return None
+
+    def _lacking_feature(self, name: str) -> AgentRefusal | None:
+        """Return what the instance's agent is not set up for, by its last offer."""
+        heard = self._heard.get(name)
+        return heard.lacks if heard and isinstance(heard.lacks, AgentRefusal) else None
+
     def _way_back(self, pod: Pod) -> str:
         """Return how to cancel an order for a larger volume, if the instance has one."""
         for volume in pod.reservation.volumes if pod.reservation else ():
@@ -134,9 +151,10 @@ class Headroom:
 
     def fell_back(self, name: str, held: Reservation, now: float) -> None:
         """It was stopped in order to grow, found no room there, and runs as it was."""
-        self._fell_back_on[name] = held.resource_id
-        self._fell_back[name] = now
-        self._heard.pop(name, None)
+        if self._lacking_feature(name) is None:  # otherwise room is not the cause
+            self._fell_back_on[name] = held.resource_id
+            self._fell_back[name] = now
+            self._heard.pop(name, None)
         self._look_at.append(name)
 
     def due(self, now: float) -> list[str]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.pods import Pod
-from holdfast.inputs.problems import Problem
+from holdfast.inputs.problems import Kind, Problem
 from holdfast.mesos import versions
 from holdfast.mesos.versions import Component, Feature, Version, version_text
 from holdfast.service.changes import resources_path
@@ -92,6 +92,17 @@ def keys_too_new(
         Problem(0, key.path, f"{key.needs(found)}. Remove the key, or upgrade Mesos")
         for key in versioned_keys(*definition.pods)
         if key.feature.is_newer_than(master) and key not in accepted
+    )
+
+
+def keys_without_effect(definition: ServiceSpec, master: Version) -> tuple[Problem, ...]:
+    """Return a warning for each key that a service already has, and the master is too old for."""
+    found: dict[str, Version] = {Component.MASTER: master}
+    outcome = "It has no effect, and an instance that you add will not start"
+    return tuple(
+        Problem(0, key.path, f"{key.needs(found)}. {outcome}", kind=Kind.WARNING)
+        for key in versioned_keys(*definition.pods)
+        if key.feature.is_newer_than(master)
     )
 
 

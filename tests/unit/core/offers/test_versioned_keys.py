@@ -225,3 +225,22 @@ def test_the_scheduler_warns_of_an_unsupported_master(master):
     (warning,) = world.too_old()
     assert warning.startswith(f"a master of Mesos {master} ")
     assert world.warnings == [warning]
+
+
+def test_no_serving_instance_gets_new_volumes_while_its_update_fits_no_agent():
+    world = upgraded({}, NEW, "1.8.1")
+    world.update(having(**SHM))
+    world.settle(30)
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 409
+    assert world.settle(30).killed == []
+    world.update(having())
+    world.settle(30)
+    assert world.order(od.Verb.POD_REPLACE, "db-0") == 200
+
+
+def test_a_restart_beside_such_an_update_does_not_blame_a_lack_of_room():
+    world = upgraded({}, NEW, "1.8.1")
+    world.update(having(**SHM))
+    world.settle(30)
+    world.core._parts.headroom.fell_back("db-0", world.pod("db-0").reservation, world.now)
+    assert "cannot: shm-size" in world.settle(30).why().reason
