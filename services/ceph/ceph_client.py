@@ -54,8 +54,11 @@ class Cluster:
         data = given.encode()
         texts = [(ctypes.c_void_p(), ctypes.c_size_t()) for _ in ("output", "status")]
         result = getattr(self._library, f"rados_{to}_command")(
-            *(self._handle, (ctypes.c_char_p * 1)(request), ctypes.c_size_t(1)),
-            *(data, ctypes.c_size_t(len(data))),
+            self._handle,
+            (ctypes.c_char_p * 1)(request),
+            ctypes.c_size_t(1),
+            data,
+            ctypes.c_size_t(len(data)),
             *(ctypes.byref(part) for text in texts for part in text),
         )
         output, status = (ctypes.string_at(at, size.value).decode() for at, size in texts)

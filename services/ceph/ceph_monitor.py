@@ -102,8 +102,17 @@ def make_store(fsid: str, monitors: Mapping[str, str]) -> None:
         words = (word for member in members for word in member)
         ceph_node.call("monmaptool", "--create", *key_types(folder), "--fsid", fsid, *words, monmap)
         ceph_node.call(
-            *("ceph-mon", "--mkfs", "--conf", str(ceph_node.CONFIG), "--id", NAME),
-            *(f"--mon_data={NEW_STORE}", "--monmap", monmap, "--keyring", str(keys)),
+            "ceph-mon",
+            "--mkfs",
+            "--conf",
+            str(ceph_node.CONFIG),
+            "--id",
+            NAME,
+            f"--mon_data={NEW_STORE}",
+            "--monmap",
+            monmap,
+            "--keyring",
+            str(keys),
         )
     ceph_node.call("sync", "--file-system", str(NEW_STORE))
 
@@ -179,7 +188,8 @@ def run() -> None:
     if not has_store() or was_removed(known):
         ceph_node.until_done(take_place)
     ceph_node.become(
-        *("ceph-mon", NAME),
+        "ceph-mon",
+        NAME,
         mon_data=STORE,
         admin_socket=SOCKET,
         public_addrv=ceph_node.addresses(HOST),
@@ -213,7 +223,8 @@ def manager() -> None:
     ceph_node.until_done(get_key)
     first, last = ceph_node.port_range()
     ceph_node.become(
-        *("ceph-mgr", NAME),
+        "ceph-mgr",
+        NAME,
         mgr_data=MANAGER.absolute(),
         admin_socket="manager.asok",
         public_addr=HOST,

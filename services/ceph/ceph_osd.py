@@ -103,9 +103,19 @@ def make_osd(ceph: Cluster) -> str:
         shutil.rmtree(STORE)
     STORE.mkdir()
     ceph_node.call(
-        *("ceph-osd", "--mkfs", "--conf", str(ceph_node.CONFIG), "--id", str(osd["osd"])),
-        *("--osd-uuid", own, f"--osd_data={STORE}", f"--keyring={KEYRING}", "--no-mon-config"),
-        *("--osd_objectstore=bluestore", f"--bluestore_block_size={size}"),
+        "ceph-osd",
+        "--mkfs",
+        "--conf",
+        str(ceph_node.CONFIG),
+        "--id",
+        str(osd["osd"]),
+        "--osd-uuid",
+        own,
+        f"--osd_data={STORE}",
+        f"--keyring={KEYRING}",
+        "--no-mon-config",
+        "--osd_objectstore=bluestore",
+        f"--bluestore_block_size={size}",
     )
     ceph_node.call("sync", "--file-system", str(STORE))
     ceph_node.write_durably(SIZE, str(size))
@@ -131,7 +141,10 @@ def prepare(ceph: Cluster) -> str:
     if (wanted := max(wanted_size(), BLOCK.stat().st_size)) > size:
         os.truncate(BLOCK, wanted)
         ceph_node.call(
-            *("ceph-bluestore-tool", "bluefs-bdev-expand", "--path", str(STORE)),
+            "ceph-bluestore-tool",
+            "bluefs-bdev-expand",
+            "--path",
+            str(STORE),
             f"--conf={ceph_node.CONFIG}",
         )
         ceph_roster.set_weight(ceph, osd["osd"], weight(wanted))

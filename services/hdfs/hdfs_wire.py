@@ -159,8 +159,13 @@ def write_block(located: Message, content: bytes, seconds: float) -> bytes:
     """Write a new block of up to CHUNK bytes to all its nodes, and return it with its length."""
     nodes = located[3]
     request = encode(
-        *((1, header_of(located)), *((2, each) for each in nodes[1:])),
-        *((4, NEW_PIPELINE), (5, len(nodes)), (6, 0), (7, 0), (8, 0)),
+        (1, header_of(located)),
+        *((2, each) for each in nodes[1:]),
+        (4, NEW_PIPELINE),
+        (5, len(nodes)),
+        (6, 0),
+        (7, 0),
+        (8, 0),
         (9, encode((1, CRC_32), (2, CHUNK))),
         *((11, each) for each in located[7][:1]),  # the types of storage
         *((12, each) for each in located[7][1:]),

@@ -31,8 +31,14 @@ class NameNode(probing.Client):
         """Each try has another name: a name node may still have the file of the last one open."""
         path = FOLDER + f"/{number}-{os.urandom(4).hex()}".encode()
         self._node.ask(
-            *("create", (1, path), (2, encode((1, 0o600))), (3, CLIENT), (4, CREATE), (5, True)),
-            *((6, self._defaults[4][0]), (7, self._defaults[1][0])),  # copies, size of blocks
+            "create",
+            (1, path),
+            (2, encode((1, 0o600))),
+            (3, CLIENT),
+            (4, CREATE),
+            (5, True),
+            (6, self._defaults[4][0]),
+            (7, self._defaults[1][0]),  # copies, size of blocks
         )
         try:
             block = self._fill(path, b"%d" % number)

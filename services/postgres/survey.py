@@ -216,7 +216,9 @@ class Survey:
         streams = state["behind"] is not None
         self._has_replicated |= streams or alert_rules.has_synchronous(state)
         facts = Facts(
-            *(status, shared, state),
+            status,
+            shared,
+            state,
             leader=ask_leader() if state["standby"] and not streams else None,
             has_replicated=self._has_replicated,
             archive_error=BARMAN_TIME.sub("", noted(wal.LAST_ERROR)),
@@ -288,7 +290,10 @@ class Survey:
 def this_member() -> Member:
     service = os.environ["FRAMEWORK_NAME"]
     return Member(
-        *(instance.NAME, service, int(os.environ["MAX_CONNECTIONS"]), int(os.environ["DISK_MB"])),
+        instance.NAME,
+        service,
+        int(os.environ["MAX_CONNECTIONS"]),
+        int(os.environ["DISK_MB"]),
         archive_command=archives.archive_command(service),
     )
 

@@ -135,8 +135,14 @@ def master() -> None:
     idle_without_master()
     os.environ["WEED_MASTER_SEQUENCER_SEQUENCER_SNOWFLAKE_ID"] = str(instance.INDEX + 1)
     weed(
-        *("master", *ports("MASTER"), f"-peers={listed(known_masters())}", "-mdir=data/master"),
-        *("-raftHashicorp", "-heartbeatInterval=1s", "-electionTimeout=2s", "-telemetry=false"),
+        "master",
+        *ports("MASTER"),
+        f"-peers={listed(known_masters())}",
+        "-mdir=data/master",
+        "-raftHashicorp",
+        "-heartbeatInterval=1s",
+        "-electionTimeout=2s",
+        "-telemetry=false",
         f"-defaultReplication={os.environ['REPLICATION']}",
         f"-volumeSizeLimitMB={volume_mb()}",
     )
@@ -151,8 +157,13 @@ def volume() -> None:
     place = [f"-dataCenter={os.environ.get('REGION', '')}", f"-rack={os.environ.get('ZONE', '')}"]
     near = os.environ["REPLICATION"].startswith("00")  # copies may be in one zone, or in several
     weed(
-        *("volume", *ports("VOLUME"), f"-master={listed(known_masters())}", f"-dir={OBJECTS}"),
-        *(f"-max={most}", "-preStopSeconds=3", *([] if near else place)),
+        "volume",
+        *ports("VOLUME"),
+        f"-master={listed(known_masters())}",
+        f"-dir={OBJECTS}",
+        f"-max={most}",
+        "-preStopSeconds=3",
+        *([] if near else place),
         # Otherwise it refuses to copy from some addresses, such as those of a playground. Whoever
         # asks it to needs a certificate of this service.
         *if_known("volume", "-volume.allowUntrustedRemoteEndpoints"),
@@ -249,11 +260,18 @@ def gateway() -> None:
     port = os.environ["CLIENT_PORT"]
     os.environ["WEED_ETCD_SERVERS"] = ",".join(f"{host}:{port}" for host in members)
     weed(
-        *("filer", *ports("FILER"), f"-master={listed(known)}", "-localSocket=filer.sock"),
-        *("-s3", f"-s3.port={os.environ['S3_PORT']}", "-s3.localSocket=s3.sock"),
-        *(f"-s3.port.grpc={os.environ['S3_GRPC_PORT']}", "-s3.port.iceberg=0"),
+        "filer",
+        *ports("FILER"),
+        f"-master={listed(known)}",
+        "-localSocket=filer.sock",
+        "-s3",
+        f"-s3.port={os.environ['S3_PORT']}",
+        "-s3.localSocket=s3.sock",
+        f"-s3.port.grpc={os.environ['S3_GRPC_PORT']}",
+        "-s3.port.iceberg=0",
         *if_known("filer", "-s3.port.lance=0"),
-        *("-s3.cert.file=server.crt", "-s3.key.file=server.key"),
+        "-s3.cert.file=server.crt",
+        "-s3.key.file=server.key",
     )
 
 

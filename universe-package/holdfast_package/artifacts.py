@@ -81,14 +81,24 @@ def _scheduler(folder: Path) -> Path:
         ignore=shutil.ignore_patterns("__pycache__"),
     )
     run(
-        *("pex", *requires, "--pre-resolved-dists", str(wheels)),
-        *("--entry-point", "holdfast.daemon.main:main"),
-        *("--package=holdfast@scheduler", "--package=holdfast_executor@executor"),
+        "pex",
+        *requires,
+        "--pre-resolved-dists",
+        str(wheels),
+        "--entry-point",
+        "holdfast.daemon.main:main",
+        "--package=holdfast@scheduler",
+        "--package=holdfast_executor@executor",
         f"--sources-directory={folder / 'linked'}",
         *(f"--platform={_target(version)}" for version in PYTHONS),
         f"--interpreter-constraint=CPython>={PYTHONS[0]},<3.{int(PYTHONS[-1][2:]) + 1}",
-        *("--python-shebang", "/usr/bin/env python3", "--no-compile"),
-        *("--pex-root", str(folder / "pex-root"), "--output-file", str(path)),
+        "--python-shebang",
+        "/usr/bin/env python3",
+        "--no-compile",
+        "--pex-root",
+        str(folder / "pex-root"),
+        "--output-file",
+        str(path),
     )
     return path
 

@@ -19,8 +19,16 @@ class BuildError(Exception):
 def download(wheels: Path, python: str, platforms: Sequence[str], requires: Sequence[str]) -> None:
     """Download the wheels of requirements into a folder, for a Python version and platforms."""
     run(
-        *("pip", "download", "--quiet", "--only-binary=:all:", "--dest", str(wheels)),
-        *("--implementation", "cp", "--python-version", python),
+        "pip",
+        "download",
+        "--quiet",
+        "--only-binary=:all:",
+        "--dest",
+        str(wheels),
+        "--implementation",
+        "cp",
+        "--python-version",
+        python,
         *(f"--platform={platform}" for platform in platforms),
         *requires,
     )

@@ -116,7 +116,8 @@ def add(
             raise Invalid(f"{keyring} {error}.") from None
         settings = read_text(conf, SETTINGS) if conf else _conf_of_service(api)
         added, has_changed = adding.add_class(
-            *(file, name),
+            file,
+            name,
             conf=settings,
             keyring=key,
             user=user,

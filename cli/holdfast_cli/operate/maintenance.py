@@ -236,7 +236,9 @@ def _show_plan(body: dict[str, Any]) -> None:
 @maintenance.command("start")
 @click.argument("host", shell_complete=completes_host)
 @renamed(
-    *("--force", "--unknown-host", "force"),
+    "--force",
+    "--unknown-host",
+    "force",
     is_flag=True,
     help="Also accept a HOST that Mesos does not know yet.",
 )

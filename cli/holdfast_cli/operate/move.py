@@ -36,7 +36,9 @@ ESTIMATE_SECONDS = 10.0
     help="The target. Default: any other agent that fits.",
 )
 @renamed(
-    *("--force", "--recopy", "force"),
+    "--force",
+    "--recopy",
+    "force",
     is_flag=True,
     help="If POD is there already: copy it to another disk, or with a new key.",
 )

@@ -28,7 +28,9 @@ class _Rate(click.ParamType[int]):
 
 
 limit_option = renamed(
-    *("--limit", "--bandwidth", "limit"),
+    "--limit",
+    "--bandwidth",
+    "limit",
     type=_Rate(),
     metavar="RATE",
     help="Copy at most so many bytes per second, as in 100M. 0: no limit, the default.",

@@ -116,7 +116,9 @@ def _with_due_run(api: Connection, plan: str, **_more: object) -> Watched:
 @plan.command("start")
 @click.argument("plan", shell_complete=completes("plans"))
 @click.option(
-    *("-p", "--parameter", "parameters"),
+    "-p",
+    "--parameter",
+    "parameters",
     metavar="NAME=VALUE",
     multiple=True,
     callback=_parameters,

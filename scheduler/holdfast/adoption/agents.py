@@ -37,8 +37,12 @@ def ask_agent(access: Access, agent_access: Access, master_url: str, agent_id: s
     if state["id"] != agent_id:
         raise NoAnswer(f"agent {listed['hostname']} has another id now")
     return OldAgent(
-        *(listed["hostname"], urlsplit(url).hostname or "", parse_version(state["version"])),
-        *(_reserved(state), _reserved(listed), tuple(_tasks(tasks))),
+        listed["hostname"],
+        urlsplit(url).hostname or "",
+        parse_version(state["version"]),
+        _reserved(state),
+        _reserved(listed),
+        tuple(_tasks(tasks)),
         *parse_domain(listed.get("domain")),
         {name: (_as_offered(value),) for name, value in listed["attributes"].items()},
     )

@@ -92,7 +92,8 @@ class Surveyor:
             return Marathon(source, self._access, self._marathons)
         address = parse_zk_address(source)
         return DcosCommons(
-            *(self._zookeeper(address.hosts), address.path),
+            self._zookeeper(address.hosts),
+            address.path,
             lambda framework_id, tasks: kill_as(self._access, self._master(), framework_id, tasks),
         )
 

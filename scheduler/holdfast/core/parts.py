@@ -121,7 +121,11 @@ class Parts:
         self.headroom = Headroom(ledger, settings.executor, self.inspections)
         paused = partial(recovery_pause, ledger)
         self.gate = Gate(
-            *(ledger, checks, self.headroom.refusal, paused, self.backup_checks.refusal),
+            ledger,
+            checks,
+            self.headroom.refusal,
+            paused,
+            self.backup_checks.refusal,
             Switchovers(ledger, self.out, KnownRoles(ledger), new_id, memory.switchovers),
             self.news,
             memory.overdue,
@@ -131,7 +135,11 @@ class Parts:
             self.gate.shortage = Shortage(runtimes=frozenset(settings.runtimes.digests))
         self.stopper = TaskStopper(ledger, self.out, new_id, self.gate)
         self.tasks = TaskTracker(
-            *(ledger, self.out, self.reconciler, self.readiness, self.failed_calls),
+            ledger,
+            self.out,
+            self.reconciler,
+            self.readiness,
+            self.failed_calls,
             conduct.backoff,
         )
         self.unreachable = UnreachableAgents(ledger, self.reconciler, self.out)

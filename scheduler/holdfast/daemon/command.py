@@ -549,7 +549,10 @@ def _framework(options: Options, settings: Settings, service: ServiceSpec | None
     zookeeper = str(_zookeeper(options.zookeeper or settings.zookeeper or DEFAULT_ZOOKEEPER))
     users = options.task_user or (() if options.user == DEFAULT_USER else (options.user,))
     return Framework(
-        *(options.multi, options.user, principal, zookeeper),
+        options.multi,
+        options.user,
+        principal,
+        zookeeper,
         region=settings.region,
         task_users=users,
     )

@@ -104,7 +104,8 @@ def _connect(
         Listener(
             heard,
             lambda report: engine.reported(report),
-            *(ending, lambda: core.deregisters),
+            ending,
+            lambda: core.deregisters,
         ),
         framework_id=core.framework_id,
         ignored=options.mesos.ignore_framework,
@@ -116,7 +117,11 @@ def _connect(
     )
     askers = Askers(leader, lambda: connection.master_url, lambda: engine.view)
     engine = ending.engine = Engine(
-        *(core, leader.records, connection, new_id, askers.ask),
+        core,
+        leader.records,
+        connection,
+        new_id,
+        askers.ask,
         delivery=delivery,
         follower=notifier,
         seal=lambda: leader.store.seal(core.confirms_records),

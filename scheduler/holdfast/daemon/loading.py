@@ -64,9 +64,12 @@ def load_records(leader: Leader) -> tuple[Mapping[str, Record], FirstStart | Non
     first = None
     if _lacks_id(stored):
         first = FirstStart(
-            *(leader.framework, None if leader.many else leader.framework.name),
-            *(bool(stored), leader.store.where),
-            *(options.mesos.ignore_framework, options.uninstall),
+            leader.framework,
+            None if leader.many else leader.framework.name,
+            bool(stored),
+            leader.store.where,
+            options.mesos.ignore_framework,
+            options.uninstall,
             adopts=any(split_path(p)[1] == ADOPTION_PATH for p in stored)
             if stored
             else options.adopt,
@@ -251,7 +254,10 @@ def load_delivery(
             keyring = leader.options.secrets.keyring(leader.framework.name, stored, mirror)
             return Delivery(None, None, keyring=keyring)
         return leader.options.secrets.delivery(
-            *(leader.framework.name, stored, leader.records, os.environ),
+            leader.framework.name,
+            stored,
+            leader.records,
+            os.environ,
             many=leader.many,
             repositories=known.for_agents(
                 leader.artifacts, leader.framework.name if leader.many else ""

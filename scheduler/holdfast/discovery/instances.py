@@ -77,9 +77,7 @@ def _advertised(view: View, name: str, also_down: bool) -> Iterator[Listener]:
                 launched = pod
             else:
                 continue
-            host = task_host(
-                *(view.service, launched, index, launched.task(task.name)), view.domains
-            )
+            host = task_host(view.service, launched, index, launched.task(task.name), view.domains)
             own = runs.ip if runs else None
             ip = record.reservation.ip if pod.uses_host_ports else own
             fenced = is_fenced(view, record)

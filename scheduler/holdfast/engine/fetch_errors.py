@@ -39,7 +39,9 @@ class FetchErrorReader(Asker[ReadFetchError, FetchErrorRead]):
 
     def answer(self, question: ReadFetchError) -> FetchErrorRead:
         wanted = OutputWanted(
-            *(question.agent_id, question.framework_id, question.executors),
+            question.agent_id,
+            question.framework_id,
+            question.executors,
             task="",
             stream="stderr",
             lines=LINES,

@@ -143,7 +143,10 @@ def known_variables(spec: ServiceSpec, pod: PodSpec, task: TaskSpec) -> Mapping[
 def sample_environment(spec: ServiceSpec, pod: PodSpec, task: TaskSpec) -> dict[str, str]:
     """Return only those of them that the scheduler sets."""
     return task_environment(
-        *(spec, pod, 0, task),
+        spec,
+        pod,
+        0,
+        task,
         ports={port.name: port.port or 1025 for port in pod.resources(task).ports},
         hostname="value",
         region="region",

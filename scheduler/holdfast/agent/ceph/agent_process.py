@@ -46,7 +46,8 @@ def _judged(pid: int) -> Finding:
     called = shutil.which("dvdcli", path=path)
     if called is None or not is_ours(Path(called)):
         return Finding(
-            *(FAILED, SUBJECT),
+            FAILED,
+            SUBJECT,
             f"it calls {called or 'no dvdcli'}, because its PATH is {path}. Type `holdfast storage"
             " install --folder FOLDER` with the first folder of those",
         )
@@ -59,7 +60,8 @@ def _judged(pid: int) -> Finding:
         )
     if Path(called).read_bytes() != own_file().read_bytes():
         return Finding(
-            *(WARNING, SUBJECT),
+            WARNING,
+            SUBJECT,
             f"it calls {called}, which is not that of Holdfast {__version__}. Type `holdfast"
             f" storage install --folder {Path(called).parent}`",
         )

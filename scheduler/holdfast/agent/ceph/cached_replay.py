@@ -37,8 +37,17 @@ def replay(device: str, point: Path, options: str) -> None:
     """
     with _loop_on(device) as loop:
         run(
-            *("unshare", "--mount", "--propagation", "private"),
-            *("mount", "-t", "xfs", "-o", options, loop, point),
+            "unshare",
+            "--mount",
+            "--propagation",
+            "private",
+            "mount",
+            "-t",
+            "xfs",
+            "-o",
+            options,
+            loop,
+            point,
             seconds=math.inf,
         )
 

@@ -147,13 +147,15 @@ def _storage(name: str) -> Iterator[Finding]:
     monitors.remember(name, state.cluster, " ".join(state.monitors))
     if not is_current:
         yield Finding(
-            *(WARNING, subject),
+            WARNING,
+            subject,
             f"no monitor of {name}.conf answers, but those of the last mount do. Type `holdfast"
             f" storage install {name} --conf FILE --keyring FILE` with the scheduler's files",
         )
     if former := _with_another_key(name, key_digest(name, user)):
         yield Finding(
-            *(WARNING, subject),
+            WARNING,
+            subject,
             f"these volumes were mounted with a former key, and hang when Ceph no longer takes it:"
             f" {', '.join(former)}. Restart their instances",
         )
@@ -177,7 +179,8 @@ def _storage(name: str) -> Iterator[Finding]:
         )
     link.ask("osd blocklist", blocklistop="add", addr=NOBODY, expire=1.0)
     yield Finding(
-        *(OK, subject),
+        OK,
+        subject,
         f"client.{user} can write and fence. The pool {pool} keeps {state.copies} copies, each in"
         f" another {state.failure_domain}",
     )

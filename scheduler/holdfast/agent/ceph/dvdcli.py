@@ -118,7 +118,8 @@ def _leave(folder: Folder, address: str, seconds: float) -> str:
     """Take a client that has ended cleanly out of the claim. Return the outcome, for the log."""
     try:
         within(
-            *(seconds, "leave the claim"),
+            seconds,
+            "leave the claim",
             lambda: leave_claim(folder.wanted().image, address, folder.connect()),
         )
     except StorageError as error:

@@ -55,8 +55,17 @@ def create(device: str, owner: str) -> None:
     lazily = "nodiscard,lazy_itable_init=1,lazy_journal_init=1"
     run(
         *without_mounts(mkfs, "-q", "-F", "-O", ",".join(_FEATURES), "-b", str(_BLOCK)),
-        *("-m", "0", "-i", str((1 << 20) // FILES_PER_MB), "-I", "256", "-J", "size=64"),
-        *("-E", f"{lazily},root_owner={user.pw_uid}:{user.pw_gid}", device),
+        "-m",
+        "0",
+        "-i",
+        str((1 << 20) // FILES_PER_MB),
+        "-I",
+        "256",
+        "-J",
+        "size=64",
+        "-E",
+        f"{lazily},root_owner={user.pw_uid}:{user.pw_gid}",
+        device,
     )
 
 

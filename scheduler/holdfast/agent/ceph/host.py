@@ -237,7 +237,9 @@ class AgentHost:
             options += ["_netdev"]  # at a shutdown, systemd unmounts it before it stops the network
         try:
             run(
-                *(*mount_command(attachment, *options), device, point),
+                *mount_command(attachment, *options),
+                device,
+                point,
                 fault=Fault.DAMAGED,
                 seconds=math.inf,  # the whole call has a limit, and then the replay continues
             )

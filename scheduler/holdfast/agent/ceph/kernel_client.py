@@ -95,8 +95,16 @@ class KernelClient:
         conf = self._folder / "ceph.conf"
         options = map_options(wanted, kernel(), conf.read_text())
         output = run(
-            *("rbd", "device", "map", "--conf", conf, "--id", wanted.user),
-            *("--options", options, f"{wanted.pool}/{wanted.image}"),
+            "rbd",
+            "device",
+            "map",
+            "--conf",
+            conf,
+            "--id",
+            wanted.user,
+            "--options",
+            options,
+            f"{wanted.pool}/{wanted.image}",
         )
         found = re.search(r"^/dev/rbd\d+$", output, re.MULTILINE)
         if found is None:

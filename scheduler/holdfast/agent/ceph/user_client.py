@@ -43,8 +43,12 @@ class UserClient:
         self._file.touch()
         image = f"pool={wanted.pool},image={wanted.image},user={wanted.user},conf={conf}"
         command = as_daemon(
-            *("qemu-storage-daemon", "--daemonize", "--pidfile", self._daemon.pid_file),
-            *("--blockdev", f"driver=rbd,node-name=d,{image},cache.direct=on,discard=unmap"),
+            "qemu-storage-daemon",
+            "--daemonize",
+            "--pidfile",
+            self._daemon.pid_file,
+            "--blockdev",
+            f"driver=rbd,node-name=d,{image},cache.direct=on,discard=unmap",
             "--export",
             f"type=fuse,id=e,node-name=d,mountpoint={self._file},writable=on",
         )

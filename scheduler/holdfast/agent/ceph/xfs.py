@@ -49,7 +49,11 @@ def create(device: str, owner: str, scratch: Path) -> None:
     features = common_features(run("sh", "-c", '"$0" || true', mkfs))
     run(
         *without_mounts(mkfs, "-q", "-f", "-K", *features, *log_options(device_size(device))),
-        *("-L", label_of(user), "-p", scratch, device),
+        "-L",
+        label_of(user),
+        "-p",
+        scratch,
+        device,
     )
 
 

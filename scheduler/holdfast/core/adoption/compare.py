@@ -41,9 +41,12 @@ class Match:
         """Its volumes, which have no `resource_id` yet."""
         return [
             Volume(
-                *(each.persistence_id, "", each.container_path or ""),
+                each.persistence_id,
+                "",
+                each.container_path or "",
                 int(each.amount) if each.amount == int(each.amount) else each.amount,
-                *(each.source.raw if each.source else None, each.provider_id),
+                each.source.raw if each.source else None,
+                each.provider_id,
                 new_key=True,
             )
             for each in self.resources

@@ -147,8 +147,13 @@ def _reservation(match: Match, framework_id: str, new_id: Callable[[], str]) -> 
     """It is `confirmed` and `used`, so that it is never given up for an empty one."""
     agent, resources = match.agent, match.resources
     return Reservation(
-        *(new_id(), match.old.agent_id, agent.hostname, agent.ip),
-        *(agent.region, agent.zone, agent.attributes),
+        new_id(),
+        match.old.agent_id,
+        agent.hostname,
+        agent.ip,
+        agent.region,
+        agent.zone,
+        agent.attributes,
         cpus=amount_of(resources, "cpus"),
         memory_mb=amount_of(resources, "mem"),
         gpus=amount_of(resources, "gpus"),

@@ -100,17 +100,20 @@ _NETWORKS = Need(
 _HOST_VOLUMES = _isolators("host-volumes", "filesystem/linux")
 _EXTERNAL_VOLUMES = _isolators(
     "external-volumes",
-    *("filesystem/linux", "docker/volume"),
+    "filesystem/linux",
+    "docker/volume",
     further=" and dvdcli in its PATH",
 )
 _CSI_VOLUMES = _isolators(
     "external-volumes of type CSI",
-    *("filesystem/linux", "volume/csi"),
+    "filesystem/linux",
+    "volume/csi",
     further=" --csi_plugin_config_dir=...",
 )
 REPLICATED_VOLUMES = _isolators(
     "replicated volumes",
-    *("filesystem/linux", "docker/volume"),
+    "filesystem/linux",
+    "docker/volume",
     further=" after `holdfast storage install`",
 )
 _SECCOMP = _isolators("seccomp", "linux/seccomp")

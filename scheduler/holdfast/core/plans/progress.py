@@ -145,7 +145,8 @@ class PlanProgress:
         self.last = situation.last
         self._phases = [
             PhaseProgress(
-                *(phase, phase.name in orders.phases),
+                phase,
+                phase.name in orders.phases,
                 last_indexes(situation, phase) if name == DEPLOY else (),
             )
             for phase in spec.phases

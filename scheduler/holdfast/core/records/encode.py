@@ -238,8 +238,14 @@ def _adopting_to_json(its: Adopting) -> dict[str, Any]:
 
 def _adopting_from_json(data: Json) -> Adopting:
     return Adopting(
-        *(data["name"], tuple(data["resources"]), data["servers"], Stage(data["stage"])),
-        *(data["since"], data["wanted"], tuple(map(_task_from_json, data["tasks"])), data["owed"]),
+        data["name"],
+        tuple(data["resources"]),
+        data["servers"],
+        Stage(data["stage"]),
+        data["since"],
+        data["wanted"],
+        tuple(map(_task_from_json, data["tasks"])),
+        data["owed"],
     )
 
 

@@ -254,7 +254,11 @@ class ReplicatedRecords:
     def retire(self, pod: Pod, kept: Collection[str], why: Cause, done: Mapping[str, str]) -> None:
         """Note that the instance leaves its volumes, except those `kept`. The runner adds when."""
         left = Left(
-            *(why, 0.0, {**pod.spared, **done}, pod.hook, pod.replicated),
+            why,
+            0.0,
+            {**pod.spared, **done},
+            pod.hook,
+            pod.replicated,
             partial=is_half_restored(pod),
             interim=pod.source is not None or pod.home is not None,
         )

@@ -112,8 +112,13 @@ def next_change(
     if not volume.created:
         owner = Owner(ledger.service.name, framework_id, volume.pod, volume.path)
         create = ask.Create(
-            *(volume.id, owner, volume.size_mb, volume.epoch, volume.source),
-            *(key_name(volume), keys_for_clone(ledger.keys, volume)),
+            volume.id,
+            owner,
+            volume.size_mb,
+            volume.epoch,
+            volume.source,
+            key_name(volume),
+            keys_for_clone(ledger.keys, volume),
         )
         return None if volume.left and not is_target(ledger, volume) else create
     if image is None or image.claim is None or not image.usable:

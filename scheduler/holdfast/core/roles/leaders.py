@@ -78,7 +78,9 @@ class EndpointLeaders:
         self._roles = {
             spec.name: role_of(
                 _of_pod(elections.get(spec.name, Election()), spec),
-                *(spec.pod, before.get(spec.name), now),
+                spec.pod,
+                before.get(spec.name),
+                now,
             )
             for spec in self._ledger.service.endpoints
             if spec.role is not None and spec.pod is not None
