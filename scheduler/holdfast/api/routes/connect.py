@@ -10,7 +10,7 @@ from holdfast.api.answers import Example, as_json, documented, look_up, new_rout
 from holdfast.api.context import Current
 from holdfast.api.routes.endpoints import UNDECIDED
 from holdfast.api.routes.hosts import checked_views
-from holdfast.core.records.adoption import why_not_ours
+from holdfast.core.instances.ownership import why_not_ours
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
 from holdfast.discovery.instances import leader_of
@@ -156,6 +156,6 @@ def _no_clients(view: View) -> str:
 
 def does_not_run(view: View, name: str) -> HTTPException:
     """Return the refusal to enter an instance that has no task of Holdfast."""
-    why = why_not_ours(view.adoption, view.pods.get(name))
+    why = why_not_ours(view, view.pods.get(name))
     why = why or f"does not run: `holdfast explain {name}` says why"
     return HTTPException(409, f"{name} {why}.")

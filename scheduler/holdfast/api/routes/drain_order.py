@@ -7,9 +7,9 @@ from holdfast.core.disruption.disruption_budget import BudgetExceeded, too_many,
 from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.disruption.outage import Outage, Serving
 from holdfast.core.instances.outside_volumes import why_stop_erases
+from holdfast.core.instances.ownership import why_not_ours
 from holdfast.core.progress.evacuations import needs_of_moves
 from holdfast.core.progress.storage_hosts import copies_held, stopped_writes
-from holdfast.core.records.adoption import why_not_ours
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -87,7 +87,7 @@ def check(view: View, hosts: Sequence[str]) -> Check:
 
 def _must_not_stop(view: View, names: Iterable[str]) -> Iterator[str]:
     for pod in (view.pods[name] for name in names if name in view.pods):
-        if whose := why_not_ours(view.adoption, pod):
+        if whose := why_not_ours(view, pod):
             yield f"{pod.name} {whose}"
         elif why := why_stop_erases(view, pod):
             yield why

@@ -10,6 +10,7 @@ from holdfast.core.adoption.old_tasks import as_seen
 from holdfast.core.adoption.twins import why_not_finished
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.availability import is_down
+from holdfast.core.instances.ownership import is_way_back_open
 from holdfast.core.placement.guardrails import forbidden_reservation
 from holdfast.core.records.adoption import Adoption, OldScheduler
 from holdfast.core.records.ledger import Ledger
@@ -84,7 +85,7 @@ def refused_update(known: StoredService, new: ServiceSpec) -> Iterator[Problem]:
             for pod in service.pods
         }
 
-    if known.adoption is not None and known.adoption.source:
+    if is_way_back_open(known):
         before, after = layout(known.service), layout(new)
         for name in sorted(each for each in before | after if before.get(each) != after.get(each)):
             why = f"count, volumes and ports cannot change during an adoption. {FIRST}"

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from holdfast.core.adoption.orders import adopting, without_way_back
 from holdfast.core.adoption.twins import why_not_finished
-from holdfast.core.records.adoption import why_not_ours
+from holdfast.core.instances.ownership import why_not_ours
 from holdfast.core.records.pods import Pod, Stage
 from holdfast.core.view import View
 from holdfast.service.update_preview import NOTHING, InstancePreview
@@ -73,5 +73,5 @@ def stage_summary(view: View) -> tuple[str, str]:
 def in_adoption(pods: Iterable[InstancePreview], view: View) -> Iterator[InstancePreview]:
     """Yield the preview of an update, which does nothing to instances that are not adopted."""
     for each in pods:
-        whose = why_not_ours(view.adoption, view.pods.get(each.name))
+        whose = why_not_ours(view, view.pods.get(each.name))
         yield InstancePreview(each.name, NOTHING, f"it {whose}") if whose else each

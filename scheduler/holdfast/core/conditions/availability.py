@@ -14,6 +14,7 @@ from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.conditions.naming import some
 from holdfast.core.disruption.outage import Loss, is_needed, loss_with, members
+from holdfast.core.instances.ownership import awaits_adoption, is_deployed_by_adoption
 from holdfast.core.progress.replicated import is_fenced
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import planned_tasks
@@ -90,7 +91,7 @@ def availability(view: View, found: Collection[Condition]) -> Availability | Non
     """Return the availability of the worst pod type; None if no server is meant to run. `found`
     are the conditions of the service and of its scheduler."""
     specs = list(_servers(view))
-    if not specs or view.uninstalling is not None or (view.adoption and not view.pods):
+    if not specs or view.uninstalling is not None or awaits_adoption(view):
         return None
     if stale := next((each.code for each in found if each.code in _STALE), None):
         return Availability(State.UNKNOWN, f"the scheduler {stale.headline}; tasks may still serve")
@@ -160,7 +161,7 @@ def _of_type(view: View, spec: PodSpec, doubts: Mapping[str, Code], named: bool)
             why = f"{some(still)} in doubt: {doubts[still[0]]}"
             return replace(result, reason=f"{result.reason} ({why})")
         return result
-    if view.deployed is None and not (view.updating or view.adoption):
+    if view.deployed is None and not (view.updating or is_deployed_by_adoption(view)):
         return Availability(State.STARTING, f"{len(ready)} {count} ready")
     if doubted and _judged(view, spec, ready, count).state is not result.state:
         return Availability(State.UNKNOWN, f"{some(doubted)} may not serve ({doubts[doubted[0]]})")

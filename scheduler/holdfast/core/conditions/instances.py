@@ -24,6 +24,7 @@ from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.ownership import unadopted_names
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
@@ -66,8 +67,7 @@ def of_instances(view: View) -> list[Condition]:
     names.update(name for name, pod in view.pods.items() if _is_suspect(pod))
     if view.away:
         names.update(name for name, pod in view.pods.items() if _lost_host(view, pod))
-    if view.adoption is not None:  # these have conditions of their own
-        names -= {name for name, pod in view.pods.items() if pod.is_foreign}
+    names -= unadopted_names(view)  # these have conditions of their own
     found: list[Condition] = []
     secrets = ChangedSecrets(view)
     for of_type in wanted(view.service, names).values():

@@ -15,6 +15,7 @@ from holdfast.core.conditions.condition import (
 )
 from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.ownership import is_deployed_by_adoption
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, paused_words
 from holdfast.core.records.backups_in_use import removes
 from holdfast.core.records.lost_definition import UNCONFIRMED, is_lost
@@ -155,7 +156,7 @@ def _of_plan(
         if plan.name == DEPLOY and view.deployed not in (None, view.target_id):
             text += ". To undo the update, type `holdfast update rollback`"
         yield condition(Code.PLAN_STUCK, subject, changed, text, show)
-    elif view.adoption is not None and view.deployed is None:
+    elif is_deployed_by_adoption(view):
         return
     elif plan.name in (DEPLOY, DECOMMISSION) and status is not Status.ERROR:
         code = Code.DEPLOYING if plan.name == DEPLOY else Code.DECOMMISSIONING

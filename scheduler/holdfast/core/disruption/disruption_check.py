@@ -13,6 +13,7 @@ from string import Template
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
 from holdfast.core.instances.availability import is_down
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.addresses import values, values_of_one
@@ -252,7 +253,7 @@ class DisruptionChecks:
             return check
         peer = self._ledger.pods.get(self._peer(wanted))
         asked = _peer_ports(spec).intersection(Template(check.url).get_identifiers())
-        if peer is not None and peer.is_foreign and peer.reservation is not None:
+        if peer is not None and not is_ours(peer) and peer.reservation is not None:
             has = {f"{PEER}_PORT_{env_name(port.name)}" for port in peer.reservation.ports}
             return check if asked <= has else None  # its old scheduler has no check
         if peer is None or not peer.tasks:

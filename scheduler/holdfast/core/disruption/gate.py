@@ -20,6 +20,7 @@ from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.availability import fails_to_start
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.outside_volumes import why_stop_erases
+from holdfast.core.instances.ownership import may_be_given_back
 from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.instances.unchecked_images import types_that_ran, why_image_may_fail
 from holdfast.core.placement.guardrails import forbidden_anywhere
@@ -282,7 +283,7 @@ class Gate:
                 short = self.shortage.of(then.spec, then.tasks)
                 return short or key_wait(ledger, pod, then.spec)
             case Rule.WAY_BACK:
-                return "its adoption is not finished" if pod.adoption else None
+                return "its adoption is not finished" if may_be_given_back(pod) else None
             case Rule.UNLOCKED:
                 return locked_out(ledger.keys, pod)
             case Rule.RECOVERY | Rule.SECRETS | Rule.ACTIVE if not self._starts_again(pod):

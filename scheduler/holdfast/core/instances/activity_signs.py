@@ -6,6 +6,7 @@ Each sign returns a sentence, in which `{it}` stands for the instance, or "" if 
 from collections.abc import Container, Mapping, Sequence
 from typing import Protocol
 
+from holdfast.core.instances.ownership import is_ours, may_be_given_back
 from holdfast.core.instances.pod_plans import LEAVE, leave_steps
 from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.leading import Switchover
@@ -145,11 +146,11 @@ def switchover(records: Records, pod: Pod) -> str:
 
 
 def adoption(records: Records, pod: Pod) -> str:
-    return "the adoption of {it} is not finished" if pod.adoption else ""
+    return "the adoption of {it} is not finished" if may_be_given_back(pod) else ""
 
 
 def old_scheduler(records: Records, pod: Pod) -> str:
-    return "{it} is not adopted yet" if pod.is_foreign else ""
+    return "" if is_ours(pod) else "{it} is not adopted yet"
 
 
 def _host(pod: Pod) -> str:

@@ -2,6 +2,7 @@
 
 from immutables import Map
 
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.instances.pod_plans import replace_steps
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.records.ledger import Ledger
@@ -15,8 +16,8 @@ PATIENCE_SECONDS = 300.0
 
 def is_down(ledger: Ledger, pod: Pod) -> bool:
     """Return whether a wanted instance that was launched does not serve now."""
-    if pod.is_foreign:
-        return not (pod.old_tasks and pod.old_tasks[0].running)
+    if not is_ours(pod):
+        return not (pod.servers and pod.servers[0].running)
     if not pod.tasks:  # `deployed` does not outlast a restart of the plan, or lost records
         return pod.was_installed or pod.hook != CREATE
     if pod.replaced is None and all(task.running for task in pod.tasks):

@@ -7,6 +7,7 @@ from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances import new_volumes
 from holdfast.core.instances.copies import noting_peers
 from holdfast.core.instances.homes import former_data, former_replicated, home_of
+from holdfast.core.instances.ownership import was_never_adopted, with_final_owner
 from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.contents import has_only_a_part
@@ -91,7 +92,7 @@ def replace_pod(
         return begin_with(ledger, pod, pod.source, new_id, now)
     warnings = new_volumes.warnings(ledger, name)
     reason = noting_peers(ledger, pod, reason)
-    former = replace(pod, replace_at=None, adoption=pod.adoption if pod.is_old else None)
+    former = replace(with_final_owner(pod), replace_at=None)
     retired = Retired(new_id(), former, reason, now)
     if pod.reservation is not None:
         ledger.put_retired(retired)
@@ -215,7 +216,7 @@ def what_is_kept(ledger: Ledger, former: Pod, reason: Cause) -> str:
     if former.reservation is None or not volumes:
         return ""
     host = former.reservation.hostname
-    if former.is_old:
+    if was_never_adopted(former):
         return (
             f"{', '.join(volumes)} on agent {host} was never adopted, so {former.name} cannot"
             " return to it, and the old scheduler destroys it when its service is removed. If the"

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import Pod
@@ -37,7 +38,7 @@ def why_image_may_fail(ledger: Ledger, pod: Pod, config_id: str) -> str | None:
     spec = next((each for each in definition.pods if each.type == pod.type), None)
     if spec is None or spec.image is None or spec.pin != UNCHECKED:
         return None
-    if pod.tasks and not pod.is_foreign and ledger.spec_of(pod).image_reference == spec.image:
+    if pod.tasks and is_ours(pod) and ledger.spec_of(pod).image_reference == spec.image:
         return None
     policy = ledger.guardrails.policy
     if policy.images.exempts(spec.image) or pod.type in types_that_ran(ledger, definition):

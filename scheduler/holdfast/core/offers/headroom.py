@@ -8,6 +8,7 @@ the instance has stopped. Nothing of it is stored.
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from holdfast.core.instances.ownership import may_be_given_back
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.agent_features import AgentRefusal, Inspections, needs
 from holdfast.core.offers.versioned_keys import versioned_keys
@@ -90,7 +91,7 @@ class Headroom:
         if heard and heard.lacks:
             lacks = f"agent {host} lacks room ({heard.lacks})"
             text = f"it cannot grow yet and keeps running unchanged: {lacks}"
-        if heard and heard.lacks and pod.adoption is None:
+        if heard and heard.lacks and not may_be_given_back(pod):
             text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
         return Reason(f"{text}{self._way_back(pod)}", needs_room=True)
 

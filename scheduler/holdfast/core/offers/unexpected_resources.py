@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from holdfast.core.effects import DropKey
+from holdfast.core.instances.ownership import shares_its_role
 from holdfast.core.offers.guardrails import follow_domain
 from holdfast.core.offers.releases import Releases
 from holdfast.core.offers.unmounts import UNMOUNT_SECONDS
@@ -322,8 +323,7 @@ class UnexpectedResources:
 
 def is_anothers(known: StoredService, resource: Resource) -> bool:
     """Return whether it belongs to another service or framework that has the same role."""
-    is_shared = known.service.shared_role is not None or known.adoption is not None
-    return is_shared and resource.labels.get(SERVICE) != known.service.name
+    return resource.labels.get(SERVICE) != known.service.name and shares_its_role(known)
 
 
 def as_quarantined(

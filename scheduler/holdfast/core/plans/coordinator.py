@@ -22,6 +22,7 @@ from holdfast.core.instances.activity import obstacle
 from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait, unproven_secret
+from holdfast.core.instances.ownership import why_not_ours
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.instances.unchecked_images import why_image_may_fail
 from holdfast.core.instances.volumes import volumes_of
@@ -60,7 +61,6 @@ from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.waiters import Waiters
 from holdfast.core.plans.work_queue import Rank, WorkQueue, next_alarm, ranked
-from holdfast.core.records.adoption import why_not_ours
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
@@ -361,7 +361,7 @@ class PlanCoordinator:
         pod = self._ledger.pods.get(name)
         fails = fails_since(self._ledger, pod) if pod else None
         self._alarms.set(name, next_alarm(pod, now, fails))
-        if whose := why_not_ours(self._ledger.adoption, pod):
+        if whose := why_not_ours(self._ledger, pod):
             return WorkResult(Reason(f"it {whose}"))
         if rank != LAST and pod is not None and (rest := self._rest(rank, pod, now)) is not None:
             return rest

@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
 
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.instances.pod_plans import (
     LEAVE,
     REPLACE,
@@ -255,7 +256,7 @@ def _open_step(
     if known is not None and known.running is not None:
         return Status.PENDING, f"it is still busy with run {known.running.run}"
     if not _serves(situation, pod):
-        when = "is adopted" if pod is not None and pod.is_foreign else "serves again"
+        when = "serves again" if pod is None or is_ours(pod) else "is adopted"
         return Status.DELAYED, f"it has its turn when {name} {when}"
     if known is not None and situation.now < known.rests_until and known.in_vain:
         return Status.PENDING, "the schedule does not stop it again so soon after a failure"

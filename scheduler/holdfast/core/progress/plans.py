@@ -5,6 +5,7 @@ from itertools import pairwise
 from statistics import median
 
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.ownership import is_adopting, why_not_ours
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
 from holdfast.core.progress.item import WorkItem
 from holdfast.core.records.moves import MovePhase
@@ -24,8 +25,8 @@ def plans_under_way(view: View) -> Iterator[WorkItem]:
         steps = [step for phase in phases for step in phase.steps]
         if plan.name == RECOVERY:
             steps = [step for step in steps if not _rests(view, step.pod)]
-        elif plan.name == DEPLOY and view.adoption is not None:  # the adoption shows the others
-            steps = [s for s in steps if (pod := view.pods.get(s.pod)) and not pod.is_foreign]
+        elif plan.name == DEPLOY and is_adopting(view):  # the adoption shows the others
+            steps = [step for step in steps if not why_not_ours(view, view.pods.get(step.pod))]
         left = [step for step in steps if step.status is not Status.COMPLETE]
         if left and _has_begun(view, plan, left):
             yield _item(view, plan, steps, left)

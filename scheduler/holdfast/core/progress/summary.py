@@ -1,6 +1,6 @@
 """Lists all long work of a service."""
 
-from holdfast.core.adoption.status import progress, summary
+from holdfast.core.progress.adoption import adoption_under_way
 from holdfast.core.progress.item import WorkItem
 from holdfast.core.progress.moves import moves_under_way
 from holdfast.core.progress.plans import plans_under_way
@@ -14,18 +14,8 @@ def all_work(view: View) -> list[WorkItem]:
     A plan of one step is left out while such a task says more.
     """
     tasks, found = list(transfers(view)), []
-    for plan in (*_adoption(view), *plans_under_way(view)):
+    for plan in (*adoption_under_way(view), *plans_under_way(view)):
         own = [each for each in tasks if each.plan == plan.plan]
         found += own if own and plan.total == 1 else [plan, *own]
     listed = {each.plan for each in found}
     return found + [each for each in tasks if each.plan not in listed] + list(moves_under_way(view))
-
-
-def _adoption(view: View) -> list[WorkItem]:
-    if view.adoption is None or summary(view)[1]:
-        return []
-    done, text = [each.done for each in progress(view)], f"adoption: {summary(view)[0]}"
-    since = view.adoption.since
-    return [
-        WorkItem("adoption", "adoption", "", None, since, text, done=sum(done), total=len(done))
-    ]

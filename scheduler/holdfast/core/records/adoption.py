@@ -1,6 +1,6 @@
 """The record of a service that takes its instances over from dcos-commons or Marathon.
 
-Each instance has the rest in `Pod.adoption`.
+Each instance has the rest in `Pod.adoption`. `instances/ownership.py` answers what both mean.
 """
 
 from dataclasses import dataclass
@@ -8,7 +8,6 @@ from enum import StrEnum
 from typing import Any
 
 from holdfast.codec import Codec
-from holdfast.core.records.pods import Pod
 from holdfast.releases import REQUIRES
 
 ADOPTION_PATH = "adoption"
@@ -41,11 +40,3 @@ ADOPTION = Codec(Adoption)
 
 def adoption_to_json(record: Adoption) -> dict[str, Any]:
     return {**ADOPTION.to_json(record), REQUIRES: [FEATURE]}
-
-
-def why_not_ours(record: Adoption | None, pod: Pod | None) -> str:
-    """Return why Holdfast leaves an instance alone, to follow its name; "" if it does not."""
-    if record is None or not (pod is None or pod.is_foreign):
-        return ""
-    whose = f"belongs to {record.scheduler}" if pod and pod.is_old else "is not adopted"
-    return f"{whose}: see `holdfast adopt status`"

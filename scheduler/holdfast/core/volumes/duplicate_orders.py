@@ -4,6 +4,7 @@ from collections.abc import Container
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.orders import DestroyVolume, RestoreVolume
 from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.placement.guardrails import forbidden_location
@@ -66,7 +67,7 @@ def use_duplicate(
     held = pod.reservation
     assert held is not None
     _require_complete(ledger, duplicate, held)
-    if not pod.is_foreign and duplicate.has_old_labels:
+    if is_ours(pod) and duplicate.has_old_labels:
         raise Conflict(
             f"{duplicate.where} has the volumes of {pod.name} as they were before its adoption, so"
             f" {pod.name} cannot start there. {UNCHANGED}"
@@ -86,7 +87,7 @@ def use_duplicate(
         zone=offer.zone,
         attributes=offer.attributes,
     )
-    if not pod.is_foreign:
+    if is_ours(pod):
         # A clone has the cpus, memory and ports that were reserved when it was made.
         there = there.bare(frozenset(volume.id for volume in held.volumes))
     # If the former host returns with these tasks, they are killed.

@@ -15,6 +15,7 @@ from holdfast.core.errors import CommandRefused, Conflict
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import NEW_DATA
 from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.instances.replace import (
     REPLACE,
     origin_of,
@@ -128,7 +129,7 @@ class FromAgent:
 
     def _require_place(self, left: Retired, alone: bool) -> None:
         """What is placed there by now may leave no place for it."""
-        if left.former.is_old:
+        if was_never_adopted(left.former):
             raise Conflict(what_is_kept(self._ledger, left.former, left.reason))
         spec = self._ledger.service.pod(left.former.type)
         refusal = closed(self._ledger, left.reservation.hostname)

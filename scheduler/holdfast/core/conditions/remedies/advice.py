@@ -8,6 +8,7 @@ from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.conditions.remedies.faults import Fault, is_long_drained, lasting_fault
 from holdfast.core.conditions.remedies.ranking import Ranking
 from holdfast.core.conditions.remedies.remedy import Remedy
+from holdfast.core.instances.ownership import is_ours
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index
@@ -83,7 +84,7 @@ def _lasting_faults(view: View, by_instance: dict[str, list[Condition]]) -> dict
     for name, its in by_instance.items():
         pod_type, index = type_and_index(name)
         pod = view.pods.get(name)
-        fault = None if pod is None or pod.is_foreign else lasting_fault(view, pod, its)
+        fault = lasting_fault(view, pod, its) if pod is not None and is_ours(pod) else None
         is_wanted = index < counts.get(pod_type, 0)
         if fault is not None and (is_wanted or fault is Fault.CANNOT_LEAVE):
             faults[name] = fault

@@ -9,6 +9,7 @@ from holdfast.core.conditions.remedies.faults import MAY_BE_THE_DATA
 from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, Way
 from holdfast.core.conditions.replicated_volumes import last_good_snapshot
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.progress.replicated import replicated_of
 from holdfast.core.records.causes import CauseCode
@@ -111,7 +112,9 @@ class EarlierData:
     def _is_usable(self, left: Retired) -> bool:
         """Return whether the volumes are in reach, and were sound when the instance left them."""
         view, former, held = self._view, left.former, left.reservation
-        if not held.volumes or not held.confirmed or former.is_old or is_half_restored(former):
+        if not held.volumes or not held.confirmed:
+            return False
+        if was_never_adopted(former) or is_half_restored(former):
             return False
         if held.agent_id in view.away or held.hostname in view.cordons:
             return False

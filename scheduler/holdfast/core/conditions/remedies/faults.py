@@ -6,6 +6,7 @@ from enum import Enum, auto
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.crash_loop import crash_loop
+from holdfast.core.instances.ownership import may_be_given_back
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.writers import unreachable_writers
@@ -99,7 +100,7 @@ def _has_lost_its_agent(view: View, pod: Pod) -> bool:
     if decision is not None and decision.cause is not FailureCause.DOWN:
         if decision.cause is FailureCause.MARKED_GONE:
             # In all other cases it is replaced without a command.
-            return pod.adoption is not None or decision.choice is Choice.ASK
+            return may_be_given_back(pod) or decision.choice is Choice.ASK
         return decision.cause is FailureCause.UNREACHABLE
     held = pod.reservation
     is_away = held is not None and held.agent_id in view.away and pod.name not in view.link.silent

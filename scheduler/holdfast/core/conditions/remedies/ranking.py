@@ -13,6 +13,7 @@ from holdfast.core.conditions.remedies.remedy import ALL_DATA, NO_DATA, Remedy, 
 from holdfast.core.conditions.remedies.repairs import is_out_of_reach, repairs
 from holdfast.core.conditions.secret_values import ChangedSecrets
 from holdfast.core.instances.copies import has_copy
+from holdfast.core.instances.ownership import can_finish_adoption, is_way_back_open
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY, paused_recovery
 from holdfast.core.records.contents import has_only_a_part
 from holdfast.core.records.pods import Pod
@@ -51,7 +52,7 @@ class Ranking:
             found.append(Remedy(Way.RESUME, "Resume its recovery, which is paused", words))
         elif self._needs_other_volumes(pod, fault):
             found += self._with_other_volumes(pod, fault)
-        if self._view.adoption is not None and self._view.adoption.source:
+        if is_way_back_open(self._view):
             found = list(self._during_adoption(pod, found))
         return tuple(sorted(found, key=lambda each: (-each.data_until, _ORDER[each.way])))
 
@@ -74,9 +75,7 @@ class Ranking:
 
     @cached_property
     def _can_finish_adoption(self) -> bool:
-        if self._view.adoption is None or self._view.adoption.finishing:
-            return False
-        return not any(pod.is_foreign for pod in self._view.pods.values())
+        return can_finish_adoption(self._view)
 
     def _without_last_steps(self, pod: Pod) -> Remedy:
         loses = "Data that only it has stays on its retired volume, and the service lacks it"
