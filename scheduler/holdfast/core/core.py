@@ -24,6 +24,7 @@ from holdfast.core.effects import (
     Write,
     launched_tasks,
 )
+from holdfast.core.instances.activity import operations_need_steps
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
@@ -135,20 +136,16 @@ class Core:
     @property
     def is_quiet(self) -> bool:
         """Whether all is deployed and runs, and nothing is under way that needs a step soon."""
-        parts, ledger = self._parts, self.ledger
-        return ledger.deployed == ledger.target_id and not (
-            self.unfinished
+        parts = self._parts
+        return not (
+            operations_need_steps(self.ledger)
+            or self.unfinished
             or self._session.reconciling
             or self._deferred
             or parts.gate.down.names
-            or any(ledger.announced.values())
             or parts.demand.instances_wait
             or parts.failed_calls.open
             or parts.uninstall.begun
-            or ledger.adoption
-            or ledger.moves
-            or ledger.turns
-            or ledger.leaving()
         )
 
     @property

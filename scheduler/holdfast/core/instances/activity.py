@@ -8,6 +8,7 @@ from holdfast.core.instances.activity_signs import Records
 from holdfast.core.instances.activity_table import (
     CANCEL,
     LASTING,
+    NEEDS_STEPS,
     REFUSE,
     TABLE,
     WAIT,
@@ -61,6 +62,14 @@ def announce(ledger: Ledger, activity: Activity, words: Mapping[str, str]) -> No
         released = sorted(before.keys() - words.keys())
         for name in ledger.instance_names() if EVERY in released else released:
             ledger.changes.look_again(name)
+
+
+def operations_need_steps(ledger: Ledger) -> bool:
+    """Return whether an operation is under way that needs frequent steps of the core.
+
+    This is true of each announced operation. No instance is inspected.
+    """
+    return any(ledger.announced.values()) or any(needs(ledger) for needs in NEEDS_STEPS)
 
 
 @cache

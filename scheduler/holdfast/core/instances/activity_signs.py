@@ -1,6 +1,7 @@
 """Reads from the records whether an operation is under way for an instance.
 
 Each sign returns a sentence, in which `{it}` stands for the instance, or "" if it does not apply.
+The functions `any_...` answer for the whole service, without a loop over its instances.
 """
 
 from collections.abc import Container, Mapping, Sequence
@@ -10,6 +11,7 @@ from holdfast.core.instances.ownership import is_ours, may_be_given_back
 from holdfast.core.instances.pod_plans import LEAVE, leave_steps
 from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.leading import Switchover
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import ENDED, MovePhase
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.runs import AllResults
@@ -151,6 +153,24 @@ def adoption(records: Records, pod: Pod) -> str:
 
 def old_scheduler(records: Records, pod: Pod) -> str:
     return "" if is_ours(pod) else "{it} is not adopted yet"
+
+
+def any_decommission(ledger: Ledger) -> bool:
+    return ledger.leaving() is not None
+
+
+def any_backup_turn(ledger: Ledger) -> bool:
+    """Return whether an instance has its turn for a backup, a test restore or a check."""
+    return bool(ledger.turns)
+
+
+def any_move(ledger: Ledger) -> bool:
+    """Return whether a move has a record, even if that move has ended."""
+    return bool(ledger.moves)
+
+
+def any_update(ledger: Ledger) -> bool:
+    return ledger.deployed != ledger.target_id
 
 
 def _host(pod: Pod) -> str:

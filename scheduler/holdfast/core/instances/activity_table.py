@@ -14,6 +14,8 @@ from enum import Enum
 
 from holdfast.core.instances import activity_signs as signs
 from holdfast.core.instances.activity_signs import Records
+from holdfast.core.instances.ownership import is_adopting
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 
 
@@ -47,6 +49,8 @@ class Row:
     its data for other data. It is `cancellable` if it asks `cancelled_by`.
     With `repairs` it may be what a failing instance needs. With `gives_way` it may be unable to end
     while an instance fails, and no data is lost if a repair passes it.
+    `needs_steps` tells whether it is under way anywhere, so that the service is not quiet. It must
+    not loop over the instances. An operation that is announced needs none.
     """
 
     title: str
@@ -58,13 +62,19 @@ class Row:
     cancellable: bool = False
     repairs: bool = False
     gives_way: bool = False
+    needs_steps: Callable[[Ledger], bool] | None = None
 
 
 class Activity(Enum):
     """The table. Of several obstacles, operators are told the one that is furthest up."""
 
     DECOMMISSION = Row(
-        "decommission", signs.decommission, does={CANCEL: "MOVE"}, others={}, gives_way=True
+        "decommission",
+        signs.decommission,
+        does={CANCEL: "MOVE"},
+        others={},
+        gives_way=True,
+        needs_steps=signs.any_decommission,
     )
     LAST_STEPS = Row(
         "task of the plan `decommission`",
@@ -90,7 +100,11 @@ class Activity(Enum):
         repairs=True,
     )
     BACKUP = Row(
-        "backup", signs.backup, does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}, others=GO_ON
+        "backup",
+        signs.backup,
+        does={REFUSE: "RESTORE REPLACE PAUSE", GO: REST},
+        others=GO_ON,
+        needs_steps=signs.any_backup_turn,
     )
     BACKUP_STOP = Row(
         "stop for a backup",
@@ -141,13 +155,22 @@ class Activity(Enum):
         },
         others=GO_ON,
         cancellable=True,
+        needs_steps=signs.any_move,
     )
     RENEWAL = Row(
         "renewal of a certificate",
         does={WAIT: "STOP JOB PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
         others=GO_ON,
     )
-    UPDATE = Row("update", signs.update, does=_PLANNED, others=GO_ON, repairs=True, gives_way=True)
+    UPDATE = Row(
+        "update",
+        signs.update,
+        does=_PLANNED,
+        others=GO_ON,
+        repairs=True,
+        gives_way=True,
+        needs_steps=signs.any_update,
+    )
     SWITCHOVER = Row(
         "switchover",
         signs.switchover,
@@ -195,6 +218,7 @@ class Activity(Enum):
             WAIT: "GROWTH_RULE",
             GO: REST,
         },
+        needs_steps=is_adopting,
     )
     OLD_SCHEDULER = Row(
         "instance that is not adopted",
@@ -241,5 +265,6 @@ TABLE = cells({each.name: each.value for each in Activity})
 LASTING = tuple(each for each in Activity if each.value.others is not None)
 KEEPING_DOWN = tuple(each for each in Activity if each.value.keeps_down)
 NEW_DATA = tuple(each for each in Activity if each.value.new_data)
+NEEDS_STEPS = tuple(each.value.needs_steps for each in Activity if each.value.needs_steps)
 OF_PEERS = (Activity.SWITCHOVER, Activity.DRILL)
 """These hold up only the stop of an instance that serves, so they are left to the gate."""
