@@ -285,8 +285,7 @@ class CommandHandler:
     def _switch_over(self, command: od.SwitchOver, now: float) -> Result:
         self._coordinator.renew_orders(now)
         orders = deploy_orders(self._coordinator.situation(now))
-        held = any(canary.held for canary in orders.canaries.values())
-        updates = not (orders.interrupted or orders.phases or held or self._gate.failing)
+        updates = not (orders.has_pause or self._gate.failing)
         return self._gate.leaders.order(command, self._knows_tasks(now), updates, now)
 
     def _rotate(self, command: od.RotateCertificates, now: float) -> str:

@@ -606,9 +606,7 @@ class PlanCoordinator:
 
     def update_waits(self, name: str) -> bool:
         """Return whether other instances, and no operator, keep the update from this one."""
-        orders = deploy_orders(self._situation)
-        is_held = any(canary.held for canary in orders.canaries.values())
-        if orders.interrupted or orders.phases or is_held:
+        if deploy_orders(self._situation).has_pause:
             return False
         return self.former_because(name) is not None
 

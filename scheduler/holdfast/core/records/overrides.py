@@ -59,6 +59,13 @@ class PlanOverrides:
         """What marks the tasks launched by this run of a custom plan."""
         return f"{self.plan}/{self.run}"
 
+    @property
+    def has_pause(self) -> bool:
+        """Whether the plan or one of its phases is paused, or a canary waits for an operator."""
+        if self.interrupted or self.phases:
+            return True
+        return any(canary.held for canary in self.canaries.values())
+
 
 def awaits_operator(orders: Mapping[str, PlanOverrides]) -> bool:
     """Return whether a rebuild holds back the automatic work that can cost data."""

@@ -42,9 +42,7 @@ class Standstill:
         """Return whether the obstacle is stuck. An update that an operator has paused is not."""
         ledger = self._ledger
         orders = ledger.orders.get(DEPLOY)
-        is_paused = orders is not None and bool(
-            orders.interrupted or orders.phases or any(c.held for c in orders.canaries.values())
-        )
+        is_paused = orders is not None and orders.has_pause
         if self._state != (state := (obstacle, set(down), len(ledger.pods), is_paused)):
             self._state, self._since = state, now
         return not is_paused and now - self._since >= STUCK_SECONDS
