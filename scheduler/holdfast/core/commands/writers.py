@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.writers import Writer, what_to_do
+from holdfast.core.records.writers import Writer, hosts_of, what_to_do
 
 
 def refuse_unconfirmed(
@@ -28,7 +28,7 @@ def confirm_stopped(ledger: Ledger, name: str, writers: Sequence[Writer]) -> str
         else:
             left = ledger.retired[writer.retired]
             ledger.put_retired(replace(left, former=_confirmed(left.former, writer)))
-    hosts = ", ".join(sorted({writer.hostname for writer in writers}))
+    hosts = hosts_of(writers)
     return f"{name} no longer waits for the tasks on {hosts}: you confirmed that they have stopped"
 
 

@@ -5,7 +5,7 @@ So a task counts as a writer until its container is known to be gone, its agent 
 or an operator confirms that it has stopped. A volume whose driver fences needs none of that.
 """
 
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.records.pods import Mount, Pod, Retired, Task
@@ -203,10 +203,15 @@ def seen_running(records: Records, pod: Pod, task_id: str) -> Pod:
     return replace(pod, tasks=tuple(tasks))
 
 
+def hosts_of(writers: Iterable[Writer]) -> str:
+    """Return the hostnames of the writers as a list for a message."""
+    return ", ".join(sorted({each.hostname for each in writers}))
+
+
 def what_to_do(records: Records, name: str, writers: Sequence[Writer]) -> str:
     """Return why the instance waits for these writers, and what an operator can type."""
     why = "; ".join(each.words(name) for each in writers)
-    hosts = ", ".join(sorted({each.hostname for each in writers if each.unreachable}))
+    hosts = hosts_of(each for each in writers if each.unreachable)
     if not hosts:
         return why
     pod = records.pods.get(name)

@@ -17,7 +17,7 @@ from holdfast.core.instances.ownership import can_finish_adoption, is_way_back_o
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY, paused_recovery
 from holdfast.core.records.contents import has_only_a_part
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.records.writers import hosts_of, unreachable_writers
 from holdfast.core.view import View
 
 _OF_THE_VOLUME = (Fault.WRONG_DATA, Fault.DISK_FAULTY, Fault.IMAGE_UNUSABLE)
@@ -167,7 +167,7 @@ class Ranking:
         if data_until != ALL_DATA or pod.data_outlives_agent:
             confirm = f"{pod.name}:empty"
         if writers := unreachable_writers(self._view, pod.name, self._view.away):
-            hosts = ", ".join(sorted({each.hostname for each in writers}))
+            hosts = hosts_of(writers)
             text = f"Turn {hosts} off, so that it cannot write to the external volumes. {text}"
         specs = (each for each in self._view.service.pods if each.type == pod.type)
         if any(each.disruption_check for each in specs):  # it is asked about a failed one, too

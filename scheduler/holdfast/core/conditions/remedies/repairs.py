@@ -14,7 +14,7 @@ from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.moves import ENDED
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.unrecorded import WAY_BACK
-from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.records.writers import hosts_of, unreachable_writers
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -35,6 +35,10 @@ def _host(pod: Pod) -> str:
 
 def _is_marked_gone(pod: Pod) -> bool:
     return any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
+
+
+def _use_duplicate(duplicate_id: str, text: str) -> Remedy:
+    return Remedy(Way.USE_DUPLICATE, text, ("volumes", "restore", duplicate_id), duplicate_id)
 
 
 def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
@@ -60,13 +64,11 @@ def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
                 f"If {duplicate.where} is {duplicate.recorded_where} under a new name or address,"
                 " or has its disk, start it on its volumes there"
             )
-            words = ("volumes", "restore", duplicate.id)
-            yield Remedy(Way.USE_DUPLICATE, text, words, duplicate.id)
+            yield _use_duplicate(duplicate.id, text)
 
 
 def _of_second_writer(view: View, pod: Pod) -> Iterator[Remedy]:
-    writers = unreachable_writers(view, pod.name, view.away)
-    hosts = ", ".join(sorted({each.hostname for each in writers}))
+    hosts = hosts_of(unreachable_writers(view, pod.name, view.away))
     text = (
         f"Make sure that nothing on {hosts} has its external volumes mounted, for example by"
         " turning that machine off. Then confirm it"
@@ -90,8 +92,7 @@ def _of_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
         is_its = duplicate.pod == pod.name and duplicate.may_be_the_original(view.pods)
         if is_its and duplicate.is_worth_trying:
             text = f"Try the other copy, which {duplicate.where} has"
-            words = ("volumes", "restore", duplicate.id)
-            yield Remedy(Way.USE_DUPLICATE, text, words, duplicate.id)
+            yield _use_duplicate(duplicate.id, text)
 
 
 def _of_faulty_disk(view: View, pod: Pod) -> Iterator[Remedy]:
