@@ -15,17 +15,18 @@ UNPROVEN = "0" * 32
 """Stands for the identifier of a key until an executor has found it on the volume."""
 
 
-def volume_keys(held: Reservation, spec: PodSpec | None) -> tuple[VolumeKey, ...]:
-    """Return the keys of any launch on the reservation, without their values."""
-    return tuple(_key(v.id, v.path, its) for v, its in to_unlock(held.volumes, spec))
+def volume_keys(
+    held: Reservation, spec: PodSpec | None, known: Replicas, executor: Mapping[str, Any]
+) -> tuple[VolumeKey, ...]:
+    """Return the keys that a launch needs for its volumes of either kind, without their values.
 
-
-def mounted_keys(known: Replicas, executor: Mapping[str, Any]) -> tuple[VolumeKey, ...]:
-    """Return the same for the replicated volumes of an ExecutorInfo."""
-    if not known.volumes:
-        return ()
-    mounted = known.encrypted(replicated_ids(executor).values())
-    return tuple(_key(volume.id, volume.path, its) for volume, its in mounted)
+    The reservation `held` has the local volumes. The ExecutorInfo names the replicated volumes.
+    """
+    keys = [_key(volume.id, volume.path, its) for volume, its in to_unlock(held.volumes, spec)]
+    if known.volumes:
+        mounted = known.encrypted(replicated_ids(executor).values())
+        keys += [_key(volume.id, volume.path, its) for volume, its in mounted]
+    return tuple(keys)
 
 
 def _key(volume_id: str, path: str, its: Encryption) -> VolumeKey:

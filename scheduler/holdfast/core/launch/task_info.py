@@ -10,7 +10,7 @@ from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
 from holdfast.core.launch.complete import encoded
 from holdfast.core.launch.containers import executor_container, task_container
-from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
+from holdfast.core.launch.encryption import as_mounted, volume_keys
 from holdfast.core.launch.entry import entry_of, owner_variables
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
@@ -361,8 +361,9 @@ def _data(
         pull=pull_of(launch.spec, spec, launch.agent.image_store if launch.agent else ""),
         for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
         volumes=launch_volumes(launch.spec),
-        encryption=volume_keys(launch.reservation, launch.spec)
-        + mounted_keys(launch.replicas, launch.pod.executor or {}),
+        encryption=volume_keys(
+            launch.reservation, launch.spec, launch.replicas, launch.pod.executor or {}
+        ),
         stamps=launch.stamps and launch.stamps._replace(kind=_kind(launch, spec)),
     )
     made = with_mounts(made, launch.spec, spec.name)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from holdfast.agent.ceph.rules.claim import RECEIVES
 from holdfast.core.launch import secrets
 from holdfast.core.launch.containers import MESOS, task_container
-from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
+from holdfast.core.launch.encryption import as_mounted, volume_keys
 from holdfast.core.launch.executor_release import pull_of
 from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
 from holdfast.core.moves import conversion
@@ -184,8 +184,9 @@ class TransferLaunches:
         )
         labels = {"service": self._ledger.service.name, MOVE_LABEL: pod.name}
         assert pod.reservation is not None
-        at = (pod.reservation, self._ledger.spec_of(pod)) if sends else (move.target, None)
-        keys = volume_keys(*at) + mounted_keys(self._ledger.replicas, executor)
+        held = pod.reservation if sends else move.target
+        spec = self._ledger.spec_of(pod) if sends else None
+        keys = volume_keys(held, spec, self._ledger.replicas, executor)
         launch = TaskLaunch(
             command="",
             environment={},

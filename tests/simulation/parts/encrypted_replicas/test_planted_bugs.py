@@ -7,7 +7,9 @@ import pytest
 
 from holdfast.core.effects import DropKey
 from holdfast.core.launch import task_info
+from holdfast.core.launch.encryption import volume_keys
 from holdfast.core.moves import launch
+from holdfast.core.records.replicated import NO_REPLICAS
 from holdfast.core.replicated import adoption, encryption, runner, shredding, supply
 from holdfast.core.tasks import encryption as proofs
 from holdfast.core.volumes import shred
@@ -19,19 +21,24 @@ def orders_a_plain_image(patch):
     patch.setattr(supply, "asked_for", lambda ledger, name, wanted: None)
 
 
+def local_keys(held, spec, known, executor):
+    return volume_keys(held, spec, NO_REPLICAS, executor)
+
+
 def mounts_without_keys(patch):
-    patch.setattr(task_info, "mounted_keys", lambda known, executor: ())
+    patch.setattr(task_info, "volume_keys", local_keys)
 
 
 def converts_without_keys(patch):
-    patch.setattr(launch, "mounted_keys", lambda known, executor: ())
+    patch.setattr(launch, "volume_keys", local_keys)
 
 
 def takes_every_mount_for_new(patch):
-    keys = task_info.mounted_keys
-    patch.setattr(
-        task_info, "mounted_keys", lambda *at: tuple(k._replace(new=True) for k in keys(*at))
-    )
+    def keys(*at):
+        local = local_keys(*at)
+        return tuple(key if key in local else key._replace(new=True) for key in volume_keys(*at))
+
+    patch.setattr(task_info, "volume_keys", keys)
 
 
 def ignores_the_key_in_the_claim(patch):

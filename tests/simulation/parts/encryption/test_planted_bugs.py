@@ -20,15 +20,17 @@ def follows_the_definition(patch):
     """It leaves the keys out once svc.yml no longer asks for encryption."""
     keys = task_info.volume_keys
 
-    def volume_keys(held, spec):
-        return keys(held, spec) if any(each.encryption for each in spec.volumes) else ()
+    def volume_keys(held, spec, *rest):
+        return keys(held, spec, *rest) if any(each.encryption for each in spec.volumes) else ()
 
     patch.setattr(task_info, "volume_keys", volume_keys)
 
 
 def copies_without_keys(patch):
     keys = launch.volume_keys
-    patch.setattr(launch, "volume_keys", lambda held, spec: keys(held, spec) if spec else ())
+    patch.setattr(
+        launch, "volume_keys", lambda held, spec, *rest: keys(held, spec, *rest) if spec else ()
+    )
 
 
 def takes_every_volume_for_new(patch):
