@@ -69,7 +69,7 @@ def _on_unreachable_volumes(
     ledger: Ledger, cluster: Cluster, framework: str | None
 ) -> SeenTask | None:
     """Return a task whose local volumes neither the records nor an offer will show."""
-    types = {spec.type for spec in ledger.service.pods if spec.volumes or spec.replicated_volumes}
+    types = {spec.type for spec in ledger.service.pods if spec.all_volumes}
     for task in cluster.unreachable:
         is_ours = task.framework_id == framework and task.labels.get(SERVICE) == ledger.service.name
         is_known = any(

@@ -380,8 +380,8 @@ def _lacking_to_leave(old: PodSpec, new: PodSpec, service: ServiceSpec) -> list[
 
 def _removed(path: str, old: PodSpec, new: PodSpec) -> Iterator[Refusal]:
     """Volumes may get another kind or storage: instances keep theirs until they are moved."""
-    for volumes in (old.volumes, old.replicated_volumes):
-        for volume in (each for each in volumes if each.path not in new.volume_paths):
+    for volume in old.all_volumes:
+        if volume.path not in new.volume_paths:
             yield (
                 path,
                 f"cannot change from {volume} to none: the data on this volume would be lost",

@@ -79,7 +79,7 @@ def refused_update(known: StoredService, new: ServiceSpec) -> Iterator[Problem]:
     def layout(service: ServiceSpec) -> dict[str, object]:
         return {
             pod.type: (
-                *(pod.count, pod.volumes, pod.replicated_volumes, pod.mounts),
+                *(pod.count, pod.all_volumes, pod.mounts),
                 {(t.name, p.name, p.port) for t in pod.tasks for p in pod.resources(t).ports},
             )
             for pod in service.pods

@@ -149,7 +149,8 @@ def first_sources(
     choice = _checked(pod, spec, first, chosen, found, time, None, notes, now)
     sizes = {volume.path: float(volume.size_mb) for volume in pod.all_volumes}
     known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
-    remedy, enforced = "Raise `size` in svc.yml", pod.data_outlives_agent
+    remedy = "Raise `size` in svc.yml"
+    enforced = any(volume.has_own_file_system for volume in pod.all_volumes)
     small = [too_small(each, sizes, remedy, enforced) for each in chosen.values() if known_sizes]
     unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
     more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]

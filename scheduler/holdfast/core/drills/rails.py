@@ -42,7 +42,7 @@ def of_the_fault(view: View, spec: DrillSpec) -> str:
         )
     if fault is Fault.FAIL_OVER_VOLUME and not pod.data_outlives_agent:
         return f"{spec.pod} has no replicated volume"
-    if fault is Fault.LOSE_DISK and (pod.data_outlives_agent or not pod.keeps_data):
+    if fault is Fault.LOSE_DISK and not pod.may_lose_data_with_agent:
         return f"{spec.pod} has no data on the disks of its agents"
     if fault is Fault.FILL_VOLUME and not pod.all_volumes:
         return f"{spec.pod} has no volume"
@@ -137,7 +137,7 @@ def only_copies(view: View, names: Sequence[str], data: bool = False) -> dict[st
     for pod_type, of_type in wanted(view.service, names).items():
         spec = view.service.pod(pod_type)
         others = serving(spec, view.pods, of_type)
-        why = only_copy(spec, others) if spec.keeps_data and not spec.data_outlives_agent else None
+        why = only_copy(spec, others) if spec.may_lose_data_with_agent else None
         if not data:
             why = next((each.text for each in outages(view, of_type)), why)
         found |= dict.fromkeys(of_type, why) if why else {}

@@ -47,8 +47,7 @@ class GrowthRules:
         self._rules = {
             (spec.type, volume.path): volume.grow
             for spec in ledger.service.pods
-            for volumes in (spec.volumes, spec.replicated_volumes)
-            for volume in volumes
+            for volume in spec.all_volumes
             if volume.grow is not None
         }
         self._next = 0.0
@@ -70,14 +69,14 @@ class GrowthRules:
     def _follow_rules(self, now: float) -> None:
         proposed = []
         began = {(each.pod, each.path): each.since for each in self.proposed}
-        for rule, growth in self._due(now):
+        for volume, rule, growth in self._due(now):
             if rule.approve:
                 proposed.append(replace(growth, since=began.get((growth.pod, growth.path), now)))
                 continue
             pod = self._ledger.pods[growth.pod]
             size = OrderedSize(growth.size_mb, now)
             self._ledger.put_sizes({size_key(growth.pod, growth.path): size})
-            if not pod.replicated:  # such a volume grows while it is in use
+            if not volume.grows_in_use:
                 have_grown(self._ledger, pod)
             self._out.log(f"{growth.why}. It grows to {growth.size_mb} MB, by the rule in svc.yml")
         for growth in proposed:
@@ -85,7 +84,7 @@ class GrowthRules:
                 self._out.log(str(growth), warning=True)
         self.proposed = tuple(proposed)
 
-    def _due(self, now: float) -> Iterator[tuple[GrowthRule, ProposedGrowth]]:
+    def _due(self, now: float) -> Iterator[tuple[AnyVolume, GrowthRule, ProposedGrowth]]:
         for name in self._ledger.instance_names():
             pod = self._ledger.pods.get(name)
             for volume in (each for each in volumes_of(self._ledger, pod) if each.can_grow):
@@ -102,7 +101,7 @@ class GrowthRules:
                 size = next_size(rule, volume.size_mb, used)
                 if size is not None and self._may_grow(pod, volume, rule, now):
                     why = f"volume {volume.path} of {name} uses {used:.0f} of {volume.size_mb:g} MB"
-                    yield rule, ProposedGrowth(name, volume.path, size, why)
+                    yield volume, rule, ProposedGrowth(name, volume.path, size, why)
 
     def _taken(self, name: str, volume: AnyVolume, use: VolumeUse, now: float) -> float:
         """Return the MB of an image that are not free, also those that its file system needs."""

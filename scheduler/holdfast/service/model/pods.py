@@ -433,6 +433,11 @@ class PodSpec:
         """Return True if data of the tasks can remain after they stop."""
         return bool(self.volume_paths or self.external_volumes or self.host_volumes)
 
+    @property
+    def may_lose_data_with_agent(self) -> bool:
+        """Return True if the pod keeps data, and no replicated volume protects that data."""
+        return self.keeps_data and not self.data_outlives_agent
+
     @cached_property
     def reserved_sets(self) -> tuple[ResourceSetSpec, ...]:
         """Return the resource sets to reserve, in the order of the tasks, each once.

@@ -44,6 +44,11 @@ class ReplicatedVolumeSpec:
     clone: CloneSpec | None = None
     encryption: EncryptionSpec | None = None
 
+    @property
+    def has_own_file_system(self) -> bool:
+        """Return True, because each replicated volume is an image with one file system."""
+        return True
+
     def __str__(self) -> str:
         return f"{self.path} {self.size_mb} MB REPLICATED ({self.storage})"
 

@@ -106,6 +106,11 @@ class VolumeSpec:
         return [each for each in marked if getattr(self, each.name) != each.default]
 
     @property
+    def has_own_file_system(self) -> bool:
+        """Return True if the volume shares its file system with nothing else."""
+        return self.kind is VolumeKind.MOUNT
+
+    @property
     def settings(self) -> dict[str, Any]:
         """Return the settings for the executor, as JSON; defaults are left out."""
         return {each.name: asdict(self)[each.name] for each in self.marked(FOR_EXECUTOR)}

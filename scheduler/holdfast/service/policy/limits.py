@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterator
 
-from holdfast.service.model import PodSpec, ReplicatedVolumeSpec, ServiceSpec, VolumeSpec
+from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.guardrails import Guardrails
 
@@ -51,8 +51,7 @@ def held_over_limits(rails: Guardrails, launched: Collection[PodSpec]) -> Iterat
 
 
 def _disk(pod: PodSpec, taken: Taken | None) -> int:
-    volumes: tuple[VolumeSpec | ReplicatedVolumeSpec, ...] = (*pod.volumes, *pod.replicated_volumes)
-    sizes = {v.path: max(v.size_mb, v.grow.up_to_mb if v.grow else 0) for v in volumes}
+    sizes = {v.path: max(v.size_mb, v.grow.up_to_mb if v.grow else 0) for v in pod.all_volumes}
     if taken is None:
         return pod.count * sum(sizes.values())
     names = (f"{pod.type}-{index}" for index in range(pod.count))

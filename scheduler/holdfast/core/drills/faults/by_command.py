@@ -128,7 +128,7 @@ class LostDisk(ByCommand):
 
     def _with_data(self) -> list[str]:
         service = self.scene.ledger.service
-        local = {pod.type for pod in service.pods if pod.keeps_data and not pod.data_outlives_agent}
+        local = {pod.type for pod in service.pods if pod.may_lose_data_with_agent}
         return [name for name in self.scene.run.instances if type_of(name) in local]
 
     def _left(self) -> list[str]:
