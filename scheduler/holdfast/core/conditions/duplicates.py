@@ -36,9 +36,9 @@ def of_duplicates(view: View) -> Iterator[Condition]:
 def _instance_waits(view: View, duplicate: Duplicate) -> bool:
     """Return whether the instance has this reservation, and its recorded agent is unreachable."""
     pod = view.pods.get(duplicate.pod)
-    if pod is None or pod.reservation is None or pod.data_outlives_agent:
+    if pod is None or pod.reservation is None:
         return False
-    return duplicate.is_of(pod.reservation) and pod.reservation.agent_id in view.away
+    return duplicate.may_replace_agent_of(pod) and pod.reservation.agent_id in view.away
 
 
 def _description(duplicate: Duplicate, waits: bool) -> str:

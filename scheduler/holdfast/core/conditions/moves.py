@@ -43,8 +43,8 @@ def of_moves(view: View, others: Collection[Condition]) -> Iterator[Condition]:
 def _of_move(
     view: View, move: Move, code: Code, since: float, text: str, command: str
 ) -> Condition:
-    pod, data = view.pods.get(move.pod), ""
-    if pod is not None and pod.data_outlives_agent and not move.storage:
+    data = ""
+    if move.reattaches(view.pods.get(move.pod)):
         data = "Its data is in its storage, and on neither agent. Nothing is copied."
     return affecting(view, code, instance(move.pod), since, text, command, data=data)
 

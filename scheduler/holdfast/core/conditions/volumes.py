@@ -52,7 +52,7 @@ def of_volumes(view: View) -> Iterator[Condition]:
     for name, pod in view.pods.items():
         for volume in volumes_of(view, pod):
             known = view.evidence.volumes.get(volume.id)
-            if volume.outlives_agent and volume.id not in pod.mounted:
+            if not volume.is_mounted_in(pod):
                 continue
             if volume in pod.wrong_volumes:
                 continue  # the condition of its instance says what is there

@@ -62,8 +62,10 @@ def to_unlock(volumes: Iterable[V], spec: PodSpec | None) -> Iterator[tuple[V, E
     for volume in volumes:
         if (its := volume.encryption) is None or not volume.created:
             continue
+        if spec is not None and not volume.is_mounted_under(spec):
+            continue
         is_asked = spec is None or volume.path in spec.volume_paths
-        if is_asked or not (its.new or volume.outlives_agent):
+        if is_asked or not its.new:
             yield volume, its
 
 

@@ -83,7 +83,7 @@ def replace_pod(
     """
     pod = known_pod(ledger, name)
     replicates = any(s.type == pod.type and s.replicated_volumes for s in ledger.service.pods)
-    if pod.reservation is None and not pod.replicated and (pod.hook or not replicates):
+    if not pod.holds_anything and (pod.hook or not replicates):
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
     if pod.replaced is not None and pod.replaced.home is not None:
         anywhere = replace(pod.replaced.home, preferred=False)
@@ -228,13 +228,26 @@ def what_is_kept(ledger: Ledger, former: Pod, reason: Cause) -> str:
             f" takes up room. To free that, type `holdfast volumes destroy {volumes[0]}`"
         )
     if reason.code is CauseCode.MOVED or is_half_restored(former):
-        return (
-            f"The data of {former.name} up to then is kept on agent {host} as"
-            f" {', '.join(volumes)}. `holdfast volumes list` tells whether it may be the last copy"
-        )
+        return kept_up_to_then(former)
+    return _kept_for_return(former.name, volumes, former.data_location)
+
+
+def kept_up_to_then(former: Pod) -> str:
+    """Return where the volumes are that an instance has moved away from; "" if it had none."""
+    if not former.volume_ids:
+        return ""
     return (
-        f"The former data of {former.name} is kept on agent {host} as"
-        f" {', '.join(volumes)}. To return to it, type `holdfast volumes restore {volumes[0]}`"
+        f"The data of {former.name} up to then is kept {former.data_location} as"
+        f" {', '.join(former.volume_ids)}. `holdfast volumes list` tells whether it may be the last"
+        " copy"
+    )
+
+
+def _kept_for_return(name: str, ids: Sequence[str], location: str) -> str:
+    """Return where the former volumes of an instance are, and the command that gives them back."""
+    return (
+        f"The former data of {name} is kept {location} as {', '.join(ids)}. To return to it,"
+        f" type `holdfast volumes restore {ids[0]}`"
     )
 
 
@@ -253,10 +266,7 @@ def _kept_in_storage(name: str, ids: Sequence[str], known: Replicas) -> str:
             f"Its storage does not tell whether it has the former data of {name}, {', '.join(ids)}."
             f" If it has, `holdfast volumes restore {ids[0]}` returns to it"
         )
-    return (
-        f"The former data of {name} is kept in its storage as {', '.join(ids)}. To return to it,"
-        f" type `holdfast volumes restore {ids[0]}`"
-    )
+    return _kept_for_return(name, ids, "in its storage")
 
 
 def known_pod(ledger: Ledger, name: str) -> Pod:

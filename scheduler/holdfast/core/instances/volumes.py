@@ -5,6 +5,7 @@ answer the same questions, so most code needs neither their kind nor a copy of t
 
 - what it is: `id`, `path`, `size_mb`, `encryption`;
 - its state and place: `created`, `vanished`, `fault`, `storage`;
+- whether tasks see it: `is_mounted_in` an instance, `is_mounted_under` a definition;
 - what it can do: `outlives_agent`, `can_grow`, `grows_in_use`, `can_shrink`, `has_own_file_system`.
 
 The volumes that an instance uses are all of one kind.
@@ -42,6 +43,14 @@ def find_in_use(ledger: Ledger, id_: str) -> tuple[str, AnyVolume] | None:
         return name, next(each for each in ledger.pods[name].local_volumes if each.id == id_)
     volume = ledger.replicated.volumes.get(id_)
     return (volume.pod, volume) if volume is not None and volume.left is None else None
+
+
+def recorded_volumes(known: StoredService) -> dict[str, AnyVolume]:
+    """Return by id the volumes that instances use or have left, and all other replicated ones."""
+    found: dict[str, AnyVolume] = dict(known.replicas.volumes)
+    for pod in (*known.pods.values(), *(left.former for left in known.retired.values())):
+        found |= {volume.id: volume for volume in pod.local_volumes}
+    return found
 
 
 def put_volume(ledger: Ledger, name: str, volume: AnyVolume) -> None:

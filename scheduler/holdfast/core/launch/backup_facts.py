@@ -157,8 +157,7 @@ def _data(ledger: Ledger, spec: PodSpec, pod: Pod, of_all: bool) -> list[str]:
 
 def _volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
     # After a rollback it may own a volume that it does not attach.
-    attachable = (volume for volume in volumes_of(ledger, pod) if volume.outlives_agent)
-    unused = {volume.id for volume in attachable if volume.path not in spec.volume_paths}
+    unused = {volume.id for volume in volumes_of(ledger, pod) if not volume.is_mounted_under(spec)}
     yield from (id_ for id_ in pod.volume_ids if id_ not in unused)
     yield from writable_volumes(ledger.service.name, spec, pod.index)
 

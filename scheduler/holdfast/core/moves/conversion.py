@@ -17,7 +17,7 @@ from holdfast.core.records.causes import HALF_COPY
 from holdfast.core.records.kept_kind import has_other_kind, has_storages, with_kept_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
-from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Left, ReplicatedVolume
 from holdfast.core.replicated.copies import is_only_a_copy, used_later, why_in_doubt
 from holdfast.core.replicated.guardrails import forbidden_volumes
@@ -159,17 +159,6 @@ def is_held_up(ledger: Ledger, move: Move) -> bool:
         not (v.created or v.id in known.troubles or known.why_away(v.storage)) for v in images
     )
     return not any(is_usual)
-
-
-def kept_words(left: Retired) -> str:
-    """Return where the replicated volumes are that a conversion has retired; "" without any."""
-    ids = left.former.replicated
-    if not ids:
-        return ""
-    return (
-        f"The data of {left.pod} up to then is kept in its storage as {', '.join(ids)}."
-        " `holdfast volumes list` tells whether it may be the last copy"
-    )
 
 
 def _needs(ledger: Ledger, pod: Pod, path: str, for_inodes: bool = False) -> float:

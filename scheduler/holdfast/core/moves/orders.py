@@ -91,12 +91,10 @@ def move_pod(
         }
     move = _begin(ledger, pod, order, new_id, now)
     to = "another disk there" if move.to == move.source_host else move.to or "another agent"
-    data = (
-        ". Its data stays in its storage, and is attached there"
-        if pod.data_outlives_agent
-        else WITH_DATA
-    )
-    if move.storage:
+    data = WITH_DATA
+    if move.reattaches(pod):
+        data = ". Its data stays in its storage, and is attached there"
+    elif move.storage:
         to = move.to or to
         data = f". Its data is copied to {conversion.place_words(move.storage)}"
     remarks = _remarks(ledger, pod)

@@ -8,7 +8,7 @@ from holdfast.core.instances.activity import activities, cancelled_by
 from holdfast.core.instances.activity_table import NEW_DATA, Activity
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.encryption import is_left_plain
-from holdfast.core.instances.replace import what_is_kept
+from holdfast.core.instances.replace import kept_up_to_then, what_is_kept
 from holdfast.core.moves import conversion
 from holdfast.core.moves import switch as switching
 from holdfast.core.moves.obstacles import (
@@ -334,8 +334,8 @@ class MoveRunner:
             return None
         left = switching.switch(self._ledger, move, self._new_id, now)
         text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
-        kept = what_is_kept(self._ledger, left.former, left.reason)
-        self._out.log(". ".join(filter(None, (text, kept, conversion.kept_words(left)))))
+        kept = what_is_kept(self._ledger, left.former, left.reason) or kept_up_to_then(left.former)
+        self._out.log(f"{text}. {kept}" if kept else text)
         self._sweep(now)
         return None
 

@@ -81,6 +81,14 @@ class Volume:
     outlives_agent: ClassVar[bool] = False
     grows_in_use: ClassVar[bool] = False
 
+    def is_mounted_in(self, pod: "Pod") -> bool:
+        """Return True, because an executor is launched with all volumes of its reservation."""
+        return True
+
+    def is_mounted_under(self, spec: PodSpec) -> bool:
+        """Return True, because a launch mounts a local volume even if `spec` lacks its path."""
+        return True
+
     @property
     def is_sound(self) -> bool:
         """Whether nothing is known to be wrong with its folder or its disk."""
@@ -496,6 +504,19 @@ class Pod:
     def volume_ids(self) -> tuple[str, ...]:
         """The ids of the volumes that it uses, of either kind."""
         return (*(volume.id for volume in self.local_volumes), *self.replicated)
+
+    @property
+    def holds_anything(self) -> bool:
+        """Whether the instance has a reservation or a volume of either kind."""
+        return self.reservation is not None or bool(self.replicated)
+
+    @property
+    def data_location(self) -> str:
+        """Where the volumes of the instance are, for a message. The instance must have volumes."""
+        if self.replicated:
+            return "in its storage"
+        assert self.reservation is not None
+        return f"on agent {self.reservation.hostname}"
 
     @property
     def data_outlives_agent(self) -> bool:

@@ -49,7 +49,7 @@ def spared_by_restore(ledger: Ledger, pod: Pod) -> dict[str, str]:
 def outdated(ledger: Ledger, pod: Pod) -> Pod:
     """Return the record without first-time work, because it may have missed later launches."""
     keeps_data = any(spec.type == pod.type and spec.keeps_data for spec in ledger.service.pods)
-    if not keeps_data or not (pod.reservation or pod.replicated):
+    if not keeps_data or not pod.holds_anything:
         return pod
     done = {**pod.spared, **ledger.configs.finished(pod)}
     is_first = pod.deployed is None or pod.replaced is not None

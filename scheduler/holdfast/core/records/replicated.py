@@ -19,6 +19,7 @@ from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Pod
 from holdfast.releases import REQUIRES
 from holdfast.service.instance_names import type_of
+from holdfast.service.model import PodSpec
 
 REPLICATED = "replicated/"
 FEATURE = "replicated-volumes"
@@ -88,6 +89,14 @@ class ReplicatedVolume:
     can_grow: ClassVar[bool] = True
     grows_in_use: ClassVar[bool] = True
     can_shrink: ClassVar[bool] = False
+
+    def is_mounted_in(self, pod: Pod) -> bool:
+        """Return whether the last executor of the instance was launched with this volume."""
+        return self.id in pod.mounted
+
+    def is_mounted_under(self, spec: PodSpec) -> bool:
+        """Return whether a launch of `spec` mounts this volume. After a rollback it may not."""
+        return self.path in spec.volume_paths
 
     @property
     def is_found(self) -> bool:

@@ -21,7 +21,7 @@ def note_encryption(ledger: Ledger, pod: Pod, signs: Signs, now: float) -> None:
     fault = next((sign for sign in REFUSALS if sign in signs), None)
     for volume in volumes_of(ledger, pod):
         its = volume.encryption
-        if its is None or (volume.outlives_agent and volume.id not in pod.mounted):
+        if its is None or not volume.is_mounted_in(pod):
             continue
         if fault is not None and volume.path == signs.encryption_volume:
             proven = None if fault is Sign.NOT_ENCRYPTED else its.proven

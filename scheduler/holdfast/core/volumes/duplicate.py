@@ -108,6 +108,13 @@ class Duplicate:
         has_volume = any(volume.id in self.volumes for volume in held.volumes)
         return has_volume or not held.resource_ids.isdisjoint(self.resource_ids)
 
+    def may_replace_agent_of(self, pod: Pod) -> bool:
+        """Return whether the instance is bound to a reservation that this one duplicates.
+
+        An instance with replicated volumes is not bound to its reservation, because it fails over.
+        """
+        return not pod.data_outlives_agent and self.is_of(pod.reservation)
+
     def may_be_the_original(self, pods: Mapping[str, Pod]) -> bool:
         """Return whether the recorded host has the wrong data for one of these volumes.
 
@@ -128,9 +135,9 @@ def advice_on_duplicates(
     advice: dict[str, list[str]] = {}
     for each in sorted(duplicates, key=lambda each: each.id):
         pod = pods.get(each.pod)
-        if pod is None or pod.data_outlives_agent or each.id in to_destroy:
+        if pod is None or each.id in to_destroy:
             continue
-        if each.volumes and each.is_of(pod.reservation):
+        if each.volumes and each.may_replace_agent_of(pod):
             advice.setdefault(pod.name, []).append(
                 f"Host {each.where} offers the volumes of {pod.name} as {each.id}. If it is"
                 f" {each.recorded_where} under a new name or address, or has its disk,"

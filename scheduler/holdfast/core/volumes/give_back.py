@@ -127,7 +127,7 @@ class GiveBack:
         reason = Cause(CauseCode.ALL_RETURNED, text)
         told = [keeper.give_back(each, reason, now) for each in returning]
         for pod in [pod for pod in self.ledger.pods.values() if pod.type == pod_type]:
-            if pod.name not in names and (pod.reservation or pod.volume_ids):
+            if pod.name not in names and pod.holds_anything:
                 told.append(replace_pod(self.ledger, pod.name, self.new_id, now, reason))
         return f"all instances of {pod_type} stop first. " + ". ".join(told)
 

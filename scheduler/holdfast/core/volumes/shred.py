@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from holdfast.core.effects import DropKey
 from holdfast.core.errors import Conflict, NotFound, NotYet
+from holdfast.core.instances.volumes import recorded_volumes
 from holdfast.core.records.encryption import Encryption, KeyState, encryption_in
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.replicated import shredding
@@ -75,7 +76,9 @@ def shred_volume(
 def _refusal(
     ledger: Ledger, volume_id: str, kept: KeyState | None, quarantined: Mapping[str, Quarantined]
 ) -> Conflict | NotFound:
-    found = _encryptions(ledger, quarantined)
+    volumes = recorded_volumes(ledger)
+    found = {id_: encryption_in(item.labels) for id_, item in quarantined.items()}
+    found |= {id_: volume.encryption for id_, volume in volumes.items()}
     its = found.get(volume_id)
     if kept is not None and kept.service == ledger.service.name:
         its = Encryption(kept.secret)
@@ -98,14 +101,3 @@ def _refusal(
         f"volume {volume_id} cannot be shredded: {why}. Nothing was changed. Without --shred, the"
         f" volume is destroyed {when}"
     )
-
-
-def _encryptions(
-    ledger: Ledger, quarantined: Mapping[str, Quarantined]
-) -> dict[str, Encryption | None]:
-    """Return how each volume that can be named is encrypted, by its id."""
-    found = {id_: encryption_in(item.labels) for id_, item in quarantined.items()}
-    found |= {id_: volume.encryption for id_, volume in ledger.replicas.volumes.items()}
-    for pod in (*ledger.pods.values(), *(left.former for left in ledger.retired.values())):
-        found |= {v.id: v.encryption for v in pod.local_volumes}
-    return found

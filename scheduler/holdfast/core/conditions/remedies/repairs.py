@@ -58,7 +58,7 @@ def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
     if pod.local_volumes and unreachable_writers(view, name, view.away):
         yield from _of_second_writer(view, pod)  # its agent may be back with another id
     for duplicate in view.duplicates.values():
-        is_its = duplicate.volumes and duplicate.is_of(pod.reservation)
+        is_its = duplicate.volumes and duplicate.may_replace_agent_of(pod)
         if is_its and duplicate.is_worth_trying and duplicate.id not in view.intents:
             text = (
                 f"If {duplicate.where} is {duplicate.recorded_where} under a new name or address,"
