@@ -304,7 +304,7 @@ def test_seeds(seed):
 def test_a_stored_mount_of_the_own_driver_opens_but_is_not_launched_again(monkeypatch):
     pod = replace(DB, external_volumes=(replace(PLAIN, driver_name="holdfast-rbd\0"),))
     with monkeypatch.context() as earlier_release:
-        earlier_release.setattr("holdfast.core.offers.evaluator.forbidden_mount", lambda _: None)
+        earlier_release.setattr("holdfast.core.offers.start_checks.forbidden_mount", lambda _: None)
         cluster = Storage(pod).deployed()
     cluster.world.newest.die()
     cluster.run(120.0)

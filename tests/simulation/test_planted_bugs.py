@@ -19,7 +19,7 @@ from holdfast.core.conditions import instances
 from holdfast.core.disruption import disruption_check, gate
 from holdfast.core.framework import guard
 from holdfast.core.instances import availability
-from holdfast.core.offers import evaluator, headroom, offered_agents, unexpected_resources
+from holdfast.core.offers import giving_up, headroom, offered_agents, placing, unexpected_resources
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.revive import Demand
 from holdfast.core.placement import difference, evaluate
@@ -93,7 +93,7 @@ def makes_missing_volumes_anew(patch: pytest.MonkeyPatch) -> None:
         ]
         return resume(*changed)
 
-    patch.setattr(evaluator, "resume", forgetful)
+    patch.setattr(placing, "resume", forgetful)
 
 
 def takes_what_is_labelled_for_others(patch: pytest.MonkeyPatch) -> None:
@@ -154,7 +154,7 @@ def gives_up_places_with_data(patch: pytest.MonkeyPatch) -> None:
         ledger.put_pod(replace(pod, reservation=None))
         return "planted"
 
-    patch.setattr(evaluator, "give_up_unused", give_up)
+    patch.setattr(giving_up, "give_up_unused", give_up)
 
 
 def lets_a_stale_scheduler_write(patch: pytest.MonkeyPatch) -> None:
@@ -210,7 +210,7 @@ def joins_without_looking(patch: pytest.MonkeyPatch) -> None:
             inner.setattr(AgentPool, "seen", seen)
             return join(owner, pod, name, held, tasks, pool)
 
-    patch.setattr(evaluator, "join", blind)
+    patch.setattr(placing, "join", blind)
     patch.setattr(jobs, "_claims", lambda *arguments: {})
     patch.setattr(moves, "_in_the_way", lambda *work: None)
 

@@ -33,7 +33,7 @@ def place(judge):
 
 
 NEW_PLACE = place("core.placement.evaluate:place")
-START = place("core.offers.evaluator:_is_forbidden")
+START = place("core.offers.start_checks:refuse_forbidden_start")
 MOVE = place("core.moves.target:unusable")
 ADOPTION = place("core.adoption.orders:start")
 RETURN = place("core.volumes.from_agent:_former")

@@ -4,11 +4,11 @@ from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers.evaluation import Evaluation
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import OfferedAgents
+from holdfast.core.offers.outcomes import Operations
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.difference import Json
 from holdfast.core.placement.evaluate import grow, has_volumes
 from holdfast.core.placement.owner import Owner
-from holdfast.core.placement.pool import AgentPool, PoolKey
+from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.volumes.shrink import Shrinking
@@ -58,7 +58,7 @@ class Resizing:
         agents: OfferedAgents,
         result: Evaluation,
         now: float,
-    ) -> tuple[PoolKey, list[Json]] | Refusal | None:
+    ) -> Operations | Refusal | None:
         """Return where volumes of the instance are to grow before it starts, and the operations; or
         why they cannot; None when they need not.
 
@@ -86,11 +86,11 @@ class Resizing:
         there.leave(free)
         agents.resized.add(wanted.name)
         result.refuse(wanted.name, there.hostname, "its volumes are made larger first")
-        return there.key, grow_volumes
+        return Operations(there.key, grow_volumes)
 
     def shrink(
         self, wanted: Requirement, agents: OfferedAgents, result: Evaluation, now: float
-    ) -> tuple[PoolKey, list[Json]] | None:
+    ) -> Operations | None:
         """Return where volumes of the instance shrink before it starts, and the operations."""
         if (found := self._on_offer(wanted, agents)) is None:
             return None
@@ -101,7 +101,7 @@ class Resizing:
             return None
         agents.resized.add(pod.name)
         result.refuse(pod.name, there.hostname, "its volumes are made smaller first")
-        return there.key, operations
+        return Operations(there.key, operations)
 
     def _on_offer(
         self, wanted: Requirement, agents: OfferedAgents

@@ -12,7 +12,7 @@ from holdfast.core.backups import choice, run_book, schedule
 from holdfast.core.conditions import guardrails as conditions
 from holdfast.core.disruption import gate
 from holdfast.core.moves import offers, target
-from holdfast.core.offers import evaluator, near
+from holdfast.core.offers import near, new_places
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.replicated import guardrails as replicated
 from holdfast.core.replicated import runner, supply
@@ -35,14 +35,14 @@ def nothing(*arguments):
 
 def _places_anywhere(patch, applies):
     """`applies` gets the record of the instance, which has none before its first place."""
-    right = evaluator.OfferEvaluator._place
+    right = new_places.NewPlaces.find
 
     def place(self, owner, wanted, *rest):
         if applies(self._ledger.pods.get(wanted.name)):
             owner = replace(owner, guardrails=Guardrails())
         return right(self, owner, wanted, *rest)
 
-    patch.setattr(evaluator.OfferEvaluator, "_place", place)
+    patch.setattr(new_places.NewPlaces, "find", place)
 
 
 def places_anywhere(patch):

@@ -119,8 +119,8 @@ def test_instances_return_to_their_volumes_without_being_tried_for_each_group():
     use(world, [])
     world.now += 60
     use(world, [])
-    launch = OfferEvaluator._launch
-    with patch.object(OfferEvaluator, "_launch", autospec=True, side_effect=launch) as tried:
+    launch = OfferEvaluator._try_to_start
+    with patch.object(OfferEvaluator, "_try_to_start", autospec=True, side_effect=launch) as tried:
         use(world, offers_of(world))
     assert len(world.launched) == 2 * AGENTS
     assert tried.call_count <= 2 * AGENTS
@@ -129,8 +129,8 @@ def test_instances_return_to_their_volumes_without_being_tried_for_each_group():
 
 def test_all_that_find_no_place_are_told_what_every_agent_has_said():
     world = world_of(50)
-    launch = OfferEvaluator._launch
-    with patch.object(OfferEvaluator, "_launch", autospec=True, side_effect=launch) as tried:
+    launch = OfferEvaluator._try_to_start
+    with patch.object(OfferEvaluator, "_try_to_start", autospec=True, side_effect=launch) as tried:
         use(world, [offer(number, cpus=0.1) for number in range(AGENTS)])
     assert tried.call_count < 50 + AGENTS // 10
     explanations = world.core.view(world.now).explanations

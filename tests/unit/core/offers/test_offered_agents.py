@@ -13,6 +13,7 @@ from holdfast.core.effects import Accept
 from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers import evaluator as allocation
+from holdfast.core.offers import new_places
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.evaluation import Evaluation
 from holdfast.core.offers.evaluator import OfferEvaluator
@@ -153,7 +154,7 @@ def test_what_comes_of_offers_is_as_if_each_agent_was_asked_for_each_instance(
 def test_an_agent_without_room_is_asked_once_for_all_that_wait() -> None:
     services = Services(service(count=20, placement=()))
     names = [f"db-{index}" for index in range(20)]
-    with patch.object(allocation, "place", wraps=evaluate.place) as asked:
+    with patch.object(new_places, "place", wraps=evaluate.place) as asked:
         result = services.use(names, [(1, 0.1), (2, 0.1)], 100.0)
     assert asked.call_count == 2
     assert result.started == []

@@ -1,0 +1,81 @@
+"""Lists the stages that a pod instance passes on its way to a launch, and runs them in order.
+
+The first stage that returns an outcome ends the attempt. Only the stages of `giving_up` give up a
+reservation.
+"""
+
+from collections.abc import Iterable
+
+from holdfast.core.offers import giving_up, placing, resize_stages, start_checks
+from holdfast.core.offers.attempt import Attempt, Matching, Stage
+from holdfast.core.offers.outcomes import WAIT, Launch, Outcome
+
+PREPARATION: tuple[Stage, ...] = (
+    start_checks.refuse_forbidden_mount,
+    placing.join_running_executor,
+)
+"""The stages that run first."""
+
+RESIZING: tuple[Stage, ...] = (
+    resize_stages.wait_for_rest_of_offer,
+    resize_stages.grow_volumes,
+    resize_stages.shrink_volumes,
+)
+"""The stages that change the size of volumes. A new instance has no volumes, and skips them."""
+
+PLACEMENT: tuple[Stage, ...] = (
+    # Is a start safe for the data?
+    start_checks.wait_for_unrecorded,
+    start_checks.wait_for_doubtful_move,
+    start_checks.wait_for_writers,
+    start_checks.wait_for_lost_storage,
+    # An instance without a reservation needs a new one.
+    placing.find_reservation,
+    placing.place_on_new_agent,
+    # An instance with a reservation starts on it, or gives it up if it cannot start there.
+    giving_up.leave_agent_that_cannot_encrypt,
+    giving_up.leave_forbidden_agent,
+    start_checks.refuse_forbidden_start,
+    giving_up.leave_agent_that_refuses_launches,
+    placing.resume_on_reservation,
+    giving_up.leave_unused_reservation,
+    # An instance that has given up its reservation needs a new one. Any other instance waits.
+    placing.place_on_new_agent,
+)
+"""The stages that find the agent. They run a second time if the instance falls back."""
+
+FALLEN_BACK = "with its former resources on its volumes, since there is no room for it to grow"
+
+
+def run_stages(matching: Matching, attempt: Attempt) -> Outcome:
+    """Return what becomes of the instance on these offers.
+
+    An instance that was stopped in order to grow may find that the free resources are gone. It
+    then falls back: it starts with its previous resources.
+    """
+    outcome = _first_outcome(PREPARATION, matching, attempt)
+    if outcome is None and attempt.wanted.name in matching.ledger.pods:
+        outcome = _first_outcome(RESIZING, matching, attempt)
+    if outcome is not None:
+        return outcome
+    previous = attempt.wanted.otherwise
+    if previous is None:
+        return _first_outcome(PLACEMENT, matching, attempt) or WAIT
+    if not attempt.cannot_grow:
+        outcome = _first_outcome(PLACEMENT, matching, attempt)
+        if isinstance(outcome, Launch):
+            return outcome
+    attempt.wanted = previous
+    outcome = _first_outcome(PLACEMENT, matching, attempt)
+    if not isinstance(outcome, Launch):
+        return WAIT
+    matching.headroom.fell_back(previous.name, outcome.placement.reservation, matching.now)
+    return Launch(outcome.placement, FALLEN_BACK)
+
+
+def _first_outcome(stages: Iterable[Stage], matching: Matching, attempt: Attempt) -> Outcome | None:
+    for stage in stages:
+        outcome = stage(matching, attempt)
+        if outcome is not None:
+            return outcome
+    return None

@@ -1,0 +1,101 @@
+"""The stages that keep a pod instance from a start that is forbidden, or unsafe for its data."""
+
+from dataclasses import replace
+
+from holdfast.core.offers.attempt import Attempt, Matching
+from holdfast.core.offers.guardrails import forbidden_start
+from holdfast.core.offers.outcomes import WAIT, Wait
+from holdfast.core.offers.unrecorded_tasks import unrecorded_task
+from holdfast.core.placement.guardrails import as_refusal
+from holdfast.core.records.move_doubt import why_held
+from holdfast.core.records.writers import possible_writers
+from holdfast.core.replicated.supply import has_lost_storage
+from holdfast.service.external_volumes import forbidden_mount
+
+
+def refuse_forbidden_mount(matching: Matching, attempt: Attempt) -> Wait | None:
+    """Refuse all agents if the pod mounts a forbidden external volume.
+
+    An earlier release may have stored such a definition. If only the fallback has the mount, the
+    instance continues without a fallback.
+    """
+    wanted = attempt.wanted
+    if why := forbidden_mount(wanted.spec):
+        hosts = (pool.hostname for pool in matching.agents.by_key.values())
+        matching.result.refusals[wanted.name] = dict.fromkeys(hosts, f"external-volumes: {why}")
+        return WAIT
+    if wanted.otherwise is not None and forbidden_mount(wanted.otherwise.spec):
+        attempt.wanted = replace(wanted, otherwise=None)
+    return None
+
+
+def wait_for_unrecorded(matching: Matching, attempt: Attempt) -> Wait | None:
+    """Wait while Mesos shows a volume or a task of the instance that the records lack.
+
+    The records may be outdated, and the instance would then start on old or empty volumes.
+    """
+    wanted = attempt.wanted
+    unrecorded = matching.result.unrecorded.get(wanted.name)
+    if unrecorded is None:
+        unrecorded = unrecorded_task(matching.ledger, wanted, matching.now)
+    if unrecorded is None:
+        return None
+    matching.bare_volumes.forget(wanted.name)
+    matching.result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
+    return WAIT
+
+
+def wait_for_doubtful_move(matching: Matching, attempt: Attempt) -> Wait | None:
+    """Wait while it is unknown whether the source or the target of a move has the newest data."""
+    name = attempt.wanted.name
+    why = why_held(matching.ledger, name)
+    if not why:
+        return None
+    matching.result.refuse(name, matching.ledger.moves[name].source_host, why)
+    return WAIT
+
+
+def wait_for_writers(matching: Matching, attempt: Attempt) -> Wait | None:
+    """Wait while another task may still write to an external volume of the instance.
+
+    An offer of the instance's reservation proves that its own tasks have ended, but only under the
+    agent id that they ran on.
+    """
+    ledger, name = matching.ledger, attempt.wanted.name
+    writers = possible_writers(ledger, name, attempt.wanted.config_id)
+    if not writers:
+        return None
+    if not all(writer.is_current(name) for writer in writers):
+        ledger.changes.look_again(name)  # the other writer began after this start was decided
+        return WAIT
+    reservation = ledger.pods[name].reservation
+    assert reservation is not None
+    offer = matching.agents.holding(reservation)
+    if offer is None:
+        return WAIT
+    if offer.agent_id != reservation.agent_id:
+        why = "agent: it is back with another id, so the former task may still run there"
+        matching.result.refuse(name, offer.hostname, why)
+        return WAIT
+    return None
+
+
+def wait_for_lost_storage(matching: Matching, attempt: Attempt) -> Wait | None:
+    """Wait if a replicated volume has become unusable since the start was decided."""
+    return WAIT if has_lost_storage(matching.ledger, attempt.wanted) else None
+
+
+def refuse_forbidden_start(matching: Matching, attempt: Attempt) -> Wait | None:
+    """Refuse a start that would bring data to a reservation where the site policy forbids it."""
+    reserved = attempt.reserved
+    if reserved is None or reserved.offer is None:
+        return None
+    pod, offer = reserved.pod, reserved.offer
+    breach = forbidden_start(matching.ledger, pod, attempt.wanted, offer.region)
+    if breach is None:
+        return None
+    why = str(as_refusal(breach))
+    if pod.may_hold_data:
+        why += ". Repeat `holdfast restore`, which finds another agent"
+    matching.result.refuse(pod.name, offer.hostname, why)
+    return WAIT
