@@ -120,7 +120,12 @@ def backup_starter() -> str:
     To an executor that is an ordinary command, so the executors of earlier releases run it too.
     """
     download = (_HOLDFAST / "agent/backup/download.py").read_text("utf-8")
-    return f'{download}\nstart("{backup().sha256}")\n'
+    return (
+        f"{download}\n"
+        f'make_importable("{backup().sha256}")\n'
+        "from holdfast.agent.backup.main import run\n"
+        "run(sys.argv[1:])\n"
+    )
 
 
 def executor_sources() -> dict[str, bytes]:

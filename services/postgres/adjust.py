@@ -30,20 +30,9 @@ from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 
 import pg_hba
 import store_login
+from database import DATABASE, SETTINGS, ask_patroni, here, psql_command, put
 from instance import HOST, NAME, say
-from member import (
-    DATABASE,
-    HAS_SITES,
-    SECONDS,
-    SETTINGS,
-    ZONE,
-    ask_patroni,
-    has_replayed,
-    here,
-    psql_command,
-    put,
-    zone_tags,
-)
+from member import HAS_SITES, SECONDS, ZONE, has_replayed, zone_tags
 from patroni_settings import OWN_FILES, in_files, parameters
 from store import Store, host_of, parsed
 

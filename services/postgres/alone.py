@@ -15,8 +15,8 @@ import libraries
 import patroni_settings
 import programs
 from backrest import archives
+from database import DATABASE, program
 from instance import end_with_parent
-from member import DATABASE, program
 
 PORT = "5432"  # only names the socket, which is in the folder of the database
 ACCESS = Path("alone_hba.conf")

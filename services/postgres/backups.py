@@ -56,20 +56,16 @@ import wal_rules
 from backrest import archives, info_files, sets
 from backrest.repository import OWN, Broken, Failed, Repository
 from backrest.rules import LABEL
+from database import DATABASE, here, leader, program, psql_command
 from instance import say
 from member import (
     DAMAGED,
-    DATABASE,
     HAS_SITES,
     RESTORED,
     WAITING,
     become_user,
     forget_members,
-    here,
-    leader,
-    program,
     psql,
-    psql_command,
     replay_lag,
 )
 from serving import NO_TIMEOUTS

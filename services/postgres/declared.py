@@ -29,9 +29,9 @@ import patroni_settings
 import pg_hba
 import programs
 from backups import as_owner
+from database import DATABASE, SETTINGS, connection_string, here, leader, program, psql_command
 from declared_file import FLAGS, LOCALE_KEYS, TRUTHS, Declared, Section, names_in
 from instance import NAME, say
-from member import DATABASE, SETTINGS, connection_string, here, leader, program, psql_command
 from serving import NO_TIMEOUTS
 from store import Store, parsed
 from wal_rules import Refused

@@ -12,8 +12,8 @@ import time
 from typing import List, NoReturn, Optional
 
 from alert_rules import Alert
+from database import here, psql_command
 from instance import HOST, NAME
-from member import here, psql_command
 
 PROGRAMS = ("prometheus-postgres-exporter", "postgres_exporter")  # of Debian, and of its makers
 ROLE = "holdfast_metrics"

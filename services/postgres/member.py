@@ -56,6 +56,20 @@ import wal
 import wal_volume
 from backrest import archives, version
 from backrest.repository import OWN
+from database import (
+    BOOTSTRAP,
+    BUSY,
+    DATABASE,
+    NEW,
+    SETTINGS,
+    ask_patroni,
+    here,
+    leader,
+    program,
+    psql_command,
+    put,
+    sandbox,
+)
 from instance import HOST, end_with_parent, in_own_group, say
 from store import LAST_LOGIN, Store
 from wal_rules import MOST_BEHIND, SEGMENT_MB, Refused, segment_named
@@ -63,20 +77,12 @@ from wal_rules import MOST_BEHIND, SEGMENT_MB, Refused, segment_named
 USERS = ("postgres", "daemon") if "POSTGRES_VERSION" in os.environ else ("postgres",)
 """Root runs PostgreSQL as the first of these users that the agent has. `nobody` is none of them:
 other tasks run as that user, and could change the scripts that root runs here."""
-SETTINGS = Path("patroni")
-BOOTSTRAP = Path("bootstrap.yml")
-DATABASE = Path("data/postgres")
-NEW = Path("data/new")
-"""There is no data yet that an empty database could take the place of. Made by the hook, removed by
-the readiness check."""
 RESTORED = Path("data/restored")
 """This member alone has the data. Made by a restore, removed by the readiness check."""
 COPYING = Path("data/copying")
 """This member has begun with an empty volume. Removed by the readiness check."""
 KEPT = Path("data/kept-*")
 """The databases that an upgrade, or its undoing, has taken out of use."""
-BUSY = Path("upgrading")
-"""Says why upgrading.py has stopped this member. The health check passes meanwhile."""
 UPGRADE_WARNING = Path("upgrade-warning")
 """Written by upgrading.py, for survey.py."""
 ZONE = SETTINGS / "zone.yml"
@@ -101,10 +107,10 @@ BESIDE: List[Sequence[str]] = [(sys.executable, __file__, "watch"), (*SOON, "sur
 """These run as long as Patroni does."""
 UNDO = (sys.executable, "undo.py")
 HAS_SITES = "SITE_PASSWORD" in os.environ
-"""Only then does the sandbox have the package `standby`, which imports this module."""
+"""Only then does the sandbox have the package `standby`."""
 LEADING = ("leader", "standby_leader")
 
-PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER = 4, 36
+PR_SET_CHILD_SUBREAPER = 36
 SECONDS = 5.0
 CHECKPOINT_SECONDS = 120.0
 LEADER_SECONDS = 60.0  # after so long Patroni no longer takes a lost leader for alive
@@ -119,22 +125,12 @@ def patronictl(*words: str, **more: Any) -> bool:
     return subprocess.run(command, text=True, **more).returncode == 0
 
 
-def program(name: str) -> str:
-    """Return the path of a program of PostgreSQL."""
-    return f"{os.environ['POSTGRES_BIN']}/{name}"
-
-
 def psql(connection: str, sql: str, timeout: Optional[float] = None) -> str:
     """Run statements and return their result. Raises SubprocessError."""
     command, pipe = psql_command(connection), subprocess.PIPE
     sql = serving.NO_TIMEOUTS + sql
     done = subprocess.run(command, input=sql, stdout=pipe, text=True, check=True, timeout=timeout)
     return done.stdout.strip()
-
-
-def psql_command(connection: str) -> Sequence[str]:
-    plain = ("--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set", "ON_ERROR_STOP=1")
-    return (program("psql"), *plain, connection)
 
 
 def require_packages() -> None:
@@ -375,23 +371,6 @@ def zone_tags(nosync: bool) -> str:
     return json.dumps({"tags": {**tags, "nosync": True} if nosync else tags})
 
 
-def put(file: Path, text: str) -> bool:
-    """Give a file that content at once. Return whether it had another."""
-    if file.exists() and file.read_text() == text:
-        return False
-    partial = Path(f"{file.name}.tmp")
-    partial.write_text(text)
-    partial.replace(file)
-    return True
-
-
-def sandbox() -> str:
-    """Return a short path of the sandbox, valid as long as this process runs."""
-    # After a change of user, the folder in /proc is closed to other processes of the new user.
-    ctypes.CDLL(None).prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)
-    return f"/proc/{os.readlink('/proc/self')}/cwd"
-
-
 def certificate_files() -> Dict[str, str]:
     """Return short paths of this member's certificate, valid as long as this process runs.
 
@@ -407,29 +386,6 @@ def set_max_connections() -> None:
     wanted = f"max_connections={os.environ['MAX_CONNECTIONS']}"
     if not patronictl("edit-config", "--force", "--quiet", "--pg", wanted):
         say(f"{wanted} could not be set: the former value remains until the next start")
-
-
-def connection_string(hosts: str) -> str:
-    """Return how members connect to each other."""
-    return (
-        f"host={hosts} port={os.environ['POSTGRES_PORT']} dbname=postgres user=patroni"
-        " sslmode=verify-ca sslrootcert=member.ca sslcert=member.crt sslkey=member.key"
-        " connect_timeout=5"
-    )
-
-
-def here() -> str:
-    return connection_string(HOST)
-
-
-def leader() -> str:
-    """Return how to connect to the member that leads."""
-    if patroni_settings.follows(DATABASE):
-        with suppress(OSError):  # then no leader answers
-            if host := Store().writing_host():
-                return connection_string(host)
-    hosts = ",".join((HOST, *instance.peers().values()))
-    return connection_string(hosts) + " target_session_attrs=read-write"
 
 
 def stop(patroni: int) -> None:
@@ -456,11 +412,6 @@ def stop_postgres() -> None:
         say("Patroni has left PostgreSQL running, which is shut down now")
         os.kill(server, signal.SIGINT)
         os.waitpid(server, 0)
-
-
-def ask_patroni(page: str, host: str = HOST) -> Any:
-    """Return a page of the API of that member's Patroni. Raises OSError."""
-    return instance.get_json(f"https://{host}:{os.environ['PATRONI_PORT']}/{page}", "member.ca")
 
 
 def streamed_to(cluster: Mapping[str, Any]) -> Set[str]:

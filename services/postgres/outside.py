@@ -10,9 +10,10 @@ from typing import Any, Dict, List, Mapping, Set
 import alone
 import patroni_settings
 import wal
+from database import DATABASE
 from instance import say
 from libraries import PRELOADED
-from member import DATABASE, DISABLED
+from member import DISABLED
 from patroni_settings import OWN_FILES, SETTING
 
 PARAMETERS = (

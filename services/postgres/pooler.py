@@ -15,8 +15,9 @@ from pathlib import Path
 from typing import Iterator, NoReturn, Sequence
 
 import pg_hba
+from database import SETTINGS, put
 from instance import HOST, fail, in_own_group, say
-from member import SETTINGS, pgbouncer, put
+from member import pgbouncer
 from store import Store
 
 CONFIG, RULES = Path("pgbouncer.ini"), Path("pgbouncer_hba.conf")

@@ -25,7 +25,7 @@ import member
 import patroni_settings
 import undo
 import wal
-from member import DATABASE, NEW, SETTINGS
+from database import DATABASE, NEW, SETTINGS
 
 ALONE: Dict[str, Any] = {
     "synchronous_mode_strict": False,

@@ -32,9 +32,18 @@ import wal_rules
 from adjust import Since
 from alert_rules import NOTE, Alert, Crashes, Facts, Leader, Member, Timer
 from backrest import archives
+from database import (
+    DATABASE,
+    SETTINGS,
+    ask_patroni,
+    connection_string,
+    here,
+    leader,
+    psql_command,
+    put,
+)
 from member import (
     DAMAGED,
-    DATABASE,
     DISABLED,
     FAILED,
     HAS_SITES,
@@ -42,15 +51,8 @@ from member import (
     KEPT,
     LEADER_SECONDS,
     LEADING,
-    SETTINGS,
     UPGRADE_WARNING,
     WARNINGS,
-    ask_patroni,
-    connection_string,
-    here,
-    leader,
-    psql_command,
-    put,
 )
 from serving import NO_TIMEOUTS
 

@@ -419,6 +419,10 @@ pods:
             template: member.py
             dest: member.py
             render: false
+          database:
+            template: database.py
+            dest: database.py
+            render: false
           {{#STORAGE}}
           single:
             template: single.py

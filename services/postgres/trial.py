@@ -13,8 +13,8 @@ import sys
 import alone
 import programs
 from backups import ON_TRIAL, as_owner, finish_restore
+from database import DATABASE, psql_command
 from instance import say
-from member import DATABASE, psql_command
 from serving import NO_TIMEOUTS
 
 SESSION = (

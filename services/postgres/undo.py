@@ -25,8 +25,9 @@ import wal
 import wal_rules
 from backrest import archives
 from backrest.repository import OWN
+from database import DATABASE, SETTINGS, ask_patroni, program
 from instance import NAME, say
-from member import DATABASE, HELD, SETTINGS, ask_patroni, patronictl, program
+from member import HELD, patronictl
 
 PATRONICTL = ("patronictl", "-c", str(SETTINGS))
 FEWEST_MEMBERS = 3

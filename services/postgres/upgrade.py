@@ -26,8 +26,9 @@ import wal
 from backrest import archives, version
 from backrest.repository import OWN
 from backups import ARCHIVE_SECONDS, CHECK_SECONDS, archive_all, as_owner
+from database import DATABASE, ask_patroni, here, leader, program
 from instance import HOST, NAME, say
-from member import DATABASE, KEPT, SECONDS, ask_patroni, here, leader, program, psql, require_ready
+from member import KEPT, SECONDS, psql, require_ready
 from store import Store
 from upgrade_data import WORK, Conversion, kept
 from upgrade_record import FAILED, NODE, RUNNING, UNDOING, UNDONE, UPGRADED, Upgrade

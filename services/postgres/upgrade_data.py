@@ -18,8 +18,9 @@ from typing import Any, Callable, List, Mapping, Optional, Sequence, Tuple
 import patroni_settings
 import programs
 import wal
+from database import DATABASE, here, sandbox
 from instance import in_own_group, say
-from member import COPYING, DATABASE, KEPT, SECONDS, drop_interrupted_copy, here, psql, sandbox
+from member import COPYING, KEPT, SECONDS, drop_interrupted_copy, psql
 from upgrade_record import UNDOING, UNDONE, UPGRADED, Upgrade
 from wal_rules import Refused
 

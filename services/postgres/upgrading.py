@@ -21,8 +21,9 @@ import programs
 import upgrade_data
 import upgrade_record
 import wal
+from database import BUSY, DATABASE, NEW, ask_patroni
 from instance import NAME, in_own_group, say
-from member import BUSY, DATABASE, NEW, UPGRADE_WARNING, ask_patroni
+from member import UPGRADE_WARNING
 from store import Store
 from upgrade_data import WORK, Conversion
 from upgrade_record import FAILED, RUNNING, UNDOING, UPGRADED, Upgrade

@@ -1,4 +1,4 @@
-"""No module imports itself through others, not even within a function or only for types."""
+"""No module imports itself through others, not even within a function, by name or for types."""
 
 import ast
 from graphlib import CycleError, TopologicalSorter
@@ -38,6 +38,8 @@ def imported_by(file: Path) -> set[Path]:
         elif isinstance(node, ast.ImportFrom):
             starts = [file.parents[node.level - 1]] if node.level else roots
             names = [f"{node.module or ''}.{alias.name}".lstrip(".") for alias in node.names]
+        elif isinstance(node, ast.Call) and ast.unparse(node.func).endswith("import_module"):
+            starts, names = roots, [str(getattr(node.args[0], "value", "computed"))]
         else:
             continue
         for start in starts:
@@ -67,6 +69,7 @@ def test_the_files_that_run_on_agents_can_be_put_in_order(folder, first, later):
     [
         {"a.py": "import b", "b.py": "def f():\n    from a import g"},
         {"a.py": "import b", "b.py": "if TYPE_CHECKING:\n    import a"},
+        {"a.py": "import b", "b.py": "def f():\n    import_module('a')"},
         {"a.py": "import p.b", "p/__init__.py": "import a", "p/b.py": ""},
         {"p/__init__.py": "", "p/a.py": "from . import b", "p/b.py": "from p.a import f"},
     ],

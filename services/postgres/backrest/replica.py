@@ -13,8 +13,9 @@ from pathlib import Path
 
 import wal
 import wal_rules
+from database import DATABASE, ask_patroni, connection_string
 from instance import say
-from member import COPYING, DAMAGED, DATABASE, LEADER_SECONDS, ask_patroni, connection_string, psql
+from member import COPYING, DAMAGED, LEADER_SECONDS, psql
 
 from backrest import rules
 from backrest.repository import OWN, Repository

@@ -11,7 +11,8 @@ import patroni_settings
 import programs
 import wal
 import wal_rules
-from member import DAMAGED, DATABASE, here, psql
+from database import DATABASE, here
+from member import DAMAGED, psql
 from wal_rules import Refused
 
 from backrest import archives, info_files, rules, version

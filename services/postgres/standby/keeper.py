@@ -22,8 +22,8 @@ import patroni_settings
 import wal
 import wal_rules
 from alert_rules import MINUTE, Alert
+from database import DATABASE, ask_patroni, connection_string, here, program, put
 from instance import HOST, NAME, say
-from member import DATABASE, ask_patroni, connection_string, here, program, put
 from pg_hba import SITE_ROLE
 from serving import NO_TIMEOUTS
 from store import Store, parsed

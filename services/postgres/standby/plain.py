@@ -10,7 +10,7 @@ from typing import Optional
 
 import patroni_settings
 import wal
-from member import leader
+from database import leader
 from wal_rules import Refused
 
 from standby import checks, source, source_rules

@@ -19,8 +19,8 @@ from alert_rules import NOT_ARCHIVED
 from backrest.archives import PYTHON
 from backrest.repository import OWN, Repository
 from backrest.rules import CLASS_ANNOTATION, Backup
+from database import BOOTSTRAP, BUSY, DATABASE, NEW, SETTINGS, program, put, sandbox
 from instance import NAME, in_own_group, say
-from member import BOOTSTRAP, BUSY, DATABASE, NEW, SETTINGS, program, put, sandbox
 from store import Store, parsed
 from wal_rules import Refused
 

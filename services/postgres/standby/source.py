@@ -13,7 +13,7 @@ from urllib.error import HTTPError
 
 import wal_rules
 from backrest.repository import Repository
-from member import psql_command
+from database import psql_command
 from pg_hba import SITE_ROLE
 from wal_rules import Refused
 

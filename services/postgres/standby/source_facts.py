@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any, Iterator, List, Optional, Tuple
 
 import libraries
+from database import program
 from instance import end_with_parent
-from member import program
 from serving import NO_TIMEOUTS
 from wal_rules import Refused
 

@@ -10,7 +10,7 @@ from typing import Callable, Dict, Optional, Tuple
 
 import instance
 import wal
-from member import connection_string
+from database import connection_string
 from store import Store, host_of, parsed
 from wal_rules import MOST_BEHIND, SEGMENT_MB, Refused, whole_segments
 

@@ -1,1 +1,1 @@
-"""The program that backs up and restores. A launch runs `download`, which starts `main`."""
+"""The program that backs up and restores. A launch runs `download`, and then `main`."""

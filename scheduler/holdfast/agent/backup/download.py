@@ -1,6 +1,6 @@
 """Fetches the backup program and restic from the scheduler, once for each sandbox.
 
-The text of this file is also the command of each launch, so it imports only the standard library.
+The text of this file also begins each launch's command, so it imports only the standard library.
 """
 
 import hashlib
@@ -9,7 +9,6 @@ import os
 import stat
 import sys
 from contextlib import suppress
-from importlib import import_module
 from typing import Any
 
 FOLDER = ".holdfast-backup"
@@ -28,14 +27,13 @@ class NotFetched(Exception):
     """Says why a program is not on the agent."""
 
 
-def start(sha256: str) -> None:
-    """Run the backup program that has this digest."""
+def make_importable(sha256: str) -> None:
+    """Fetch the backup program that has this digest, and put it on the path of imports."""
     try:
         archive = fetch(json.loads(os.environ[REPOSITORY])["artifacts"], PROGRAM, sha256)
     except NotFetched as error:
         sys.exit(str(error))
     sys.path.insert(0, archive)
-    import_module("holdfast.agent.backup.main").run(sys.argv[1:])
 
 
 def artifact(name: str, sha256: str) -> str:
