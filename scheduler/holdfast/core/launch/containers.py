@@ -57,8 +57,12 @@ def task_container(service: str, pod: PodSpec, index: int, task: TaskSpec) -> Js
     """
     if pod.image is None:
         return None
+    ipc_mode = task.ipc_mode
+    if not task.has_own_ipc and pod.ipc != (None, None):
+        # Without a mode, Mesos gives an image a /dev/shm of its own, and not that of the pod.
+        ipc_mode = IpcMode.SHARE_PARENT
     linux = {
-        **_linux_info(task.ipc_mode, task.shm_size_mb, pod.seccomp),
+        **_linux_info(ipc_mode, task.shm_size_mb, pod.seccomp),
         "share_cgroups": False,
         **({"share_pid_namespace": True} if pod.share_pid_namespace else {}),
     }

@@ -138,6 +138,22 @@ def test_a_task_under_an_image_has_its_own() -> None:
     assert executor_container("svc", pod, 0, ()) == {}
 
 
+@pytest.mark.parametrize(
+    ("of_pod", "of_task", "expected"),
+    [
+        ({}, {}, {}),
+        ({"shm_size_mb": 64}, {}, {"ipc_mode": "SHARE_PARENT"}),
+        ({"ipc_mode": PRIVATE}, {}, {"ipc_mode": "SHARE_PARENT"}),
+        ({"shm_size_mb": 64}, {"shm_size_mb": 8}, {"ipc_mode": "PRIVATE", "shm_size": 8}),
+        ({"shm_size_mb": 64}, {"ipc_mode": PRIVATE}, {"ipc_mode": "PRIVATE"}),
+    ],
+)
+def test_a_task_under_an_image_gets_the_shared_memory_of_its_pod(of_pod, of_task, expected):
+    task = replace(TASK, **of_task)
+    pod = replace(POD, image="x", tasks=(task,), **of_pod)
+    assert task_container("svc", pod, 0, task)["linux_info"] == expected | {"share_cgroups": False}
+
+
 def test_foreign_volumes() -> None:
     pod = replace(POD, host_volumes=(HOST,), external_volumes=(DISK,))
     assert executor_container("/a/svc", pod, 2, ())["volumes"] == [
