@@ -392,7 +392,7 @@ def test_the_token_goes_only_to_a_configured_marathon(monkeypatch, base, gets_it
     ],
 )
 def test_which_urls_are_sources(url, words):
-    why = why_no_source(url)
+    why = why_no_source(url) or ""
     assert words in why
     assert bool(why) == bool(words)
 
