@@ -6,7 +6,7 @@ import pytest
 from fastapi import HTTPException
 
 from holdfast.api.routes.exec import _running
-from holdfast.core.adoption.runner import ASK_SECONDS
+from holdfast.core.adoption.runner import SURVEY_SECONDS
 from holdfast.core.adoption.status import in_adoption
 from holdfast.core.conditions.codes import Code
 from holdfast.core.plans.derive import _open_step
@@ -106,4 +106,4 @@ def test_a_refusal_is_told_once_it_lasts(stage):
     stage.patch.setattr(stage.world.adoption, "act", refuse)
     stage.world.adoption.start()
     clock.run_until(clock.now + 60.0, lambda: "locks" in stage.scheduler.view.adoption_waits)
-    assert ASK_SECONDS <= clock.now - refused[0] < 20.0
+    assert SURVEY_SECONDS <= clock.now - refused[0] < 20.0

@@ -49,7 +49,8 @@ NO_DATA = "it gives no instance any data or place"
 
 PLACES = {
     "core.adoption.orders:_reservation": ADOPTION,
-    "core.adoption.runner:_cross": ADOPTION,
+    "core.adoption.runner:_adopt": ADOPTION,
+    "core.adoption.runner:_give_back": ADOPTION,
     "core.launch.launcher:launch": START,
     "core.placement.evaluate:resume": START,
     "core.moves.switch:switch": MOVE,
@@ -57,7 +58,7 @@ PLACES = {
     "core.moves.switch:give_up_target": "it retires the target of a move",
     **dict.fromkeys(
         (
-            "core.adoption.runner:_follow",
+            "core.adoption.runner:_update_agent_ids",
             "core.instances.volumes:put_volume",
             "core.last_launch:task_info",
             "core.moves.offers:_send",

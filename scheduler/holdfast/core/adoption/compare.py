@@ -1,8 +1,16 @@
-"""Compares an old service with the definition that is to run on its volumes."""
+"""Checks whether the instances of an old service can be adopted under a given svc.yml.
+
+In an adoption, Holdfast takes over the instances of dcos-commons or Marathon in place, with their
+reservations and volumes. `compare` pairs each old instance with an instance of svc.yml, and lists
+the *obstacles*: the reasons why a server would not find its data or its port afterwards, or why
+Mesos or the site's policy would not allow the handover. `adopt plan` shows the result, and
+`adopt start` refuses while an obstacle exists.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from posixpath import normpath
+from typing import NamedTuple
 
 from holdfast.core.adoption.labels import amount_of, ports_of, reserved_for
 from holdfast.core.adoption.twins import find_twins
@@ -19,261 +27,375 @@ from holdfast.mesos.versions import RELABELLING, version_text
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
 
-BY_COPY = "Otherwise copy the data into a new service (docs/install/migrating.md)"
+OTHERWISE_COPY = "Otherwise copy the data into a new service (docs/install/migrating.md)"
+"""The advice that ends an obstacle which the operator may be unable to remove."""
 
 
 @dataclass(frozen=True, slots=True)
 class Match:
-    """The `old` instance that becomes that of the definition, with all that it has reserved."""
+    """An old instance, paired with the instance of svc.yml that it becomes."""
 
     spec: PodSpec
+    """The pod type in svc.yml."""
     index: int
+    """The index of the new instance in that pod type."""
     old: OldInstance
+    """The instance as the old scheduler describes it."""
     agent: OldAgent
+    """The agent that has the old instance."""
     resources: Sequence[Resource]
+    """All resources that are reserved for the old instance on that agent."""
 
     @property
     def name(self) -> str:
+        """The name of the new instance."""
         return f"{self.spec.type}-{self.index}"
 
     @property
     def volumes(self) -> list[Volume]:
-        """Its volumes, which have no `resource_id` yet."""
+        """Records for the old instance's persistent volumes. Their `resource_id` is still empty."""
         return [
             Volume(
-                each.persistence_id,
+                disk.persistence_id,
                 "",
-                each.container_path or "",
-                int(each.amount) if each.amount == int(each.amount) else each.amount,
-                each.source.raw if each.source else None,
-                each.provider_id,
+                disk.container_path or "",
+                int(disk.amount) if disk.amount == int(disk.amount) else disk.amount,
+                disk.source.raw if disk.source else None,
+                disk.provider_id,
                 new_key=True,
             )
-            for each in self.resources
-            if each.persistence_id
+            for disk in self.resources
+            if disk.persistence_id
         ]
 
     @property
     def ports(self) -> tuple[Port, ...]:
-        """Its ports under the names of the definition. Ports of other names follow in order."""
-        spec, known = self.spec, dict(self.old.ports)
-        asked = [(of.id, port) for of in spec.reserved_sets for port in of.ports]
-        numbers = {(id_, port.name): port.port or known.get(port.name) for id_, port in asked}
-        every = dict.fromkeys((*(n for _, n in self.old.ports), *sorted(ports_of(self.resources))))
-        left = iter([number for number in every if number not in numbers.values()])
-        numbers = {key: number or next(left, None) for key, number in numbers.items()}
-        return tuple(
-            Port(task.name, port.name, number, spec.uses_host_ports)
-            for task in spec.tasks
-            for port in spec.resources(task).ports
-            if (number := numbers.get((spec.resources(task).id, port.name)))
-        )
+        """The old instance's port numbers, under the names that svc.yml gives its ports."""
+        spec, numbers = self.spec, self._port_numbers()
+        ports = []
+        for task in spec.tasks:
+            resource_set = spec.resources(task)
+            for port in resource_set.ports:
+                if number := numbers.get((resource_set.id, port.name)):
+                    ports.append(Port(task.name, port.name, number, spec.uses_host_ports))
+        return tuple(ports)
+
+    def _port_numbers(self) -> dict[tuple[str, str], int | None]:
+        """Return a number for each port of svc.yml, by the id of its resource set and its name.
+
+        A port keeps its static number, or gets that of the old port with the same name. The other
+        ports get the remaining old numbers in order, and None when those run out.
+        """
+        old_by_name = dict(self.old.ports)
+        numbers = {
+            (resource_set.id, port.name): port.port or old_by_name.get(port.name)
+            for resource_set in self.spec.reserved_sets
+            for port in resource_set.ports
+        }
+        named = [number for _, number in self.old.ports]
+        old_numbers = dict.fromkeys([*named, *sorted(ports_of(self.resources))])
+        remaining = iter([number for number in old_numbers if number not in numbers.values()])
+        return {key: number or next(remaining, None) for key, number in numbers.items()}
 
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Each of the `obstacles` has its remedy. `differences` do not prevent the adoption.
-
-    `twins` are in no match. They prevent only its end.
-    """
+    """The result of comparing an old service with svc.yml."""
 
     matches: Sequence[Match]
     obstacles: Sequence[str]
+    """The reasons why the adoption must not begin, each with its remedy."""
     differences: Sequence[str] = ()
+    """Changes that the operator should know of, but that do not prevent the adoption."""
     twins: Sequence[Twin] = ()
+    """Second copies that the old scheduler has started of instances that are adopted already.
+    They are in no match, and prevent only `adopt finish`."""
+
+
+class _NewInstance(NamedTuple):
+    """An instance that svc.yml asks for."""
+
+    spec: PodSpec
+    number: int
+    """Its index in the pod type."""
 
 
 def compare(
-    service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod], rails: Guardrails
+    service: ServiceSpec, survey: Survey, pods: Mapping[str, Pod], guardrails: Guardrails
 ) -> Comparison:
-    """Return which instance becomes which, and all that is against it."""
-    old = survey.old
-    if isinstance(old, str):
-        return Comparison((), [old])
-    obstacles, matches = list(old.obstacles), []
-    if not old.instances:
+    """Pair the old instances with those of `service`, and list the obstacles to their adoption.
+
+    `survey` is what the old scheduler and the agents have just reported; a string in it is the
+    error of a request that failed. `pods` are the records of the instances that Holdfast has so
+    far, and `guardrails` the site's rules on where this service's data may be.
+    """
+    old_service = survey.old
+    if isinstance(old_service, str):
+        return Comparison((), [old_service])
+    obstacles = list(old_service.obstacles)
+    if not old_service.instances:
         return Comparison((), obstacles)
-    obstacles += _too_old("the master", survey.master_version)
-    wanted, left = _still_to_adopt(service, old, pods)
+    obstacles += _version_obstacles("the master", survey.master_version)
+
+    new_instances, old_instances = _not_adopted_yet(service, old_service, pods)
     twins = find_twins(service, pods, survey, now=0.0)
     for twin in twins:
-        left.pop(twin.old.name, None)
-    count = old.count - sum(not twin.old.stopped for twin in twins)
-    pairs = _pairs(service, old.scheduler, wanted, left)
-    stopped = sum(each.stopped for each in left.values())
-    if old.scheduler is OldScheduler.MARATHON and count and (stopped or count != len(left)):
-        # When the app grows again, Marathon could start a stale volume in place of a given one.
-        obstacles.append(
-            f"the app is to run {count} instances, and has volumes for {len(left)}, of which"
-            f" {stopped} are stopped. Let all run, or wipe those whose data you do not need"
-        )
-    if not len(pairs) == len(left) == len(wanted):
-        has = ", ".join(f"{pod.count} of {pod.type}" for pod in service.pods)
-        remedy = "Give svc.yml the same pods and counts"
-        if old.scheduler is OldScheduler.MARATHON:
-            remedy = f"Import this app alone, and set `count` to {len(old.instances)}"
-        names = ", ".join(sorted(old.instances))
-        obstacles.append(f"{old.scheduler} has {names}, but svc.yml has {has}. {remedy}")
-    for spec, index, instance in pairs:
+        old_instances.pop(twin.old.name, None)
+    pairs = _pair_instances(service, old_service.scheduler, new_instances, old_instances)
+    obstacles += _stale_volume_obstacles(old_service, old_instances, twins)
+    if not len(pairs) == len(old_instances) == len(new_instances):
+        obstacles.append(_describe_unequal_instances(service, old_service))
+
+    matches = []
+    for (spec, index), instance in pairs:
         agent = survey.agents[instance.agent_id]
         if isinstance(agent, str):
             obstacles.append(
                 f"{instance.name} is out of reach: {agent}. Bring its agent back. If that has"
-                f" another id now, let {old.scheduler} start the instance once"
+                f" another id now, let {old_service.scheduler} start the instance once"
             )
             continue
         match = Match(spec, index, instance, agent, reserved_for(instance, agent))
         matches.append(match)
-        obstacles += _of_reservations(service, match, old, survey.logs_in)
-        obstacles += _of_definition(service, match)
-    obstacles += _forbidden_by_policy(rails, matches, pods)
+        obstacles += _instance_obstacles(match, old_service)
+        obstacles += _reservation_obstacles(service, match, old_service, survey.logs_in)
+        obstacles += _volume_obstacles(match)
+        obstacles += _user_and_port_obstacles(service, match)
+    obstacles += _policy_obstacles(guardrails, matches, pods)
+
     differences = [text for match in matches for text in _differences(match)]
-    if not old.count and matches:
+    if not old_service.count and matches:
         differences.append("the app is suspended, but each instance starts when it is adopted")
-    obstacles, differences = list(dict.fromkeys(obstacles)), list(dict.fromkeys(differences))
-    return Comparison(matches, obstacles, differences, twins)
+    return Comparison(matches, _unique(obstacles), _unique(differences), twins)
 
 
-def _still_to_adopt(
-    service: ServiceSpec, old: OldService, pods: Mapping[str, Pod]
-) -> tuple[list[tuple[PodSpec, int]], dict[str, OldInstance]]:
-    """Return the instances of both sides, without those that Holdfast has already."""
-    own = {name: pod for name, pod in pods.items() if not pod.is_foreign}
-    taken = {volume.id for pod in own.values() for volume in pod.local_volumes}
-    wanted = [(spec, n) for spec, n in service.instances() if f"{spec.type}-{n}" not in own]
-    others = ((name, each) for name, each in old.instances.items() if name not in own)
-    return wanted, {name: each for name, each in others if each.volumes.isdisjoint(taken)}
+def _unique(messages: Sequence[str]) -> list[str]:
+    return list(dict.fromkeys(messages))
 
 
-def _pairs(
+def _not_adopted_yet(
+    service: ServiceSpec, old_service: OldService, pods: Mapping[str, Pod]
+) -> tuple[list[_NewInstance], dict[str, OldInstance]]:
+    """Return the instances of svc.yml and the old ones by name, without those that Holdfast has."""
+    ours = {name: pod for name, pod in pods.items() if not pod.is_foreign}
+    our_volumes = {volume.id for pod in ours.values() for volume in pod.local_volumes}
+    new_instances = [
+        _NewInstance(spec, index)
+        for spec, index in service.instances()
+        if f"{spec.type}-{index}" not in ours
+    ]
+    old_instances = {
+        name: instance
+        for name, instance in old_service.instances.items()
+        if name not in ours and instance.volumes.isdisjoint(our_volumes)
+    }
+    return new_instances, old_instances
+
+
+def _pair_instances(
     service: ServiceSpec,
     scheduler: OldScheduler,
-    wanted: Sequence[tuple[PodSpec, int]],
-    old: Mapping[str, OldInstance],
-) -> list[tuple[PodSpec, int, OldInstance]]:
-    """Instances of Marathon have no index, and get one in the order of their ids."""
-    names = [f"{spec.type}-{index}" for spec, index in wanted]
+    new_instances: Sequence[_NewInstance],
+    old_instances: Mapping[str, OldInstance],
+) -> list[tuple[_NewInstance, OldInstance]]:
+    """Return each new instance with the old one that it takes over, if there is one.
+
+    The instances of dcos-commons are paired by name. Those of Marathon have no index, and are
+    paired in the order of their ids. An app can only become a service with one pod type.
+    """
     if scheduler is OldScheduler.MARATHON:
-        names = sorted(old) if len(service.pods) == 1 else []
+        old_names = sorted(old_instances) if len(service.pods) == 1 else []
+    else:
+        old_names = [f"{spec.type}-{index}" for spec, index in new_instances]
     return [
-        (spec, index, old[name])
-        for (spec, index), name in zip(wanted, names, strict=False)
-        if name in old
+        (new_instance, old_instances[name])
+        for new_instance, name in zip(new_instances, old_names, strict=False)
+        if name in old_instances
     ]
 
 
-def _too_old(what: str, version: tuple[int, ...]) -> Iterator[str]:
-    if version < RELABELLING.since:
-        has, needed = version_text(version), version_text(RELABELLING.since)
-        problem = f"{what} has Mesos {has}, which cannot relabel volumes"
-        yield f"{problem}. Upgrade to {needed}. {BY_COPY}"
-
-
-def _of_reservations(
-    service: ServiceSpec, match: Match, old: OldService, logs_in: bool
+def _stale_volume_obstacles(
+    app: OldService, old_instances: Mapping[str, OldInstance], twins: Sequence[Twin]
 ) -> Iterator[str]:
-    name, host, below = match.old.name, match.agent.hostname, match.spec.pre_reserved_role
-    yield from _too_old(f"agent {host}", match.agent.version)
-    if match.old.doomed:
-        yield f"{name} {match.old.doomed}. Let {old.scheduler} complete that first"
-    lacking = match.old.volumes.difference(volume.id for volume in match.volumes)
-    if lacking or not match.resources:
+    """Yield an obstacle if a running Marathon app also keeps the volumes of stopped instances.
+
+    To give an instance back, Holdfast scales the app up. Marathon could then start a stale volume
+    in place of the returned one.
+    """
+    count = app.count - sum(not twin.old.stopped for twin in twins)
+    if app.scheduler is not OldScheduler.MARATHON or not count:
+        return
+    stopped = sum(instance.stopped for instance in old_instances.values())
+    if stopped or count != len(old_instances):
         yield (
-            f"agent {host} does not show {', '.join(sorted(lacking)) or 'the reservation'} of"
-            f" {name}. Allow the scheduler to see its role (ACL view_roles), or let"
-            f" {old.scheduler} replace the instance"
+            f"the app is to run {count} instances, and has volumes for {len(old_instances)}, of"
+            f" which {stopped} are stopped. Let all run, or wipe those whose data you do not need"
         )
-    for each in match.resources:
-        *under, role = (mark["role"] for mark in each.raw["reservations"])
-        if SERVICE in each.labels:
-            yield f"{name} belongs to the service {each.labels[SERVICE]} of Holdfast. Use that one"
-        elif under != ([] if below == ANY_ROLE else [below]):
-            asked = under[-1] if under else ANY_ROLE
-            yield f"{match.spec.type} needs the pre-reserved role {asked}. Set `pre-reserved-role`"
-        elif role != role_for(service, below):
+
+
+def _describe_unequal_instances(service: ServiceSpec, old_service: OldService) -> str:
+    """Return the obstacle that the old service and svc.yml do not have the same instances."""
+    counts = ", ".join(f"{pod.count} of {pod.type}" for pod in service.pods)
+    remedy = "Give svc.yml the same pods and counts"
+    if old_service.scheduler is OldScheduler.MARATHON:
+        remedy = f"Import this app alone, and set `count` to {len(old_service.instances)}"
+    names = ", ".join(sorted(old_service.instances))
+    return f"{old_service.scheduler} has {names}, but svc.yml has {counts}. {remedy}"
+
+
+def _version_obstacles(component: str, version: tuple[int, ...]) -> Iterator[str]:
+    """Yield an obstacle if this master or agent cannot change the labels of a reservation."""
+    if version < RELABELLING.since:
+        problem = f"{component} has Mesos {version_text(version)}, which cannot relabel volumes"
+        yield f"{problem}. Upgrade to {version_text(RELABELLING.since)}. {OTHERWISE_COPY}"
+
+
+def _instance_obstacles(match: Match, old_service: OldService) -> Iterator[str]:
+    """Yield obstacles if the agent is too old, or the instance is being removed or is not there."""
+    name, host = match.old.name, match.agent.hostname
+    yield from _version_obstacles(f"agent {host}", match.agent.version)
+    if match.old.doomed:
+        yield f"{name} {match.old.doomed}. Let {old_service.scheduler} complete that first"
+    missing = match.old.volumes.difference(volume.id for volume in match.volumes)
+    if missing or not match.resources:
+        yield (
+            f"agent {host} does not show {', '.join(sorted(missing)) or 'the reservation'} of"
+            f" {name}. Allow the scheduler to see its role (ACL view_roles), or let"
+            f" {old_service.scheduler} replace the instance"
+        )
+
+
+def _reservation_obstacles(
+    service: ServiceSpec, match: Match, old_service: OldService, logs_in: bool
+) -> Iterator[str]:
+    """Yield obstacles if the reservations have another owner, role or principal than they need.
+
+    An adoption changes only labels. `logs_in` says that this scheduler authenticates to Mesos.
+    """
+    pre_reserved_role = match.spec.pre_reserved_role
+    expected_parents = [] if pre_reserved_role == ANY_ROLE else [pre_reserved_role]
+    expected_role = role_for(service, pre_reserved_role)
+    for resource in match.resources:
+        *parent_roles, role = (info["role"] for info in resource.raw["reservations"])
+        if SERVICE in resource.labels:
+            owner = resource.labels[SERVICE]
+            yield f"{match.old.name} belongs to the service {owner} of Holdfast. Use that one"
+        elif parent_roles != expected_parents:
+            needed = parent_roles[-1] if parent_roles else ANY_ROLE
+            yield f"{match.spec.type} needs the pre-reserved role {needed}. Set `pre-reserved-role`"
+        elif role != expected_role:
             yield (
                 f"the volumes have the role {role}, which cannot change, but the service has"
-                f" {role_for(service, below)}. Set `role: {role.rpartition('/')[2]}` under"
+                f" {expected_role}. Set `role: {role.rpartition('/')[2]}` under"
                 " `scheduler`, or the setting ROLE of an imported app"
             )
-        # Only its principal can stop the tasks of dcos-commons, and give its reservations back.
-        is_other = logs_in and each.principal != service.principal
-        if is_other and old.scheduler is OldScheduler.DCOS_COMMONS:
+        # Only the old principal can stop the tasks of dcos-commons, and give its reservations back.
+        has_other_principal = logs_in and resource.principal != service.principal
+        if has_other_principal and old_service.scheduler is OldScheduler.DCOS_COMMONS:
             yield (
-                f"the old service has the principal {each.principal}, but this scheduler logs in as"
-                f" {service.principal}. Start the scheduler with the old service's credentials"
+                f"the old service has the principal {resource.principal}, but this scheduler logs"
+                f" in as {service.principal}. Start the scheduler with the old service's"
+                " credentials"
             )
 
 
-def _forbidden_by_policy(
-    rails: Guardrails, matches: Sequence[Match], pods: Mapping[str, Pod]
+def _policy_obstacles(
+    guardrails: Guardrails, matches: Sequence[Match], pods: Mapping[str, Pod]
 ) -> Iterator[str]:
-    """Yield the instances whose agents the policy would refuse as a new place."""
+    """Yield an obstacle for each instance on an agent that the policy forbids."""
     for match in matches:
-        same_type = (pod for pod in pods.values() if pod.type == match.spec.type)
-        others: dict[str, Place] = {p.name: p.reservation for p in same_type if p.reservation}
-        others |= {each.name: each.agent for each in matches if each.spec is match.spec}
-        del others[match.name]
-        if refusal := forbidden_place(rails, match.spec, match.agent, Peers(others)):
+        # Some rules depend on where the other instances of the pod type are.
+        peers: dict[str, Place] = {
+            pod.name: pod.reservation
+            for pod in pods.values()
+            if pod.type == match.spec.type and pod.reservation
+        }
+        peers |= {other.name: other.agent for other in matches if other.spec is match.spec}
+        del peers[match.name]
+        if refusal := forbidden_place(guardrails, match.spec, match.agent, Peers(peers)):
             yield (
                 f"the policy does not allow {match.old.name} on agent {match.agent.hostname}:"
-                f" {refusal.detail} ({refusal.rule}). Ask the policy's operator. {BY_COPY}"
+                f" {refusal.detail} ({refusal.rule}). Ask the policy's operator. {OTHERWISE_COPY}"
             )
 
 
-def _of_definition(service: ServiceSpec, match: Match) -> Iterator[str]:
-    """Yield where a server would not find its data or its port, or a volume would change."""
+def _volume_obstacles(match: Match) -> Iterator[str]:
+    """Yield obstacles if the server would not find its data, or a volume would have to change."""
     spec, old, volumes = match.spec, match.old, match.volumes
-    has, asked = {each.path: each for each in volumes}, {each.path: each for each in spec.volumes}
-    if len(has) < len(volumes):
-        yield f"tasks of {spec.type} have different volumes at one path. Rename these. {BY_COPY}"
-    if spec.replicated_volumes or any(each.encryption for each in spec.volumes):
+    existing = {volume.path: volume for volume in volumes}
+    wanted = {volume.path: volume for volume in spec.volumes}
+    if len(existing) < len(volumes):
+        yield (
+            f"tasks of {spec.type} have different volumes at one path. Rename these."
+            f" {OTHERWISE_COPY}"
+        )
+    if spec.replicated_volumes or any(volume.encryption for volume in spec.volumes):
         yield (
             f"svc.yml asks for encrypted or replicated volumes of {spec.type}. Turn that off until"
             " the adoption is finished, and then move each instance"
         )
-    elif has.keys() != asked.keys():
+    elif existing.keys() != wanted.keys():
         yield (
-            f"{spec.type} has the volumes {sorted(has)}, but svc.yml has {sorted(asked)}. Give"
-            " svc.yml the same paths"
+            f"{spec.type} has the volumes {sorted(existing)}, but svc.yml has {sorted(wanted)}."
+            " Give svc.yml the same paths"
         )
-    for path in sorted(has.keys() & asked.keys()):
-        if has[path].kind is not asked[path].kind or has[path].size_mb < asked[path].size_mb:
+    for path in sorted(existing.keys() & wanted.keys()):
+        volume = existing[path]
+        if volume.kind is not wanted[path].kind or volume.size_mb < wanted[path].size_mb:
             yield (
-                f"volume {path} of {old.name} is {has[path].kind} with"
-                f" {scalar_text(has[path].size_mb)} MB. Give it that type and at most that size"
+                f"volume {path} of {old.name} is {volume.kind} with"
+                f" {scalar_text(volume.size_mb)} MB. Give it that type and at most that size"
             )
-    mounts = {each.target: each.source for each in spec.mounts}
+
+    mounts = {mount.target: mount.source for mount in spec.mounts}
     for target, source in old.mounts.items():
-        if source.partition("/")[0] in has and mounts.get(target) != source:
+        is_in_volume = source.partition("/")[0] in existing
+        if is_in_volume and mounts.get(target) != source:
             yield f"the server finds {source} at {target}. Add `mounts: {{{target}: {source}}}`"
-    outside = {normpath(each.host_path) for each in spec.host_volumes}
-    for name in sorted(old.outside - outside - {v.volume_name for v in spec.external_volumes}):
+
+    host_paths = {normpath(volume.host_path) for volume in spec.host_volumes}
+    external_names = {volume.volume_name for volume in spec.external_volumes}
+    for name in sorted(old.outside - host_paths - external_names):
         yield f"the server also writes to {name}. Add it to `host-volumes` or `external-volumes`"
+
+
+def _user_and_port_obstacles(service: ServiceSpec, match: Match) -> Iterator[str]:
+    """Yield obstacles if no task would run as the files' owner, or a static port is missing."""
+    spec, old = match.spec, match.old
     users = {task.user or service.user for task in spec.tasks}
     if old.user and old.user not in users:
         yield f"the files of {spec.type} belong to {old.user}. Set `user` under `scheduler` to that"
-    static = {port.port for of in spec.reserved_sets for port in of.ports if port.port}
-    if spec.uses_host_ports and (other := static - ports_of(match.resources)):
-        yield f"{old.name} does not have the port {min(other)}. Give svc.yml its port, or `port: 0`"
+
+    ports = [port for resource_set in spec.reserved_sets for port in resource_set.ports]
+    missing = {port.port for port in ports if port.port} - ports_of(match.resources)
+    if spec.uses_host_ports and missing:
+        yield (
+            f"{old.name} does not have the port {min(missing)}. Give svc.yml its port, or `port: 0`"
+        )
 
 
 def _differences(match: Match) -> Iterator[str]:
+    """Yield a remark if the instance gets another image, or less than half its CPUs or memory."""
     spec, old = match.spec, match.old
     if old.image != (spec.image or ""):
         yield f"{spec.type} has the image {old.image or 'none'}, and gets {spec.image or 'none'}"
-    for name, unit, gets in (
-        ("cpus", "CPUs", sum(of.cpus for of in spec.reserved_sets)),
-        ("mem", "MB of memory", sum(of.memory_mb for of in spec.reserved_sets)),
-    ):
-        if gets < (has := amount_of(match.resources, name)) / 2:
-            yield f"{spec.type} has {scalar_text(has)} {unit}, and gets only {scalar_text(gets)}"
+    cpus = sum(resource_set.cpus for resource_set in spec.reserved_sets)
+    memory = sum(resource_set.memory_mb for resource_set in spec.reserved_sets)
+    for name, unit, after in (("cpus", "CPUs", cpus), ("mem", "MB of memory", memory)):
+        before = amount_of(match.resources, name)
+        if after < before / 2:
+            has, gets = scalar_text(before), scalar_text(after)
+            yield f"{spec.type} has {has} {unit}, and gets only {gets}"
 
 
-def why_forgotten(old: OldService, name: str, volumes: Sequence[Volume]) -> str:
-    """Return why the old scheduler would destroy these volumes of its instance; "" if it keeps
-    them."""
-    known = old.instances.get(name)
-    if known is None or not known.volumes.issuperset(volume.id for volume in volumes):
-        return f"{old.scheduler} no longer knows {name}, and would destroy its volumes"
-    return known.doomed and f"{name} {known.doomed}, so {old.scheduler} would destroy its volumes"
+def why_forgotten(old_service: OldService, name: str, volumes: Sequence[Volume]) -> str | None:
+    """Return why the old scheduler would destroy these volumes if it got its instance `name` back.
+
+    Return None if it would keep them.
+    """
+    scheduler, instance = old_service.scheduler, old_service.instances.get(name)
+    if instance is None or not instance.volumes.issuperset(volume.id for volume in volumes):
+        return f"{scheduler} no longer knows {name}, and would destroy its volumes"
+    if instance.doomed:
+        return f"{name} {instance.doomed}, so {scheduler} would destroy its volumes"
+    return None

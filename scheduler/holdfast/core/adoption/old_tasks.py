@@ -1,6 +1,8 @@
-"""Describes the tasks of an old scheduler as tasks of the definition.
+"""Describes the tasks of an instance that is not adopted yet as if they were Holdfast's own.
 
-Endpoints, elections and `max-unavailable` then count them as they count Holdfast's own.
+During an adoption, dcos-commons or Marathon (the *old scheduler*) still runs some instances, and
+Holdfast gets no status updates for them. So it derives task records from what their agents report.
+Endpoints, the choice of a leader and `max-unavailable` then count those instances like the others.
 """
 
 from dataclasses import replace
@@ -11,34 +13,70 @@ from holdfast.core.records.pods import Adopting, Pod, Task
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.survey import OldService
 from holdfast.mesos.messages import TaskState
+from holdfast.service.model import PodSpec
 
 
 def as_seen(
-    ledger: Ledger, pod: Pod, there: Holding | str, old: OldService | str, now: float
+    ledger: Ledger, pod: Pod, holding: Holding | str, old_service: OldService | str, now: float
 ) -> Adopting:
-    """Return the record of an old instance, given what its agent has or why that is not known."""
-    its, spec = pod.adoption, ledger.service.pod(pod.type)
-    assert its is not None
-    before = its.tasks[0] if its.tasks else None
-    if isinstance(there, str):
-        task = before or Task("", "", "", TaskState.UNREACHABLE, since=now)
-        task = replace(task, state=TaskState.UNREACHABLE) if task.live else task
+    """Return the instance's adoption record with its old tasks brought up to date.
+
+    `holding` is what the instance's agent has. For it and for `old_service`, a string is the error
+    of a request that failed.
+
+    The old tasks cannot be matched with those of svc.yml by name. So one state stands for the
+    entire instance, and each long-running task of svc.yml gets a copy of it.
+    """
+    adoption, spec = pod.adoption, ledger.service.pod(pod.type)
+    assert adoption is not None
+    if isinstance(holding, str):
+        summary = _unreachable_task(adoption, now)
     else:
-        known = old.instances.get(its.name) if isinstance(old, OldService) else None
-        ready = sum(each.ready for each in there.tasks) >= max(its.servers, 1)
-        ready = ready and (known is None or known.healthy)
-        first = min(there.tasks, key=lambda each: each.id, default=None)
-        state = TaskState.RUNNING if first else TaskState.KILLED
-        ip = first.ip if first and not spec.uses_host_ports else None
-        task = Task("", first.id if first else "", "", state, ready, since=now, ip=ip)
-        if before is not None and (before.id, before.ready) == (task.id, task.ready):
-            task = replace(task, since=before.since, proving=before.proving)
-        elif ready and (before is not None or its.owed):
-            task = replace(task, proving=now)
-        if task.proving is not None and now >= task.proving + spec.min_ready_secs:
-            task = replace(task, proving=None)
-    servers = (n for n in planned_tasks(ledger.service, pod.type, pod.index) if not spec.ends(n))
-    tasks = tuple(replace(task, name=name) for name in servers)
-    # A task that Marathon is stopping may still be ready.
-    is_back = task.available and isinstance(old, OldService) and old.count >= len(old.instances)
-    return replace(its, tasks=tasks, owed=its.owed and bool(tasks) and not is_back)
+        summary = _observed_task(adoption, spec, holding, old_service, now)
+    names = planned_tasks(ledger.service, pod.type, pod.index)
+    tasks = tuple(replace(summary, name=name) for name in names if not spec.ends(name))
+
+    # After an instance was given back, the old scheduler owes it a start. A ready task alone does
+    # not prove that start: Marathon may be stopping the task, because its app is scaled down.
+    is_meant_to_run = isinstance(old_service, OldService) and (
+        old_service.count >= len(old_service.instances)
+    )
+    has_started = summary.available and is_meant_to_run
+    return replace(adoption, tasks=tasks, owed=adoption.owed and bool(tasks) and not has_started)
+
+
+def _unreachable_task(adoption: Adopting, now: float) -> Task:
+    """Return the state of an instance whose agent gave no usable response."""
+    if not adoption.tasks:
+        return Task("", "", "", TaskState.UNREACHABLE, since=now)
+    previous = adoption.tasks[0]
+    return replace(previous, state=TaskState.UNREACHABLE) if previous.live else previous
+
+
+def _observed_task(
+    adoption: Adopting, spec: PodSpec, holding: Holding, old_service: OldService | str, now: float
+) -> Task:
+    """Return the state of an instance from the old tasks on its agent. The task has no name."""
+    is_ready = sum(task.ready for task in holding.old_tasks) >= max(adoption.servers, 1)
+    if isinstance(old_service, OldService):
+        instance = old_service.instances.get(adoption.name)
+        if instance is not None and not instance.healthy:  # a check of the scheduler itself fails
+            is_ready = False
+
+    first = min(holding.old_tasks, key=lambda task: task.id, default=None)
+    if first is None:
+        task = Task("", "", "", TaskState.KILLED, is_ready, since=now)
+    else:
+        container_ip = None if spec.uses_host_ports else first.ip
+        task = Task("", first.id, "", TaskState.RUNNING, is_ready, since=now, ip=container_ip)
+
+    # A task that has just become ready counts as down until it has stayed so for min-ready-secs.
+    # `proving` is the start of that time.
+    previous = adoption.tasks[0] if adoption.tasks else None
+    if previous is not None and (previous.id, previous.ready) == (task.id, task.ready):
+        task = replace(task, since=previous.since, proving=previous.proving)
+    elif is_ready and (previous is not None or adoption.owed):
+        task = replace(task, proving=now)
+    if task.proving is not None and now >= task.proving + spec.min_ready_secs:
+        task = replace(task, proving=None)
+    return task

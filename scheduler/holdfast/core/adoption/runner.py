@@ -1,10 +1,20 @@
-"""Brings one instance after the other to the scheduler that is to have it.
+"""Hands the instances of an adoption, one at a time, to the scheduler that must have them.
 
-The old scheduler and the agents are asked again and again, one question at a time. A question can
-carry a deed, which is done first. Only the answers decide what happens next, never a deed's result.
+In an adoption, Holdfast takes over the instances of an *old scheduler* (dcos-commons or Marathon)
+in place, and can give them back. The operator's commands only mark each instance as `wanted` by
+Holdfast or not. This module does the *handover*, in which an instance passes three stages:
+
+    OLD  <->  BETWEEN (its tasks stop, and its reservations get the other labels)  <->  ADOPTED
+
+The core does no input or output. So the runner keeps requesting *surveys*, one at a time: the
+present state of the old service and its agents. A request can carry an action, such as a kill or
+a change of labels, which is done before the survey. Only surveys decide what happens next. The
+result of an action never does, because an action that seemed to fail may have had its effect.
+
+In a survey, a string in place of a result is the error of a request that failed.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from math import inf
 from typing import NamedTuple
@@ -15,8 +25,9 @@ from holdfast.core.adoption.labels import (
     calls_to_adopt,
     calls_to_give_back,
     calls_to_release,
+    has_resources_among,
     holding_of,
-    is_on,
+    volume_ids_of,
 )
 from holdfast.core.adoption.old_tasks import as_seen
 from holdfast.core.adoption.orders import adopting, forget_instances
@@ -41,342 +52,576 @@ from holdfast.core.records.twins import Twin
 from holdfast.core.volumes.duplicate import Host, is_same_host
 from holdfast.mesos.messages import Offer
 
-ASK_SECONDS = 3.0
-"""How often all instances are looked at, and a deed is repeated."""
+SURVEY_SECONDS = 3.0
+"""How often all instances are surveyed, and how soon the same action may be repeated."""
 
 FRESH_SECONDS = 10.0
-"""No instance stops if all were last looked at longer ago."""
+"""A handover begins only if the last survey of all instances is at most this old."""
 
 STALE_SECONDS = 20.0
-"""The answer to an older question proves nothing: no deed and no other stop may rest on it."""
+"""An older survey proves nothing: no action, and no stop of any instance, may rest on it."""
 
 HURRY_SECONDS = 15.0
-"""For so long after its stop was decided, an instance is looked at without a pause."""
+"""For this long after its handover began, an instance is surveyed without a pause."""
 
+# The reasons that are stored when an instance stops.
 ADOPTED = Cause(CauseCode.OTHER, "Holdfast adopts it")
 GIVEN_BACK = Cause(CauseCode.OTHER, "it goes back to its old scheduler")
-NOT_ASKED = "the old scheduler has not answered yet"
-NOTHING = Deed()
+
+NO_SURVEY_YET = "the old scheduler has not answered yet"
+NO_ACTION = Deed()
 
 
-class _Question(NamedTuple):
+class _SurveyRequest(NamedTuple):
+    """A request for a survey that the runner has sent."""
+
     id: str
-    at: float
-    is_for_all: bool
+    sent_at: float
+    covers_all: bool
+    """False if it asks only for the agents of the instances whose handover has just begun."""
 
 
 class AdoptionRunner:
-    """`old` is the last answer of the old scheduler. `waits` says why nothing goes on."""
+    """The state machine of one service's adoption. The core calls `step` in each of its steps.
+
+    All progress is in the ledger, which holds the service's stored records. The attributes here
+    only cache the last surveys, so a restarted scheduler continues where this one stopped.
+    """
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         gate: Gate,
         stopper: TaskStopper,
         headroom: Headroom,
         new_id: Callable[[], str],
-        sweep: Callable[[float], None],
+        request_all_offers: Callable[[float], None],
     ) -> None:
-        self._ledger, self._out, self._gate, self._stopper = ledger, out, gate, stopper
-        self._headroom, self._new_id, self._sweep = headroom, new_id, sweep
-        self._open: _Question | None = None
-        self._answer: tuple[_Question, Surveyed] | None = None
-        self._asked_all = self._heard_all = -inf
-        self._last_deed = NOTHING, -inf
-        self._there: dict[str, Holding | str] = {}
-        """By instance what its agent has, or why that is not known."""
-        self._next = self._failure = self._waits = ""
-        self._fails_since, self._failure_lasts = inf, False
-        self.old: OldService | str = NOT_ASKED
+        self._ledger = ledger
+        self._outbox = outbox
+        self._gate = gate
+        """Decides whether an instance may stop, for example within `max-unavailable`."""
+        self._stopper = stopper
+        self._headroom = headroom
+        """Checks for the gate that an agent has the resources for an instance's next start."""
+        self._new_id = new_id
+        self._request_all_offers = request_all_offers
+
+        self.old: OldService | str = NO_SURVEY_YET
+        """The old service in the last survey, or the error of that request."""
         self.twins: Sequence[Twin] = ()
+        """The second copies of adopted instances that the old scheduler has started."""
+        self._holdings: dict[str, Holding | str] = {}
+        """By instance name: the resources that its agent has, or why they are unknown."""
+
+        self._open_request: _SurveyRequest | None = None
+        self._response: tuple[_SurveyRequest, Surveyed] | None = None
+        """A survey that has arrived, and that the next step processes."""
+        self._full_survey_requested_at = -inf
+        """When the last survey of all instances was requested."""
+        self._full_survey_at = -inf
+        """The same for the last such survey that has arrived."""
+        self._last_action = NO_ACTION
+        self._last_action_at = -inf
+
+        self._next_instance = ""
+        """The instance that waits for the gate's permission to stop."""
+        self._wait_reason = ""
+        self._action_error = ""
+        """Why the last action failed, for as long as that action is still needed."""
+        self._action_fails_since = inf
+        self._action_error_lasts = False
 
     @property
     def waits(self) -> str:
-        """A failure is told once it lasts: an executor holds its resources for a moment longer."""
-        failure = self._failure if self._failure_lasts else ""
-        return "; ".join(filter(None, (self._waits, failure)))
+        """What the adoption waits for, or "".
+
+        An action's error is shown only once it lasts. A first failure is normal, because an
+        executor holds its resources for a moment after its tasks have ended.
+        """
+        error = self._action_error if self._action_error_lasts else ""
+        return "; ".join(text for text in (self._wait_reason, error) if text)
 
     @property
     def lost(self) -> dict[str, str]:
-        """By instance, which volume its agent lacks, and the remedy."""
-        held = ((name, each) for name, each in self._there.items() if isinstance(each, Holding))
-        return {name: _lost(name, each) for name, each in held if each.missing}
+        """For each instance whose agent lacks one of its volumes, a message with the remedy."""
+        return {
+            name: _describe_missing_volume(name, holding)
+            for name, holding in self._holdings.items()
+            if isinstance(holding, Holding) and holding.missing_volumes
+        }
 
     def may_be_there(self, name: str) -> bool:
-        """Return False if the agent of the instance does not answer, or lacks a volume."""
-        there = self._there.get(name)
-        return there is None or (isinstance(there, Holding) and not there.missing)
+        """Return False if the instance's agent gave no usable response, or lacks a volume."""
+        holding = self._holdings.get(name)
+        return holding is None or (isinstance(holding, Holding) and not holding.missing_volumes)
 
     def answered(self, event: Surveyed) -> None:
-        if self._open is not None and self._open.id == event.id:
-            self._answer, self._open = (self._open, event), None
+        """Keep a survey for the next step, if it answers the open request."""
+        if self._open_request is not None and self._open_request.id == event.id:
+            self._response = (self._open_request, event)
+            self._open_request = None
 
     def step(self, offers: Iterable[Offer], now: float) -> None:
-        """Take in the answer, stop the next instance if that is due, and ask again."""
-        ledger, deed = self._ledger, NOTHING
-        answer, self._answer = self._answer, None
-        if answer is not None and ledger.adoption is not None and ledger.adoption.source:
-            deed = self._take(ledger.adoption, *answer, now)
-        has_old = ledger.adoption is not None and any(pod.is_old for pod in ledger.pods.values())
-        self._gate.news.awaits_survey = has_old and abs(now - self._heard_all) > STALE_SECONDS
-        if (record := ledger.adoption) is None or not record.source:
-            self._choose("")
-            self._there.clear()
-            self.twins = ()
-            self.old, self._heard_all, self._failure, self._waits = NOT_ASKED, -inf, "", ""
+        """Process the last survey, begin the next handover if it is due, and request a survey."""
+        ledger = self._ledger
+        action = NO_ACTION
+        response, self._response = self._response, None
+        if response is not None and ledger.adoption is not None and ledger.adoption.source:
+            request, event = response
+            action = self._process_survey(ledger.adoption, request, event, now)
+
+        # Only surveys show whether the old scheduler's instances serve. Without a recent one, the
+        # gate must not let any instance stop.
+        record = ledger.adoption
+        has_old_instances = record is not None and any(pod.is_old for pod in ledger.pods.values())
+        is_stale = abs(now - self._full_survey_at) > STALE_SECONDS
+        self._gate.news.awaits_survey = has_old_instances and is_stale
+
+        if record is None or not record.source:
+            self._reset()
             return
-        self._follow([(offer.agent_id, offer) for offer in offers])
-        if not (record.finishing or self._crossing()):
-            self._waits = self._begin(record, now)
-        if self._open is None:
-            self._ask(record, deed, now)
+        self._update_agent_ids([(offer.agent_id, offer) for offer in offers])
+        if not record.finishing and not self._in_handover():
+            self._wait_reason = self._begin_next_handover(record, now) or ""
+        if self._open_request is None:
+            self._request_survey(record, action, now)
 
-    def _crossing(self) -> list[tuple[Pod, Adopting]]:
-        return [(pod, its) for pod, its in adopting(self._ledger) if its.stage is Stage.BETWEEN]
+    def _reset(self) -> None:
+        """Forget what was surveyed, because no adoption is under way."""
+        self._set_next_instance("")
+        self._holdings.clear()
+        self.twins = ()
+        self.old = NO_SURVEY_YET
+        self._full_survey_at = -inf
+        self._action_error = ""
+        self._wait_reason = ""
 
-    def _follow(self, agents: Sequence[tuple[str, Offer | OldAgent]]) -> None:
-        """Note where instances are whose agent does not answer: it may have another id now."""
+    def _in_handover(self) -> list[tuple[Pod, Adopting]]:
+        """Return the instances that neither scheduler may start at present."""
+        instances = adopting(self._ledger)
+        return [(pod, adoption) for pod, adoption in instances if adoption.stage is Stage.BETWEEN]
+
+    def _update_agent_ids(self, agents: Sequence[tuple[str, Offer | OldAgent]]) -> None:
+        """Record the new agent id of each unadopted instance whose machine has registered again.
+
+        `agents` has agent ids, each with an offer or a survey of that agent.
+        """
         for pod, _ in adopting(self._ledger):
-            if pod.is_foreign and pod.reservation and isinstance(self._there.get(pod.name), str):
-                for id_, agent in agents:
-                    held = pod.reservation
-                    is_back = is_same_host(held, Host(id_, agent.hostname, agent.ip))
-                    if is_back and id_ != held.agent_id and is_on(pod, agent.resources):
-                        self._ledger.put_pod(replace(pod, reservation=replace(held, agent_id=id_)))
-
-    def _ask(self, record: Adoption, deed: Deed, now: float) -> None:
-        hurrying = [pod for pod, its in self._crossing() if abs(now - its.since) < HURRY_SECONDS]
-        last, at = self._last_deed
-        if deed == last and abs(now - at) < ASK_SECONDS and not (hurrying and deed.calls):
-            deed = NOTHING
-        for_all = abs(now - self._asked_all) >= ASK_SECONDS or (deed != NOTHING and not hurrying)
-        if not (for_all or hurrying):
-            return
-        if deed != NOTHING:
-            self._last_deed = deed, now
-            self._ledger.touch()  # a scheduler that no longer leads finds out before it acts
-        self._open = _Question(self._new_id(), now, for_all)
-        self._asked_all = now if for_all else self._asked_all
-        pods = [pod for pod, _ in adopting(self._ledger)] if for_all else hurrying
-        ids = [pod.reservation.agent_id for pod in pods if pod.reservation]
-        if for_all and isinstance(self.old, OldService):
-            ids += (each.agent_id for each in self.old.instances.values())
-        ids += (twin.old.agent_id for twin in self.twins if for_all)
-        name, agents = self._ledger.service.name, tuple(dict.fromkeys(ids))
-        self._out.send(AskOldScheduler(self._open.id, name, record.source, agents, deed))
-
-    # -- what follows from an answer --------------------------------------------------------------
-
-    def _take(self, record: Adoption, asked: _Question, event: Surveyed, now: float) -> Deed:
-        """Bring the records up to date, and return what is to be done next."""
-        survey, deed = event.survey, NOTHING
-        self.old = survey.old
-        self._heard_all = asked.at if asked.is_for_all else self._heard_all
-        self._follow([(id_, a) for id_, a in survey.agents.items() if not isinstance(a, str)])
-        if asked.is_for_all:
-            self._note_twins(survey, now)
-        may_finish = record.finishing and asked.is_for_all and not self.twins
-        for pod, its in adopting(self._ledger):
-            if (there := self._look(pod, survey)) is None:
+            reservation = pod.reservation
+            agent_is_silent = isinstance(self._holdings.get(pod.name), str)
+            if not (pod.is_foreign and reservation and agent_is_silent):
                 continue
-            pod, its = self._observe(pod, its, there, now)
-            if isinstance(there, str):
-                self._waits = f"{pod.name}: {there}"
-                self._sweep(now)
-            elif its.stage is Stage.BETWEEN and deed == NOTHING:
-                deed = self._cross(record, pod, its, there, survey.logs_in, now)
-            elif may_finish and its.stage is Stage.ADOPTED and deed == NOTHING:
-                deed = Deed(calls=tuple(calls_to_release(there.held.agent_id, there.old)))
-                if not deed.calls:
-                    self._ledger.put_pod(replace(pod, adoption=None))
-        deed = self._for_old_scheduler(record, deed)
-        self._failure = event.failure or (self._failure if deed == self._last_deed[0] else "")
-        self._fails_since = min(self._fails_since, now) if self._failure else inf
-        self._failure_lasts = now - self._fails_since >= ASK_SECONDS
-        self._end(record, now)
-        return deed if abs(now - asked.at) <= STALE_SECONDS else NOTHING
+            for agent_id, agent in agents:
+                if (
+                    is_same_host(reservation, Host(agent_id, agent.hostname, agent.ip))
+                    and agent_id != reservation.agent_id
+                    and has_resources_among(pod, agent.resources)
+                ):
+                    with_new_id = replace(reservation, agent_id=agent_id)
+                    self._ledger.put_pod(replace(pod, reservation=with_new_id))
 
-    def _note_twins(self, survey: Survey, now: float) -> None:
-        ledger, before = self._ledger, self.twins
-        self.twins = find_twins(ledger.service, ledger.pods, survey, now, before)
-        known = {twin.old.name for twin in before}
-        for twin in (each for each in self.twins if each.old.name not in known):
-            self._out.log(twin.description, warning=True)
+    def _request_survey(self, record: Adoption, action: Deed, now: float) -> None:
+        """Request a survey with the action, unless it is too early for another one."""
+        urgent = [
+            pod
+            for pod, adoption in self._in_handover()
+            if abs(now - adoption.since) < HURRY_SECONDS
+        ]
+        # The same action is not repeated at once. An urgent relabelling is, because it fails until
+        # the old executor has exited, and the instance is down meanwhile.
+        is_repetition = (
+            action == self._last_action and abs(now - self._last_action_at) < SURVEY_SECONDS
+        )
+        if is_repetition and not (urgent and action.calls):
+            action = NO_ACTION
 
-    def _look(self, pod: Pod, survey: Survey) -> Holding | str | None:
-        """Return what the agent has of the instance; None if it was not asked."""
-        assert pod.reservation is not None
-        id_, host = pod.reservation.agent_id, pod.reservation.hostname
-        if (agent := survey.agents.get(id_)) is None:
-            return None
-        there = agent.replace(id_, host) if isinstance(agent, str) else holding_of(pod, agent)
-        self._there[pod.name] = there or "its agent has not confirmed the labels of the master yet"
-        return self._there[pod.name]
+        is_full_survey_due = abs(now - self._full_survey_requested_at) >= SURVEY_SECONDS
+        covers_all = is_full_survey_due or (action != NO_ACTION and not urgent)
+        if not covers_all and not urgent:
+            return
+        if action != NO_ACTION:
+            self._last_action, self._last_action_at = action, now
+            # Force a write to ZooKeeper. It fails, before the action, if another scheduler leads.
+            self._ledger.touch()
+        request = self._open_request = _SurveyRequest(self._new_id(), now, covers_all)
+        if covers_all:
+            self._full_survey_requested_at = now
+        agent_ids = self._all_agent_ids() if covers_all else _agent_ids_of(urgent)
+        unique_ids = tuple(dict.fromkeys(agent_ids))
+        service = self._ledger.service.name
+        self._outbox.send(AskOldScheduler(request.id, service, record.source, unique_ids, action))
 
-    def _observe(
-        self, pod: Pod, its: Adopting, there: Holding | str, now: float
-    ) -> tuple[Pod, Adopting]:
-        """Note how the old tasks are. A late call can also have changed labels again."""
-        new = as_seen(self._ledger, pod, there, self.old, now) if pod.is_old else its
-        if isinstance(there, Holding):
-            is_taken = its.stage is Stage.OLD and there.ours
-            if is_taken or (its.stage is Stage.ADOPTED and there.volumes_in(there.old)):
-                new = replace(its, stage=Stage.BETWEEN, tasks=(), since=now)
-        if new != its:
-            self._ledger.put_pod(pod := replace(pod, adoption=new))
-        return pod, new
+    def _all_agent_ids(self) -> list[str]:
+        """Return the agents of Holdfast's instances, of the old scheduler's, and of the twins."""
+        agent_ids = _agent_ids_of(pod for pod, _ in adopting(self._ledger))
+        if isinstance(self.old, OldService):
+            agent_ids += [instance.agent_id for instance in self.old.instances.values()]
+        return agent_ids + [twin.old.agent_id for twin in self.twins]
 
-    def _cross(
-        self, record: Adoption, pod: Pod, its: Adopting, there: Holding, logs_in: bool, now: float
+    # -- processing a survey ----------------------------------------------------------------------
+
+    def _process_survey(
+        self, record: Adoption, request: _SurveyRequest, event: Surveyed, now: float
     ) -> Deed:
-        """Stop what runs, change the labels, and let the other scheduler start the instance."""
+        """Update the records from a survey, and return the next action."""
+        survey = event.survey
+        self.old = survey.old
+        self._update_agent_ids(
+            [(id_, agent) for id_, agent in survey.agents.items() if not isinstance(agent, str)]
+        )
+        if request.covers_all:
+            self._full_survey_at = request.sent_at
+            self._update_twins(survey, now)
+
+        may_finish = record.finishing and request.covers_all and not self.twins
+        action = NO_ACTION
+        for pod, adoption in adopting(self._ledger):
+            holding = self._update_holding(pod, survey)
+            if holding is None:
+                continue
+            pod, adoption = self._update_instance(pod, adoption, holding, now)
+            if isinstance(holding, str):
+                self._wait_reason = f"{pod.name}: {holding}"
+                self._request_all_offers(now)  # an offer may show the agent under a new id
+            elif action != NO_ACTION:
+                continue  # each request carries the action of one instance
+            elif adoption.stage is Stage.BETWEEN:
+                action = self._continue_handover(record, pod, adoption, holding, survey, now)
+            elif may_finish and adoption.stage is Stage.ADOPTED:
+                action = self._finish_instance(pod, holding)
+
+        action = self._add_fence_or_scale(record, action)
+        self._update_action_error(event.failure, action, now)
+        self._end_if_done(record, now)
+        is_stale = abs(now - request.sent_at) > STALE_SECONDS
+        return NO_ACTION if is_stale else action
+
+    def _update_twins(self, survey: Survey, now: float) -> None:
+        """Find the twins in a survey of all instances, and log the new ones."""
+        ledger, previous = self._ledger, self.twins
+        self.twins = find_twins(ledger.service, ledger.pods, survey, now, previous)
+        logged = {twin.old.name for twin in previous}
+        for twin in self.twins:
+            if twin.old.name not in logged:
+                self._outbox.log(twin.description, warning=True)
+
+    def _update_holding(self, pod: Pod, survey: Survey) -> Holding | str | None:
+        """Cache and return what the instance's agent has. Return None if it was not surveyed."""
+        assert pod.reservation is not None
+        agent = survey.agents.get(pod.reservation.agent_id)
+        if agent is None:
+            return None
+        holding: Holding | str | None
+        if isinstance(agent, str):  # in the error, name the agent by its host
+            holding = agent.replace(pod.reservation.agent_id, pod.reservation.hostname)
+        else:
+            holding = holding_of(pod, agent)
+        holding = holding or "its agent has not confirmed the labels of the master yet"
+        self._holdings[pod.name] = holding
+        return holding
+
+    def _update_instance(
+        self, pod: Pod, adoption: Adopting, holding: Holding | str, now: float
+    ) -> tuple[Pod, Adopting]:
+        """Record the state of the instance's old tasks, and return its updated records.
+
+        A delayed call can change labels after a handover has ended. If the labels contradict the
+        instance's stage, the instance returns to the stage BETWEEN.
+        """
+        updated = as_seen(self._ledger, pod, holding, self.old, now) if pod.is_old else adoption
+        if isinstance(holding, Holding) and _labels_contradict(adoption.stage, holding):
+            updated = replace(adoption, stage=Stage.BETWEEN, tasks=(), since=now)
+        if updated != adoption:
+            pod = replace(pod, adoption=updated)
+            self._ledger.put_pod(pod)
+        return pod, updated
+
+    def _update_action_error(self, error: str, next_action: Deed, now: float) -> None:
+        """Keep the error of the last action until another action takes that one's place."""
+        if error or next_action != self._last_action:
+            self._action_error = error
+        self._action_fails_since = min(self._action_fails_since, now) if self._action_error else inf
+        self._action_error_lasts = now - self._action_fails_since >= SURVEY_SECONDS
+
+    # -- the handover of one instance; each method returns the next action ------------------------
+
+    def _continue_handover(
+        self,
+        record: Adoption,
+        pod: Pod,
+        adoption: Adopting,
+        holding: Holding,
+        survey: Survey,
+        now: float,
+    ) -> Deed:
+        """Take the next step for an instance in the stage BETWEEN.
+
+        If it is not safe to give the instance back, Holdfast adopts it again, so that it can run.
+        """
+        if holding.missing_volumes:
+            self._wait_reason = f"{pod.name}: {_describe_missing_volume(pod.name, holding)}"
+            return NO_ACTION
+        if not adoption.wanted and self._may_continue_giving_back(pod, adoption, holding):
+            principal = self._ledger.service.principal if survey.logs_in else None
+            return self._give_back(record, pod, adoption, holding, principal, now)
+        return self._adopt(pod, adoption, holding, now)
+
+    def _adopt(self, pod: Pod, adoption: Adopting, holding: Holding, now: float) -> Deed:
+        """Kill the old tasks, then relabel the reservations, then let Holdfast start the tasks."""
         ledger, name = self._ledger, pod.name
-        if there.missing:
-            self._waits = f"{name}: {_lost(name, there)}"
-            return NOTHING
-        if not its.wanted and self._may_go_on_back(pod, its, there):
-            self._stopper.stop(pod, Stop(tuple(task.name for task in pod.tasks), GIVEN_BACK))
-            if pod.has_live_tasks:  # of the others, Mesos knows whether they use anything
-                self._waits = f"{name}: its tasks are being stopped"
-                return NOTHING
-            self._waits = f"{name}: its reservations are being relabelled"
-            principal = ledger.service.principal if logs_in else None
-            if calls := tuple(calls_to_give_back(there, principal)):
-                return Deed(calls=calls)
-            back = replace(its, stage=Stage.OLD, since=now, owed=record.was_running)
-            pod = on_data(ledger, Pod(pod.type, pod.index, there.as_given_back, adoption=back))
-            ledger.put_pod(replace(pod, adoption=as_seen(ledger, pod, there, self.old, now)))
-            self._out.log(f"{name} belongs to {record.scheduler} again")
-            return NOTHING
-        if there.tasks:
-            self._waits = f"{name}: its old tasks are being stopped"
-            is_due = abs(now - its.since) >= ledger.shutdown_delay(pod.type)  # clients leave first
-            return Deed(kill=tuple(task.id for task in there.tasks)) if is_due else NOTHING
-        self._waits = f"{name}: its reservations are being relabelled"
-        if calls := tuple(calls_to_adopt(there, Owner(ledger.service, ""), name)):
+        if holding.old_tasks:
+            self._wait_reason = f"{name}: its old tasks are being stopped"
+            if abs(now - adoption.since) < ledger.shutdown_delay(pod.type):
+                return NO_ACTION  # clients get this time to leave the instance
+            return Deed(kill=tuple(task.id for task in holding.old_tasks))
+
+        self._wait_reason = f"{name}: its reservations are being relabelled"
+        if calls := tuple(calls_to_adopt(holding, Owner(ledger.service, ""), name)):
             return Deed(calls=calls)
-        if not pod.tasks:  # recovery starts it, whatever the order of the deploy plan is
-            held = replace(there.held, seen=there.seen)
-            pod = on_data(ledger, replace(pod, reservation=held, spared={}))
+
+        if not pod.tasks:
+            # Mark the instance as deployed on volumes that have data. Recovery then starts it at
+            # once, whatever the order of the deploy plan is.
+            reservation = replace(holding.reservation, seen=holding.our_amounts)
+            pod = on_data(ledger, replace(pod, reservation=reservation, spared={}))
             pod = replace(pod, deployed=ledger.target_id)
-        ledger.put_pod(replace(pod, adoption=replace(its, stage=Stage.ADOPTED, since=now)))
-        self._out.log(f"{name} is adopted: its agent has confirmed the new labels")
-        return NOTHING
+        ledger.put_pod(replace(pod, adoption=replace(adoption, stage=Stage.ADOPTED, since=now)))
+        self._outbox.log(f"{name} is adopted: its agent has confirmed the new labels")
+        return NO_ACTION
 
-    def _may_go_on_back(self, pod: Pod, its: Adopting, there: Holding) -> bool:
-        """No volume gets its old labels without proof that the old scheduler keeps it. If it has
-        them already, only proof of the opposite turns the instance around.
+    def _give_back(
+        self,
+        record: Adoption,
+        pod: Pod,
+        adoption: Adopting,
+        holding: Holding,
+        principal: str | None,
+        now: float,
+    ) -> Deed:
+        """Stop Holdfast's tasks, then restore the old labels, then mark the instance as OLD."""
+        ledger, name = self._ledger, pod.name
+        self._stopper.stop(pod, Stop(tuple(task.name for task in pod.tasks), GIVEN_BACK))
+        # An unreachable task is not waited for: Mesos refuses to relabel resources that are in use.
+        if pod.has_live_tasks:
+            self._wait_reason = f"{name}: its tasks are being stopped"
+            return NO_ACTION
 
-        An old task on a volume with new labels must end first."""
-        if there.volumes_in(there.ours):
-            return not (there.tasks or self._doubt(pod, its))
-        old = self.old
-        return isinstance(old, str) or not why_forgotten(old, its.name, pod.local_volumes)
+        self._wait_reason = f"{name}: its reservations are being relabelled"
+        if calls := tuple(calls_to_give_back(holding, principal)):
+            return Deed(calls=calls)
 
-    def _doubt(self, pod: Pod, its: Adopting) -> str:
-        """Return why the old scheduler may not start the instance with its data."""
+        # The old scheduler now owes the instance a start, unless its app was suspended.
+        given_back = replace(adoption, stage=Stage.OLD, since=now, owed=record.was_running)
+        reservation = holding.reservation_as_given_back
+        pod = on_data(ledger, Pod(pod.type, pod.index, reservation, adoption=given_back))
+        ledger.put_pod(replace(pod, adoption=as_seen(ledger, pod, holding, self.old, now)))
+        self._outbox.log(f"{name} belongs to {record.scheduler} again")
+        return NO_ACTION
+
+    def _finish_instance(self, pod: Pod, holding: Holding) -> Deed:
+        """After `adopt finish`: release the leftover old reservations, then drop the old state."""
+        calls = tuple(calls_to_release(holding.reservation.agent_id, holding.with_old_labels))
+        if not calls:
+            self._ledger.put_pod(replace(pod, adoption=None))
+        return Deed(calls=calls)
+
+    def _may_continue_giving_back(self, pod: Pod, adoption: Adopting, holding: Holding) -> bool:
+        """Return whether it is safe to continue giving the instance back.
+
+        A volume gets its old labels only with proof that the old scheduler will keep it, and only
+        when no old task runs on it. Once all volumes have the old labels, the handover continues
+        unless a survey proves that the old scheduler would destroy them.
+        """
+        if volume_ids_of(holding.with_our_labels):
+            return not holding.old_tasks and not self._why_old_scheduler_unready(pod, adoption)
+        if isinstance(self.old, str):
+            return True
+        return not why_forgotten(self.old, adoption.name, pod.local_volumes)
+
+    def _why_old_scheduler_unready(self, pod: Pod, adoption: Adopting) -> str | None:
+        """Return why the old scheduler might not start the instance with its data, or None."""
         if isinstance(self.old, str):
             return self.old
-        stopped = self.old.fenced or not self.old.runs
-        why = why_forgotten(self.old, its.name, pod.local_volumes)
-        return why or ("the old scheduler does not run. Start it" if stopped else "")
+        if why := why_forgotten(self.old, adoption.name, pod.local_volumes):
+            return why
+        if self.old.fenced or not self.old.runs:
+            return "the old scheduler does not run. Start it"
+        return None
 
-    def _for_old_scheduler(self, record: Adoption, deed: Deed) -> Deed:
-        """Add what the old scheduler needs.
+    def _add_fence_or_scale(self, record: Adoption, action: Deed) -> Deed:
+        """Return the action with any change that the old scheduler as a whole needs.
 
-        dcos-commons is kept from starting, unless it has instances that stay with it. Marathon
-        starts any stopped instance when an app grows, so it is asked for all that it knows.
+        dcos-commons is *fenced* (kept from starting) while Holdfast takes instances or has them
+        all. A Marathon app is scaled up to start the instances that it got back. Marathon picks any
+        stopped instance when an app grows, so the app is scaled to all instances that it knows.
         """
-        old, all_of_them = self.old, [its for _, its in adopting(self._ledger)]
-        if isinstance(old, str) or not old.instances:
-            return deed
-        takes = any(its.wanted and its.stage is not Stage.ADOPTED for its in all_of_them)
+        old_service = self.old
+        if isinstance(old_service, str) or not old_service.instances:
+            return action
+        adoptions = [adoption for _, adoption in adopting(self._ledger)]
+        is_taking = any(
+            adoption.wanted and adoption.stage is not Stage.ADOPTED for adoption in adoptions
+        )
         if record.scheduler is OldScheduler.DCOS_COMMONS:
-            fence = takes or all(its.wanted for its in all_of_them)
-            return deed if fence == old.fenced else replace(deed, fence=fence)
-        is_owed = not takes and any(its.owed and its.stage is Stage.OLD for its in all_of_them)
-        too_few = old.count < len(old.instances)
-        return replace(deed, scale=len(old.instances)) if is_owed and too_few else deed
+            needs_fence = is_taking or all(adoption.wanted for adoption in adoptions)
+            if needs_fence != old_service.fenced:
+                return replace(action, fence=needs_fence)
+            return action
 
-    def _end(self, record: Adoption, now: float) -> None:
+        owes_a_start = any(adoption.owed and adoption.stage is Stage.OLD for adoption in adoptions)
+        if owes_a_start and not is_taking and old_service.count < len(old_service.instances):
+            return replace(action, scale=len(old_service.instances))
+        return action
+
+    def _end_if_done(self, record: Adoption, now: float) -> None:
+        """End the adoption once it is finished, or once the old scheduler has everything back."""
         ledger = self._ledger
         if record.finishing and not adopting(ledger) and not self.twins:
             ledger.put_adoption(None)
-            self._out.log("the adoption is finished")
-        elif isinstance(self.old, OldService) and not self.old.fenced:
-            each = ((pod, pod.adoption) for pod in ledger.pods.values())
-            if all(its and pod.is_old and not (its.wanted or its.owed) for pod, its in each):
-                forget_instances(ledger, now)
-                self._out.log(f"the adoption is undone: {record.scheduler} has all instances")
+            self._outbox.log("the adoption is finished")
+            return
+        is_unfenced = isinstance(self.old, OldService) and not self.old.fenced
+        if is_unfenced and all(_stays_with_old_scheduler(pod) for pod in ledger.pods.values()):
+            forget_instances(ledger, now)
+            self._outbox.log(f"the adoption is undone: {record.scheduler} has all instances")
 
-    # -- the next instance ------------------------------------------------------------------------
+    # -- choosing the next instance ---------------------------------------------------------------
 
-    def _begin(self, record: Adoption, now: float) -> str:
-        """Decide on the stop of the next instance. Return why it waits; "" if it does not."""
-        found = adopting(self._ledger)
-        due = [(pod, its) for pod, its in found if its.wanted == pod.is_old]
+    def _begin_next_handover(self, record: Adoption, now: float) -> str | None:
+        """Begin the handover of the next instance. Return why it must wait, or None."""
+        # An instance is due if it is wanted and still old, or not wanted and no longer old.
+        due = [
+            (pod, adoption)
+            for pod, adoption in adopting(self._ledger)
+            if adoption.wanted == pod.is_old
+        ]
         if not due:
-            return self._choose("")
-        # What is down costs nothing, and a leader goes last.
-        leads = self._gate.leaders.known.weights
-        pod, its = min(due, key=lambda each: (not self._is_down(each[0]), each[0].name in leads))
-        self._choose(pod.name)
-        if why := next(filter(None, self._obstacles(pod, its, now)), ""):
+            self._set_next_instance("")
+            return None
+
+        # An instance that is down goes first, because its stop costs nothing. A leader goes last.
+        leaders = self._gate.leaders.known.weights
+        pod, adoption = min(
+            due, key=lambda pair: (not self._is_known_down(pair[0]), pair[0].name in leaders)
+        )
+        self._set_next_instance(pod.name)
+        if why := self._why_handover_waits(pod, adoption, now):
             return f"{pod.name} waits: {why}"
-        self._gate.checks.done(pod.name)
-        self._choose("")
-        between = replace(its, stage=Stage.BETWEEN, tasks=(), owed=False, since=now)
+
+        self._gate.checks.done(pod.name)  # the disruption check's permission is used up
+        self._set_next_instance("")
+        between = replace(adoption, stage=Stage.BETWEEN, tasks=(), owed=False, since=now)
         self._ledger.put_pod(replace(pod, adoption=between))
-        towards = "adopting {} from {}" if its.wanted else "giving {} back to {}"
-        self._out.log(towards.format(pod.name, record.scheduler))
-        return ""
+        if adoption.wanted:
+            self._outbox.log(f"adopting {pod.name} from {record.scheduler}")
+        else:
+            self._outbox.log(f"giving {pod.name} back to {record.scheduler}")
+        return None
 
-    def _choose(self, name: str) -> str:
-        if self._next != name:
-            self._headroom.forget(self._next)
-            self._next = name
-        return ""
+    def _set_next_instance(self, name: str) -> None:
+        """Set the instance that waits to stop, and end the resource check for the previous one."""
+        if self._next_instance != name:
+            self._headroom.forget(self._next_instance)
+            self._next_instance = name
 
-    def _is_down(self, pod: Pod) -> bool:
-        """Return whether the instance is known not to serve."""
-        return is_down(self._ledger, pod) and isinstance(self._there.get(pod.name), Holding)
+    def _is_known_down(self, pod: Pod) -> bool:
+        """Return whether the instance does not serve, by a survey in which its agent responded."""
+        return is_down(self._ledger, pod) and isinstance(self._holdings.get(pod.name), Holding)
 
-    def _obstacles(self, pod: Pod, its: Adopting, now: float) -> Iterator[str]:
-        """Yield why the instance must not stop, or "". The gate comes last, because it asks."""
-        ledger, old, there = self._ledger, self.old, self._there.get(pod.name, NOT_ASKED)
-        yield NOT_ASKED if abs(now - self._heard_all) > FRESH_SECONDS else ""
-        yield there if isinstance(there, str) else ""
-        yield old if isinstance(old, str) else ""
-        assert isinstance(there, Holding)
-        assert isinstance(old, OldService)
-        yield _lost(pod.name, there) if there.missing else ""
-        if not its.wanted:
-            yield self._doubt(pod, its)
-        elif old.scheduler is OldScheduler.DCOS_COMMONS and old.instances:
-            yield "the old scheduler runs. Stop it" if old.runs else ""
-            yield "" if old.fenced else "the old scheduler could still start"
-            yield "a one-off task of it runs" if len(there.tasks) > its.servers else ""
-        for other, state in adopting(ledger) if not self._is_down(pod) else ():
-            has_gone = state.owed or (state.wanted == its.wanted and not other.is_foreign)
-            if has_gone and (is_down(ledger, other) or is_recent(other)):
-                has_failed = any(task.failures for task in other.tasks)
-                why = f". It has failed: see `holdfast explain {other.name}`" if has_failed else ""
-                yield f"{other.name} must first be ready, and stay so for min-ready-secs{why}"
-        spec = ledger.service.pod(pod.type)
+    def _why_handover_waits(self, pod: Pod, adoption: Adopting, now: float) -> str | None:
+        """Return why the instance must not stop yet, or None.
+
+        The gate comes last, because asking it can start the service's disruption check.
+        """
+        if abs(now - self._full_survey_at) > FRESH_SECONDS:
+            return NO_SURVEY_YET
+        holding = self._holdings.get(pod.name, NO_SURVEY_YET)
+        if isinstance(holding, str):
+            return holding
+        if isinstance(self.old, str):
+            return self.old or NO_SURVEY_YET
+        if holding.missing_volumes:
+            return _describe_missing_volume(pod.name, holding)
+
+        if adoption.wanted:
+            why = _why_old_scheduler_interferes(self.old, adoption, holding)
+        else:
+            why = self._why_old_scheduler_unready(pod, adoption)
+        return (
+            why
+            or self._why_previous_instance_unready(pod, adoption)
+            or self._why_gate_refuses(pod, adoption, now)
+        )
+
+    def _why_previous_instance_unready(self, pod: Pod, adoption: Adopting) -> str | None:
+        """Return a reason while an instance that was handed over earlier does not serve yet."""
+        if self._is_known_down(pod):
+            return None
+        for other, other_adoption in adopting(self._ledger):
+            goes_the_same_way = other_adoption.wanted == adoption.wanted
+            is_relevant = other_adoption.owed or (goes_the_same_way and not other.is_foreign)
+            if is_relevant and (is_down(self._ledger, other) or is_recent(other)):
+                why = f"{other.name} must first be ready, and stay so for min-ready-secs"
+                if any(task.failures for task in other.tasks):
+                    why += f". It has failed: see `holdfast explain {other.name}`"
+                return why
+        return None
+
+    def _why_gate_refuses(self, pod: Pod, adoption: Adopting, now: float) -> str | None:
+        """Ask the gate whether the instance may stop. Return its reason if it refuses."""
+        ledger = self._ledger
         tasks = [task.name for task in (*pod.old_tasks, *pod.tasks) if not task.dead]
-        # A suspended app starts none of the instances that it gets back.
-        skip = () if ledger.adoption and ledger.adoption.was_running else AT_ONCE
-        request = StopRequest(Action.GIVE_BACK, pod, tasks, GIVEN_BACK, skip)
-        if its.wanted:
-            then = Requirement(pod.name, spec, pod.index, ledger.target_id, (*spec.vital_tasks,))
-            request = StopRequest(Action.ADOPT, pod, tasks, ADOPTED, then=then)
-        if denial := self._gate.denial(request, now):
-            yield denial.reason.words({}, pod.name, now)
+        if adoption.wanted:
+            spec = ledger.service.pod(pod.type)
+            restart = Requirement(pod.name, spec, pod.index, ledger.target_id, (*spec.vital_tasks,))
+            request = StopRequest(Action.ADOPT, pod, tasks, ADOPTED, then=restart)
+        else:
+            # A suspended app starts none of the instances that it gets back. So the rules that wait
+            # for stopped instances to return would wait for ever.
+            was_running = ledger.adoption is not None and ledger.adoption.was_running
+            skipped_rules = () if was_running else AT_ONCE
+            request = StopRequest(Action.GIVE_BACK, pod, tasks, GIVEN_BACK, skipped_rules)
+        denial = self._gate.denial(request, now)
+        return denial.reason.words({}, pod.name, now) if denial else None
 
 
-def _lost(name: str, there: Holding) -> str:
+def _why_old_scheduler_interferes(
+    old_service: OldService, adoption: Adopting, holding: Holding
+) -> str | None:
+    """Return why dcos-commons could restart the instance or is still working on it, or None."""
+    if old_service.scheduler is not OldScheduler.DCOS_COMMONS or not old_service.instances:
+        return None
+    if old_service.runs:
+        return "the old scheduler runs. Stop it"
+    if not old_service.fenced:
+        return "the old scheduler could still start"
+    if len(holding.old_tasks) > adoption.servers:
+        return "a one-off task of it runs"
+    return None
+
+
+def _labels_contradict(stage: Stage, holding: Holding) -> bool:
+    """Return whether an old instance has any of our labels, or an adopted one an old volume."""
+    if stage is Stage.OLD:
+        return bool(holding.with_our_labels)
+    return stage is Stage.ADOPTED and bool(volume_ids_of(holding.with_old_labels))
+
+
+def _stays_with_old_scheduler(pod: Pod) -> bool:
+    """Return whether the old scheduler has the instance, keeps it, and owes it no start."""
     return (
-        f"its agent does not have volume {there.missing[0]}. To start it with an EMPTY volume, type"
-        f" `holdfast pod replace {name} --force --confirm {name}:empty`"
+        pod.adoption is not None and pod.is_old and not (pod.adoption.wanted or pod.adoption.owed)
+    )
+
+
+def _agent_ids_of(pods: Iterable[Pod]) -> list[str]:
+    return [pod.reservation.agent_id for pod in pods if pod.reservation]
+
+
+def _describe_missing_volume(name: str, holding: Holding) -> str:
+    return (
+        f"its agent does not have volume {holding.missing_volumes[0]}. To start it with an EMPTY"
+        f" volume, type `holdfast pod replace {name} --force --confirm {name}:empty`"
     )

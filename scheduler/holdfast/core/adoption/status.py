@@ -1,4 +1,11 @@
-"""Tells how far an adoption is, and what an operator does next."""
+"""Describes how far an adoption is, and which command the operator types next.
+
+In an adoption, Holdfast takes over the instances of an *old scheduler* (dcos-commons or Marathon)
+one at a time. Until `holdfast adopt finish`, the operator can give them back. A *twin* is a second
+copy of an adopted instance that the old scheduler has started by mistake.
+
+All functions read a view, which is a snapshot of the service.
+"""
 
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
@@ -12,66 +19,82 @@ from holdfast.service.update_preview import NOTHING, InstancePreview
 
 
 class Progress(NamedTuple):
-    """The instance is `done` once it serves under the scheduler that is to have it."""
+    """The state of one instance in an adoption."""
 
     pod: Pod
     done: bool
+    """Whether the instance serves under the scheduler that the operator has chosen for it."""
     words: str
+    """The state as the rest of a sentence that begins with the instance's name."""
+
+
+class AdoptionSummary(NamedTuple):
+    """The state of the entire adoption."""
+
+    description: str
+    next_command: str
+    """What the operator types next. It is "" while the adoption continues by itself."""
 
 
 def progress(view: View) -> Iterator[Progress]:
-    """Yield each instance that takes part."""
-    if (record := view.adoption) is None:
+    """Yield the state of each instance that takes part in the adoption, if there is one."""
+    record = view.adoption
+    if record is None:
         return
     old = record.scheduler if record.was_running else f"a suspended app of {record.scheduler}"
-    for pod, its in adopting(view):
-        if its.stage is Stage.BETWEEN:
-            words = "is being adopted" if its.wanted else f"is being given back to {old}"
-            yield Progress(pod, False, words)
+    for pod, adoption in adopting(view):
+        if adoption.stage is Stage.BETWEEN:
+            state = "is being adopted" if adoption.wanted else f"is being given back to {old}"
+            yield Progress(pod, False, state)
         elif pod.is_old:
-            words = f"is being started by {old}" if its.owed else f"belongs to {old}"
-            yield Progress(pod, not (its.wanted or its.owed), words)
+            state = f"is being started by {old}" if adoption.owed else f"belongs to {old}"
+            yield Progress(pod, not (adoption.wanted or adoption.owed), state)
         else:
             serves = pod.name not in view.upkeep.down
-            words = "is adopted" if serves else "is adopted, and must start and stay ready"
+            state = "is adopted" if serves else "is adopted, and must start and stay ready"
             if any(twin.pod == pod.name for twin in view.twins):
-                words += f", but {record.scheduler} has a twin of it"
-            yield Progress(pod, its.wanted and serves, words)
+                state += f", but {record.scheduler} has a twin of it"
+            yield Progress(pod, adoption.wanted and serves, state)
 
 
-def summary(view: View) -> tuple[str, str]:
-    """Return the state in words, and the operator's next command; "" while it goes on by itself."""
+def summary(view: View) -> AdoptionSummary:
+    """Return the state of the adoption, with any twins that keep it from finishing."""
     record = view.adoption
     assert record is not None
-    text, command = stage_summary(view)
+    description, next_command = stage_summary(view)
     if why := why_not_finished(view.twins, record, view):
-        text += f". The adoption cannot finish: {why}"
-    return text, command
+        description += f". The adoption cannot finish: {why}"
+    return AdoptionSummary(description, next_command)
 
 
-def stage_summary(view: View) -> tuple[str, str]:
-    """Return the same as `summary`, without the twins."""
-    record, found = view.adoption, list(progress(view))
+def stage_summary(view: View) -> AdoptionSummary:
+    """Return the state of the adoption without a description of its twins."""
+    record = view.adoption
     assert record is not None
-    if not record.source:
-        text = "the service starts nothing until it adopts its instances"
-        text = "the rebuild has left instances to be adopted" if view.pods else text
-        return text, "holdfast adopt plan --from SOURCE"
-    ours = sum(not pod.is_foreign for pod in view.pods.values())
-    text = f"{ours} of {len(view.pods)} instances are adopted from {record.scheduler}"
+    if not record.source:  # the operator has not named the old service yet
+        if view.pods:
+            text = "the rebuild has left instances to be adopted"
+        else:
+            text = "the service starts nothing until it adopts its instances"
+        return AdoptionSummary(text, "holdfast adopt plan --from SOURCE")
+
+    adopted_count = sum(not pod.is_foreign for pod in view.pods.values())
+    text = f"{adopted_count} of {len(view.pods)} instances are adopted from {record.scheduler}"
     if record.finishing and view.twins:
-        return text, "holdfast adopt finish"
-    if record.finishing or not all(each.done for each in found) or not ours:
-        busy = (f"{each.pod.name} {each.words}" for each in found if not each.done)
-        return f"{text}; {view.adoption_waits or next(busy, 'the adoption is ending')}", ""
-    if ours < len(view.pods):
-        return f"{text}, and the adoption is paused", "holdfast adopt start"
+        return AdoptionSummary(text, "holdfast adopt finish")
+
+    unfinished = [f"{item.pod.name} {item.words}" for item in progress(view) if not item.done]
+    if record.finishing or unfinished or not adopted_count:
+        present_work = unfinished[0] if unfinished else "the adoption is ending"
+        return AdoptionSummary(f"{text}; {view.adoption_waits or present_work}", "")
+    if adopted_count < len(view.pods):
+        return AdoptionSummary(f"{text}, and the adoption is paused", "holdfast adopt start")
     text += ". While the way back is open, they cannot be moved, resized or restored"
-    return text + without_way_back(view), "holdfast adopt finish"
+    return AdoptionSummary(text + without_way_back(view), "holdfast adopt finish")
 
 
-def in_adoption(pods: Iterable[InstancePreview], view: View) -> Iterator[InstancePreview]:
-    """Yield the preview of an update, which does nothing to instances that are not adopted."""
-    for each in pods:
-        whose = why_not_ours(view, view.pods.get(each.name))
-        yield InstancePreview(each.name, NOTHING, f"it {whose}") if whose else each
+def in_adoption(previews: Iterable[InstancePreview], view: View) -> Iterator[InstancePreview]:
+    """Correct the preview of an update: it does nothing to an instance that is not adopted."""
+    for preview in previews:
+        why = why_not_ours(view, view.pods.get(preview.name))
+        yield InstancePreview(preview.name, NOTHING, f"it {why}") if why else preview

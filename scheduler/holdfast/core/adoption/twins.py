@@ -1,10 +1,15 @@
-"""Finds the twins of adopted instances, and says how to get rid of them.
+"""Finds the twins of adopted instances, and says how to remove them.
 
-To its old scheduler an adopted instance looks failed. If somebody replaces it there, the old
-scheduler starts a second copy on empty volumes.
+In an adoption, Holdfast takes over the instances of an *old scheduler* (dcos-commons or Marathon).
+To that scheduler, an adopted instance seems to have failed. If an operator replaces it there, the
+old scheduler starts a second copy on empty volumes. That copy is a *twin*. Clients may write to it,
+so the adoption does not finish while a twin exists.
+
+Twins are found in a *survey*: the state that the old scheduler and the agents have just reported.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from holdfast.core.adoption.labels import reserved_for
 from holdfast.core.placement.owner import RESOURCE_ID, SERVICE
@@ -17,6 +22,21 @@ from holdfast.mesos.parse import parse_resource
 from holdfast.service.model import ServiceSpec
 
 
+class _Suspect(NamedTuple):
+    """An instance of the old scheduler that may be a twin."""
+
+    pod_name: str
+    """The adopted instance of which it would be a copy. It is "" for a surplus instance."""
+    instance: OldInstance
+    is_certain: bool
+    """Whether Holdfast's records alone prove that it is a twin.
+
+    They do not if Holdfast has replaced or rebuilt its own instance, which then has no record of
+    what it was adopted from. The old scheduler may only remember the volumes of before the
+    adoption, which are long gone. So the agent must show the suspect's volumes.
+    """
+
+
 def find_twins(
     service: ServiceSpec,
     pods: Mapping[str, Pod],
@@ -24,111 +44,135 @@ def find_twins(
     now: float,
     before: Sequence[Twin] = (),
 ) -> list[Twin]:
-    """Return the twins that the survey shows.
+    """Return the twins that the survey shows. `before` are the twins of the previous survey.
 
-    A twin that was known `before` stays while it runs, even if its scheduler has forgotten it.
+    A previous twin remains one while it runs, even if the old scheduler has forgotten it.
     """
-    old, found = survey.old, {}
-    since = {twin.old.name: twin.since for twin in before}
-    if isinstance(old, OldService):
-        is_marathon = old.scheduler is OldScheduler.MARATHON
-        suspects = _of_marathon(service, pods, old) if is_marathon else _of_dcos_commons(pods, old)
-        for name, instance, is_certain in suspects:
+    old_service = survey.old  # a string is the error of a request that failed
+    twins: dict[str, Twin] = {}
+    first_seen = {twin.old.name: twin.since for twin in before}
+
+    if isinstance(old_service, OldService):
+        if old_service.scheduler is OldScheduler.MARATHON:
+            suspects = _marathon_suspects(service, pods, old_service)
+        else:
+            suspects = _dcos_commons_suspects(pods, old_service)
+        for pod_name, instance, is_certain in suspects:
             agent = survey.agents.get(instance.agent_id)
-            if is_certain or _has_old_labels(instance, agent):
-                began = since.get(instance.name, now)
-                found[instance.name] = _twin(name, old.scheduler, instance, agent, began)
-    for twin in (each for each in before if each.old.name not in found):
-        agent = survey.agents.get(twin.old.agent_id)
-        again = _twin(twin.pod, twin.scheduler, twin.old, agent, twin.since)
-        is_taken_back = twin.pod in pods and pods[twin.pod].is_old
-        if not is_taken_back and (again.runs or (again.runs is None and isinstance(old, str))):
-            found[twin.old.name] = again
-    return list(found.values())
+            if is_certain or _exists_with_old_labels(instance, agent):
+                since = first_seen.get(instance.name, now)
+                twins[instance.name] = _twin(
+                    pod_name, old_service.scheduler, instance, agent, since
+                )
+
+    for previous in before:
+        if previous.old.name in twins:
+            continue
+        if previous.pod in pods and pods[previous.pod].is_old:
+            continue  # Holdfast has given its instance back, so there is only one copy
+        agent = survey.agents.get(previous.old.agent_id)
+        twin = _twin(previous.pod, previous.scheduler, previous.old, agent, previous.since)
+        nothing_responded = twin.runs is None and isinstance(old_service, str)
+        if twin.runs or nothing_responded:
+            twins[previous.old.name] = twin
+    return list(twins.values())
 
 
-Suspect = tuple[str, OldInstance, bool]
-"""The name of an instance of Holdfast, a possible twin, and whether the records alone prove that.
-
-An instance that was replaced or rebuilt has no record of what it was adopted from. Its old
-scheduler may only remember volumes that are long gone, so their agent must show them.
-"""
-
-
-def _of_dcos_commons(pods: Mapping[str, Pod], old: OldService) -> Iterator[Suspect]:
-    for name, instance in old.instances.items():
+def _dcos_commons_suspects(pods: Mapping[str, Pod], old_service: OldService) -> Iterator[_Suspect]:
+    """Yield the instances that have the name of an adopted one, but other volumes or resources."""
+    for name, instance in old_service.instances.items():
         pod = pods.get(name)
         if pod is None or pod.is_old:
             continue
         if instance.volumes:
-            is_other = not instance.volumes.issubset(pod.volume_ids)
+            differs = not instance.volumes.issubset(pod.volume_ids)
         else:
-            is_other = pod.adoption is None or _has_other_reservations(pod.adoption, instance)
-        if is_other:
-            yield name, instance, pod.adoption is not None
+            differs = pod.adoption is None or _has_other_reservations(pod.adoption, instance)
+        if differs:
+            yield _Suspect(name, instance, is_certain=pod.adoption is not None)
 
 
-def _has_other_reservations(adopting: Adopting, instance: OldInstance) -> bool:
-    adopted = {parse_resource(dict(each)).labels.get(RESOURCE_ID) for each in adopting.resources}
-    return bool(instance.resource_ids) and instance.resource_ids.isdisjoint(adopted)
+def _has_other_reservations(adoption: Adopting, instance: OldInstance) -> bool:
+    """Return whether the old instance has reservations, and none of those that were adopted."""
+    adopted_ids = {
+        parse_resource(dict(message)).labels.get(RESOURCE_ID) for message in adoption.resources
+    }
+    return bool(instance.resource_ids) and instance.resource_ids.isdisjoint(adopted_ids)
 
 
-def _of_marathon(
-    service: ServiceSpec, pods: Mapping[str, Pod], old: OldService
-) -> Iterator[Suspect]:
-    """Marathon's instances have no index. A new one takes the place of one that was wiped."""
+def _marathon_suspects(
+    service: ServiceSpec, pods: Mapping[str, Pod], app: OldService
+) -> Iterator[_Suspect]:
+    """Yield the app's instances that have volumes which Holdfast does not know.
+
+    Marathon's instances have no index. When an operator wipes one, Marathon forgets its volumes and
+    makes a new instance. So each unknown instance is paired with one that Marathon has forgotten.
+    """
     if any(f"{spec.type}-{index}" not in pods for spec, index in service.instances()):
-        return  # the unknown instances are those that are yet to be adopted
+        return  # the unknown instances are those that have yet to be adopted
     if all(pod.is_old for pod in pods.values()):
         return
-    recorded = {id_ for pod in pods.values() for id_ in pod.volume_ids}
-    unknown = [each for _, each in sorted(old.instances.items()) if not each.volumes <= recorded]
-    known = {id_ for each in old.instances.values() for id_ in each.volumes}
-    wiped = [pod for _, pod in sorted(pods.items()) if known.isdisjoint(pod.volume_ids)]
-    adopted = [pod.name for pod in wiped if not pod.is_old]
+
+    our_volumes = {id_ for pod in pods.values() for id_ in pod.volume_ids}
+    app_volumes = {id_ for instance in app.instances.values() for id_ in instance.volumes}
+    unknown = [
+        instance
+        for _, instance in sorted(app.instances.items())
+        if not instance.volumes <= our_volumes
+    ]
+    wiped = [pod for _, pod in sorted(pods.items()) if app_volumes.isdisjoint(pod.volume_ids)]
     is_certain = all(pod.adoption is not None for pod in pods.values())
-    # In doubt, a new instance counts as the twin of an adopted one, not as Marathon's own.
-    for name, instance in zip(adopted, unknown, strict=False):
-        yield name, instance, is_certain
-    for instance in unknown[len(wiped) :]:
-        yield "", instance, is_certain
+
+    # In doubt, a new instance counts as the twin of an adopted one, and not as the successor of an
+    # instance that Marathon still owned.
+    wiped_and_adopted = [pod.name for pod in wiped if not pod.is_old]
+    for name, instance in zip(wiped_and_adopted, unknown, strict=False):
+        yield _Suspect(name, instance, is_certain)
+    for surplus in unknown[len(wiped) :]:
+        yield _Suspect("", surplus, is_certain)
 
 
-def _has_old_labels(instance: OldInstance, agent: OldAgent | str | None) -> bool:
+def _exists_with_old_labels(instance: OldInstance, agent: OldAgent | str | None) -> bool:
+    """Return whether the agent has the instance's volumes, without Holdfast's label `SERVICE`.
+
+    For an instance without volumes, any of its reservations counts.
+    """
     if not isinstance(agent, OldAgent):
         return False
-    reserved = reserved_for(instance, agent)
-    holds = [each for each in reserved if each.persistence_id] if instance.volumes else reserved
-    return any(SERVICE not in each.labels for each in holds)
+    resources = reserved_for(instance, agent)
+    if instance.volumes:
+        resources = [resource for resource in resources if resource.persistence_id]
+    return any(SERVICE not in resource.labels for resource in resources)
 
 
 def _twin(
-    pod: str,
+    pod_name: str,
     scheduler: OldScheduler,
     instance: OldInstance,
     agent: OldAgent | str | None,
     since: float,
 ) -> Twin:
+    """Describe a twin. If its agent has not responded, it is unknown whether the twin runs."""
     if not isinstance(agent, OldAgent):
-        return Twin(pod, scheduler, instance, f"agent {instance.agent_id}", None, since)
-    labels = [each.labels for each in reserved_for(instance, agent)]
-    runs = any(each in labels for task in agent.tasks for each in task.labels)
-    return Twin(pod, scheduler, instance, agent.hostname, runs, since)
+        return Twin(pod_name, scheduler, instance, f"agent {instance.agent_id}", None, since)
+    twin_labels = [resource.labels for resource in reserved_for(instance, agent)]
+    runs = any(labels in twin_labels for task in agent.tasks for labels in task.labels)
+    return Twin(pod_name, scheduler, instance, agent.hostname, runs, since)
 
 
-def why_not_finished(twins: Iterable[Twin], record: Adoption, known: StoredService) -> str | None:
-    """Return the twins with the way out; None if there are none."""
+def why_not_finished(twins: Iterable[Twin], record: Adoption, state: StoredService) -> str | None:
+    """Return why the adoption cannot finish: its twins, and how to remove them. None without."""
     described = "; ".join(twin.description for twin in twins)
-    return f"{described}. {way_out(record, known)}" if described else None
+    return f"{described}. {way_out(record, state)}" if described else None
 
 
-def way_out(record: Adoption, known: StoredService) -> str:
-    """Return how to end the twins.
+def way_out(record: Adoption, state: StoredService) -> str:
+    """Return the operator's steps for removing the twins, which is done with the old service.
 
-    Removing the old service would also end the instances that it still has, so those come first.
+    That would also end the instances which the old service still runs, so they are adopted first.
     """
     steps = "Copy from that twin what you need. Then"
-    pods = (known.pods.get(f"{spec.type}-{index}") for spec, index in known.service.instances())
+    pods = (state.pods.get(f"{spec.type}-{index}") for spec, index in state.service.instances())
     if any(pod is None or pod.is_foreign for pod in pods):
         steps += " adopt the remaining instances with `holdfast adopt start`. Only after that,"
     if record.scheduler is OldScheduler.MARATHON:

@@ -126,14 +126,14 @@ def overlooks_twins(patch):
 
 
 def finishes_beside_a_twin(patch):
-    usual = runner.AdoptionRunner._take
+    usual = runner.AdoptionRunner._process_survey
 
     def take(self, record, asked, event, now):
         if record.finishing:
-            self._note_twins, self.twins = lambda *arguments: None, ()
+            self._update_twins, self.twins = lambda *arguments: None, ()
         return usual(self, record, asked, event, now)
 
-    patch.setattr(runner.AdoptionRunner, "_take", take)
+    patch.setattr(runner.AdoptionRunner, "_process_survey", take)
     patch.setattr(orders, "why_not_finished", lambda *arguments: None)
 
 
