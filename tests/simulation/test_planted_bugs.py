@@ -14,7 +14,7 @@ import pytest
 from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.commands import handler
+from holdfast.core.commands import instances as instance_commands
 from holdfast.core.conditions import instances
 from holdfast.core.disruption import disruption_check, gate
 from holdfast.core.framework import guard
@@ -316,7 +316,7 @@ def uninstalls_without_orders(patch: pytest.MonkeyPatch) -> None:
 def tears_down_at_once(patch: pytest.MonkeyPatch) -> None:
     def step(self: Uninstall, quarantined: Any, now: float) -> Iterator[ef.Effect]:
         record = self._ledger.uninstalling
-        if record is not None and not record.done and self._subscribed is not None:
+        if record is not None and not record.done and self._subscribed_at is not None:
             self._ledger.put_uninstalling(replace(record, deregistering=True))
             yield ef.Teardown()
 
@@ -370,7 +370,7 @@ def updates_to_whatever_leads(patch: pytest.MonkeyPatch) -> None:
 
 
 def gives_up_what_nobody_named(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(handler, "refuse_unnamed", lambda loss, named, now: None)
+    patch.setattr(instance_commands, "refuse_unnamed", lambda loss, named, now: None)
 
 
 def lets_policies_give_up_the_only_copy(patch: pytest.MonkeyPatch) -> None:

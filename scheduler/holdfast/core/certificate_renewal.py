@@ -1,8 +1,15 @@
-"""Restarts instances before the certificates of their tasks expire (`--renew-certificates`).
+"""Restarts pod instances before their TLS certificates expire, and rotates the authority.
 
-One at a time, within `max-unavailable` and what the disruption check lets happen, and only while
-the whole service is deployed and none of the instance's tasks is on its way to anything else.
-A leader comes last.
+A task gets its certificates at its launch, so only a restart renews them. With the option
+`--renew-certificates`, the core calls `CertificateRenewal.step` in each step. An instance is
+restarted only under these conditions:
+
+- All instances of the service are deployed, and each task of the instance is ready or finished.
+- No other operation, such as a move of its data, is in the way.
+- The *gate* allows the stop. The gate applies `max-unavailable` and the service's own disruption
+  check. It also makes a leader, such as a database's primary, restart after its followers.
+
+Each check restarts at most one instance. `check_rotation` belongs to `holdfast authority rotate`.
 """
 
 from datetime import UTC, datetime
@@ -16,124 +23,204 @@ from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.shortage import Signer, Stage
 from holdfast.service.instance_names import type_of
 
-LOOK_SECONDS = 5.0
-"""How often it is looked for what is due."""
+CHECK_INTERVAL_SECONDS = 5.0
+"""The time between two searches for instances that need new certificates."""
 
-GAIN_SECONDS = 86400.0
-"""A new certificate that ends no later than that after the former is not worth a restart."""
+MIN_GAIN_SECONDS = 86400.0
+"""One day. A restart is worthwhile only if the new certificate expires more than this much later
+than the old one. It is also the tolerance when expiry times are compared."""
 
-DUE = "{it} is about to be restarted for a new certificate"
-RENEWED = Cause(CauseCode.NEW_CERTIFICATE, "restarted for a new certificate")
+_PENDING_RENEWAL = "{it} is about to be restarted for a new certificate"
+"""How a pending renewal is described to other operations. `{it}` stands for the instance."""
+
+_RESTART_CAUSE = Cause(CauseCode.NEW_CERTIFICATE, "restarted for a new certificate")
+"""The reason that is stored with the stop of the tasks."""
+
+_NEXT_ROTATION_STEP = {
+    Stage.ALONE: (
+        "step 1 of 3: there is a new authority. Tasks trust it from their next launch on; the old"
+        " one still signs. Restart all instances with certificates, then rotate again"
+    ),
+    Stage.COMING: (
+        "step 2 of 3: the new authority signs; the old one is still trusted. Restart all"
+        " instances with certificates, then rotate again"
+    ),
+    Stage.FORMER: (
+        "step 3 of 3: the old authority is removed. Tasks stop trusting it at their next launch"
+    ),
+}
+"""The reply to `authority rotate`, by the stage that the authority had before the command."""
 
 
 class CertificateRenewal:
-    """Finds who is due; `before` is how many seconds before the end, None for never."""
+    """The component that finds instances with expiring certificates, and restarts them."""
 
-    def __init__(self, ledger: Ledger, out: Outbox, gate: Gate, before: float | None) -> None:
+    def __init__(
+        self, ledger: Ledger, outbox: Outbox, gate: Gate, renew_before: float | None
+    ) -> None:
         self._ledger = ledger
-        self._out = out
+        self._outbox = outbox
         self._gate = gate
-        self._before = before
-        self._next = 0.0
+        self._renew_before = renew_before
+        """How many seconds before its expiry a certificate is renewed. None turns renewal off."""
+        self._next_check_at = 0.0
+        """The earliest time of the next check."""
         self._awaits_echo = False
-        self._obstacles: dict[str, str] = {}
-        announce(ledger, Activity.RENEWAL, {})
+        """Whether a restart waits only for the *echo*: the master's confirmation that all status
+        updates have arrived. The next check then runs as soon as the echo is there."""
+        self._logged_obstacles: dict[str, str] = {}
+        """By instance, the operation that its renewal waited for at the last check, or ""."""
+        announce(ledger, Activity.RENEWAL, {})  # clears the pending renewals of the previous core
 
     def step(self, now: float) -> None:
-        """Have one instance restarted, if one is due and may be."""
-        ledger, signer = self._ledger, self._gate.shortage.signer
-        if self._before is None or signer is None or now < self._next:
+        """Restart one instance, if one needs new certificates and may stop now."""
+        ledger = self._ledger
+        renew_before = self._renew_before
+        signer = self._gate.shortage.signer
+        if renew_before is None or signer is None or now < self._next_check_at:
             return
         if self._awaits_echo and not self._gate.news.is_confirmed(now):
             return
-        self._next, self._awaits_echo = now + LOOK_SECONDS, False
-        leaders = self._gate.leaders
+        self._next_check_at = now + CHECK_INTERVAL_SECONDS
+        self._awaits_echo = False
+
         is_deployed = ledger.deployed == ledger.target_id
-        reasons = self._reasons(signer, self._before, now) if is_deployed else {}
-        announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, DUE))
-        urgent = {n for n in reasons if _ends_within(ledger.pods[n], self._before / 2, now)}
-        asks = {n: Activity.URGENT_RENEWAL if n in urgent else Activity.RENEWAL for n in reasons}
-        up = (n for n in reasons if _is_up(ledger.pods[n]))
-        obstacles = {n: obstacle(ledger, asks[n], n, but=OF_PEERS) for n in up}
-        self._tell(obstacles)
-        names = [name for name, why in obstacles.items() if not why]
-        for name in sorted(names, key=lambda name: leaders.known.weights.get(name, 0)):
-            pod, why = ledger.pods[name], reasons[name]
-            tasks = [task.name for task in pod.tasks]
-            request = StopRequest(
-                Action.RENEW_CERTIFICATE, pod, tasks, RENEWED, activity=asks[name]
-            )
-            # A follower that cannot be renewed must not let the leader's certificate expire.
-            if name in leaders.known.weights and name not in urgent:
-                request.ahead = [other for other in names if type_of(other) == pod.type]
-            if denial := self._gate.denial(request, now):
-                if denial.rule is Rule.ECHO:
-                    self._next, self._awaits_echo = now, True
-                    return
-                continue
-            restart_pod(ledger, name, RENEWED)
-            self._gate.checks.done(name)
-            self._out.log(f"{name} is being restarted on its volumes: {why}")
-            return
+        reasons = self._renewal_reasons(signer, renew_before, now) if is_deployed else {}
+        # Make the pending renewals visible to other operations on the same instances.
+        announce(ledger, Activity.RENEWAL, dict.fromkeys(reasons, _PENDING_RENEWAL))
 
-    def _tell(self, obstacles: dict[str, str]) -> None:
-        """Log once which operation a renewal waits for. One that stops gets new certificates."""
-        for name, why in obstacles.items():
-            if why and why != self._obstacles.get(name) and not self._ledger.pods[name].stopping:
-                self._out.log(f"the renewal of the certificates of {name} waits: {why}")
-        self._obstacles = obstacles
+        # After half of the time a renewal is urgent, and waits for fewer other operations.
+        urgency: dict[str, Activity] = {}
+        for name in reasons:
+            is_urgent = _expires_within(ledger.pods[name], renew_before / 2, now)
+            urgency[name] = Activity.URGENT_RENEWAL if is_urgent else Activity.RENEWAL
 
-    def _reasons(self, signer: Signer, before: float, now: float) -> dict[str, str]:
-        """Return why instances are due. With a leader, so are its followers that soon would be:
-        the lead would otherwise go from one to the next, as their certificates were made."""
+        # Switchovers and drills are ignored here, because the gate checks for them.
+        obstacles = {
+            name: obstacle(ledger, urgency[name], name, but=OF_PEERS)
+            for name in reasons
+            if _is_up(ledger.pods[name])
+        }
+        self._log_new_obstacles(obstacles)
+        candidates = [name for name, other_operation in obstacles.items() if not other_operation]
+        self._restart_first_allowed(candidates, reasons, urgency, now)
+
+    def _renewal_reasons(self, signer: Signer, renew_before: float, now: float) -> dict[str, str]:
+        """Return, by instance, why each instance needs new certificates.
+
+        If a leader is due, its followers count as due a day earlier than usual. Otherwise the
+        leader would hand over to a follower that is due minutes later, and must hand over again.
+        """
         pods = self._ledger.pods
-        leaders = (pods[name] for name in self._gate.leaders.known.weights if name in pods)
-        led = {pod.type for pod in leaders if due(pod, signer, before, now)}
-        found = (
-            (name, due(pod, signer, before + (GAIN_SECONDS if pod.type in led else 0.0), now))
-            for name, pod in pods.items()
-        )
-        return {name: why for name, why in found if why}
+        types_with_due_leader = set()
+        for leader_name in self._gate.leaders.known.weights:
+            leader = pods.get(leader_name)
+            if leader is not None and due(leader, signer, renew_before, now):
+                types_with_due_leader.add(leader.type)
+
+        reasons = {}
+        for name, pod in pods.items():
+            extra_seconds = MIN_GAIN_SECONDS if pod.type in types_with_due_leader else 0.0
+            if reason := due(pod, signer, renew_before + extra_seconds, now):
+                reasons[name] = reason
+        return reasons
+
+    def _log_new_obstacles(self, obstacles: dict[str, str]) -> None:
+        """Log once which operation each renewal waits for.
+
+        Nothing is logged for an instance that is stopping: its next launch gets new certificates.
+        """
+        for name, other_operation in obstacles.items():
+            is_new = other_operation and other_operation != self._logged_obstacles.get(name)
+            if is_new and not self._ledger.pods[name].stopping:
+                self._outbox.log(
+                    f"the renewal of the certificates of {name} waits: {other_operation}"
+                )
+        self._logged_obstacles = obstacles
+
+    def _restart_first_allowed(
+        self,
+        candidates: list[str],
+        reasons: dict[str, str],
+        urgency: dict[str, Activity],
+        now: float,
+    ) -> None:
+        """Restart the first of the instances that the gate lets stop. Leaders are tried last."""
+        # Only the instances that lead, or may lead, have a weight.
+        leader_weights = self._gate.leaders.known.weights
+        for name in sorted(candidates, key=lambda name: leader_weights.get(name, 0)):
+            pod = self._ledger.pods[name]
+            task_names = [task.name for task in pod.tasks]
+            request = StopRequest(
+                Action.RENEW_CERTIFICATE, pod, task_names, _RESTART_CAUSE, activity=urgency[name]
+            )
+            # A leader waits for its followers, unless its renewal is urgent. A follower that
+            # cannot be restarted must not let the leader's certificate expire.
+            if name in leader_weights and urgency[name] is not Activity.URGENT_RENEWAL:
+                request.ahead = [other for other in candidates if type_of(other) == pod.type]
+
+            denial = self._gate.denial(request, now)
+            if denial is None:
+                restart_pod(self._ledger, name, _RESTART_CAUSE)
+                self._gate.checks.done(name)  # the disruption check must be asked anew next time
+                self._outbox.log(f"{name} is being restarted on its volumes: {reasons[name]}")
+                return
+            if denial.rule is Rule.ECHO:
+                self._next_check_at = now
+                self._awaits_echo = True
+                return
 
 
-def _ends_within(pod: Pod, seconds: float, now: float) -> bool:
-    return any(t.live and t.certified and t.certified.ends - now < seconds for t in pod.tasks)
-
-
-def due(pod: Pod, signer: Signer, before: float, now: float) -> str:
-    """Return why the instance needs new certificates, "" if it does not."""
-    ends = min(now + VALIDITY_SECONDS, signer.ends)
+def due(pod: Pod, signer: Signer, renew_before: float, now: float) -> str:
+    """Return why the instance needs new certificates, or "" if it does not."""
+    # A new certificate cannot outlive the authority that signs it.
+    new_expiry = min(now + VALIDITY_SECONDS, signer.ends)
     for task in pod.tasks:
-        held = task.certified
-        if held is None or not task.live:
+        certificate = task.certified
+        if certificate is None or not task.live:
             continue
-        if held.signer != signer.id:
+        if certificate.signer != signer.id:
             return f"another authority signed the certificate of {task.name}"
-        if held.ends > now + VALIDITY_SECONDS + GAIN_SECONDS:
+        if certificate.ends > now + VALIDITY_SECONDS + MIN_GAIN_SECONDS:
             return f"the certificate of {task.name} was made while a clock was ahead"
-        if held.ends - now < before and ends - held.ends > GAIN_SECONDS:
-            day = datetime.fromtimestamp(held.ends, UTC)
+        expires_soon = certificate.ends - now < renew_before
+        if expires_soon and new_expiry - certificate.ends > MIN_GAIN_SECONDS:
+            day = datetime.fromtimestamp(certificate.ends, UTC)
             return f"the certificate of {task.name} expires on {day:%Y-%m-%d}"
     return ""
 
 
+def _expires_within(pod: Pod, seconds: float, now: float) -> bool:
+    """Return whether a live task of the instance has a certificate that expires that soon."""
+    for task in pod.tasks:
+        if task.live and task.certified and task.certified.ends - now < seconds:
+            return True
+    return False
+
+
+def _is_up(pod: Pod) -> bool:
+    """Return whether each task of the instance is ready, or has ended after reaching its goal."""
+    return all(task.running or (task.dead and task.reached) for task in pod.tasks)
+
+
 def outdated(ledger: Ledger, signer: Signer) -> list[str]:
-    """Return the instances with a certificate of another authority than the one that signs now."""
-    return [
-        name
-        for name, pod in ledger.pods.items()
-        if any(t.certified and t.certified.signer != signer.id and not t.dead for t in pod.tasks)
-    ]
+    """Return the instances that may run a task with a certificate from an earlier signer."""
+
+    def is_outdated(task: Task) -> bool:
+        return task.certified is not None and task.certified.signer != signer.id and not task.dead
+
+    return [name for name, pod in ledger.pods.items() if any(map(is_outdated, pod.tasks))]
 
 
-def rotate(ledger: Ledger, signer: Signer | None, force: bool) -> str:
-    """Take the next step to another authority, and say so. Raises CommandRefused.
+def check_rotation(ledger: Ledger, signer: Signer | None, force: bool) -> str:
+    """Return the reply to `authority rotate` if its next step is allowed, or raise Conflict.
 
-    Before it, every certificate has to be of the step before: or else tasks would not trust others.
+    The caller then rotates the authority with an effect. A step is safe only if all tasks were
+    launched after the previous step. Otherwise some tasks would not trust the others.
     """
     if signer is None:
         raise Conflict("no task here has a certificate; nothing was changed")
@@ -142,28 +229,12 @@ def rotate(ledger: Ledger, signer: Signer | None, force: bool) -> str:
             "the operator provides the authority (--tls-ca-certificate): change that file and"
             " restart the scheduler. Nothing was changed",
         )
-    late = outdated(ledger, signer)
-    if late and not force:
+    outdated_names = outdated(ledger, signer)
+    if outdated_names and not force:
+        have = "has a certificate" if len(outdated_names) == 1 else "have certificates"
         raise Conflict(
-            f"{', '.join(late)} {'has a certificate' if len(late) == 1 else 'have certificates'}"
+            f"{', '.join(outdated_names)} {have}"
             " from before the last step. After the next step, other tasks would not trust them."
             " Nothing was changed. Restart them first, one after the other",
         )
-    return _STEPS[signer.stage]
-
-
-_STEPS = {
-    Stage.ALONE: "step 1 of 3: there is a new authority. Tasks trust it from their next launch on;"
-    " the old one still signs. Restart all instances with certificates, then rotate"
-    " again",
-    Stage.COMING: "step 2 of 3: the new authority signs; the old one is still trusted. Restart all"
-    " instances with certificates, then rotate again",
-    Stage.FORMER: (
-        "step 3 of 3: the old authority is removed. Tasks stop trusting it at their next launch"
-    ),
-}
-
-
-def _is_up(pod: Pod) -> bool:
-    """Return whether each task is ready, or has reached its goal."""
-    return all(task.running or (task.dead and task.reached) for task in pod.tasks)
+    return _NEXT_ROTATION_STEP[signer.stage]

@@ -1,7 +1,27 @@
-"""The transition function of a service: events in, effects out.
+"""The core of one service: each step takes events, makes decisions, and returns effects.
 
-Holds the records and what was learnt since start-up; does no I/O and reads no clock. The engine
-stores all records of a step before it sends any of its calls.
+The core does no input or output and reads no clock. The engine, its caller, stores all records of a
+step in ZooKeeper before it sends any call of that step to Mesos. The *ledger* holds these records
+in memory. The decisions are made by the components in `parts.py`, which this module calls in order.
+
+A step has four stages:
+
+1. Learn: events change the records. Then operators' commands are carried out.
+2. Decide: which pod instances (such as `db-0`) start, stop or wait, and why.
+3. Match: offers are used for the instances that wait for an offer.
+4. Follow up: unanswered kills and reconciliations are repeated, and offers are revived or
+   suppressed.
+
+While the service is being uninstalled, the uninstall replaces stage 2, and stage 3 starts nothing.
+
+A step must stay short, also with thousands of instances. So it processes only a *slice* of a large
+piece of work (see `pacing.py`), and `Core.has_unfinished_work` asks for the next step immediately.
+Two rules keep the core from acting on half-processed state:
+
+- While changed records wait to be processed, the core is *catching up*: it does not know exactly
+  which instances are down. It records status updates and repeats kills, but commands and decisions
+  wait. While a command waits, the slices are much larger.
+- While instances wait for their decision, no offer is used.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -9,559 +29,561 @@ from dataclasses import replace
 from itertools import chain
 
 from holdfast.core import events as ev
-from holdfast.core import orders as od
 from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.disruption.first_look import DownOnRecord
-from holdfast.core.effects import (
-    Accept,
-    Decline,
-    Effect,
-    Journalled,
-    Log,
-    Reconcile,
-    Revive,
-    Suppress,
-    Write,
-    launched_tasks,
-)
+from holdfast.core.effects import Effect, Journalled, Log, Write
+from holdfast.core.event_handlers import EventHandlers
 from holdfast.core.instances.activity import operations_need_steps
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.make_view import make_view, with_findings_of
-from holdfast.core.offers.batch import OfferBatch
-from holdfast.core.offers.versioned_keys import keys_too_new
+from holdfast.core.make_view import make_view, with_problems_of
+from holdfast.core.orders import Command
 from holdfast.core.pacing import SLICE
-from holdfast.core.parts import Memory, Parts, Session
+from holdfast.core.parts import CoreParts, Memory, MesosSession
 from holdfast.core.plans.derive import stopped_words
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.roles.role import Role
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.echo import Echo
-from holdfast.core.tasks.reports import note_checks, note_stamps, note_status, note_volumes
-from holdfast.core.tasks.status import operation_acknowledged
-from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
 from holdfast.core.view import View
-from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast.mesos.parse import parse_version
+
+_OFFERS_PER_WORK_UNIT = 100
+"""Receiving this many offers costs about as much as processing one status update."""
+
+_CHECK_REPORTS_PER_WORK_UNIT = 2
+"""Recording the checks of this many tasks costs about as much as processing one status update."""
 
 
 class Core:
-    """One service's decisions. `step` is the only way in."""
+    """The decision maker for one definition (one version of svc.yml) of one service.
+
+    An update of the definition creates a new core, which continues with the same ledger.
+    """
 
     def __init__(
         self,
         ledger: Ledger,
-        settings: LaunchSettings,
+        launch_settings: LaunchSettings,
         new_id: Callable[[], str],
-        errors: Sequence[str] = (),
-        conduct: CoreSettings = USUAL,
+        definition_errors: Sequence[str] = (),
+        core_settings: CoreSettings = USUAL,
         echo: Echo | None = None,
         memory: Memory | None = None,
     ) -> None:
-        """`errors` say why a changed svc.yml was refused. `memory` is that of the former core."""
-        self.ledger = ledger
-        self.memory = memory or Memory(ledger, conduct, echo or Echo())
-        self._inherited = self.memory.hand_over()
-        """The last picture of the former core, until this one has looked at all instances."""
-        self._parts = Parts(ledger, settings, new_id, errors, conduct, self.memory)
-        self._session = Session()
-        self.drills = self._parts.drills
-        self._deferred: list[od.Command] = []
-        """The commands to be tried again: somebody is asked first."""
-        self._update_fails = False
-        self._matching_work = 0
-        self.unfinished = False
-        """Whether work is left for the next step, so that it is wanted at once."""
-        self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
-        """Whether changes are left to be taken in. Until they are, nothing is decided."""
-        self._was_whole = False
+        """Create the core.
 
-    # -- the way in ---------------------------------------------------------------------------
+        `new_id` returns a unique id. `definition_errors` say why a changed svc.yml was refused.
+        `echo` asks the master to confirm that all its status updates have arrived; the services of
+        a framework share it. `memory` comes from the previous core, if this core follows an update.
+        """
+        self.ledger = ledger
+        """The service's records."""
+        self.memory = memory or Memory(ledger, core_settings, echo or Echo())
+        """The state outside the ledger that the next core inherits after an update."""
+        self._previous_core_view = self.memory.hand_over()
+        """The last view of the previous core. None once this core has caught up."""
+        self._parts = CoreParts(
+            ledger, launch_settings, new_id, definition_errors, core_settings, self.memory
+        )
+        self._session = MesosSession()
+        self._event_handlers = EventHandlers(self._parts, self._session)
+        self.drills = self._parts.drill_access
+        """The interface through which failure drills stop instances and give commands."""
+        self._deferred_commands: list[Command] = []
+        """The commands without a reply. Each step tries them again."""
+        self._update_is_failing = False
+        """Whether the update made an instance fail at the last check. Each change is logged."""
+        self._matching_work = 0
+        """How much work the current step has spent on offers and launches."""
+        self.unfinished = False
+        """Whether the last step left work undone. The caller should step again immediately."""
+        self._is_catching_up = sum(spec.count for spec in ledger.service.pods) > SLICE
+        """Whether changed records wait to be processed. For a new core all instances count as
+        changed, so the core of a large service begins in this state."""
+        self._has_caught_up_once = False
+        """Whether any step of this core has ended with all changed records processed."""
+
+    # -- the interface for the framework --------------------------------------------------------
 
     def know_roles(self, roles: Mapping[str, Role]) -> None:
-        """Take in who leads the endpoints with a `role`, for the next step."""
+        """Record for the next step which instance leads each endpoint, such as a primary."""
         self._parts.gate.leaders.known.take(roles)
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[Effect]:
-        """Take in the events, decide once, and return what is to be done, writes first.
+        """Process the events, decide once, and return the effects, with the writes first.
 
-        `now` is seconds since the epoch and never goes back.
+        `now` is in seconds since the epoch, and never decreases from one step to the next.
         """
-        parts, session = self._parts, self._session
-        self.unfinished, self._matching_work = False, 0
-        session.begun = session.begun or now
+        parts = self._parts
+        session = self._session
+        self.unfinished = False
+        self._matching_work = 0
+        if not session.first_step_at:
+            session.first_step_at = now
+
         self._learn(events, now)
-        settled = session.reconciling and parts.reconciler.is_settled(now)
+        reconciliation_has_ended = session.reconciling and parts.reconciler.is_settled(now)
         if parts.uninstall.begun:
-            self._take_down(now)
+            self._advance_uninstall(now)
         else:
-            self._keep_up(now)
-        if not self._behind:
-            self._inherited, self._was_whole = None, True
-            session.reconciling = session.reconciling and not settled
+            self._run_service(now)
+
+        if not self._is_catching_up:
+            self._previous_core_view = None
+            self._has_caught_up_once = True
+            if reconciliation_has_ended:
+                session.reconciling = False
         if not parts.uninstall.done:
-            parts.storage.step(now)
-        effects = [*self.ledger.key_orders, *parts.out.take()]
+            parts.storage.step(now)  # sends the due requests to Ceph
+        return self._take_effects()
+
+    def _take_effects(self) -> list[Effect]:
+        """Remove the effects of this step from the ledger and the outbox, and return them."""
+        # The ledger collects the effects that create and destroy the keys of encrypted volumes.
+        effects = [*self.ledger.key_orders, *self._parts.outbox.take()]
         self.ledger.key_orders = []
-        changes = self.ledger.take_writes()
-        if parts.uninstall.done:
-            return effects  # nothing is stored any more, not even an order that is refused
-        return [*(Write(path, data) for path, data in changes), *effects]
+        writes = self.ledger.take_writes()
+        if self._parts.uninstall.done:
+            return effects  # nothing is stored any more, not even a refused command
+        return [*(Write(path, data) for path, data in writes), *effects]
 
     def view(self, now: float) -> View:
-        """Return an immutable picture of the state, for the API."""
+        """Return an immutable snapshot of the service, for the API.
+
+        A new core that is still catching up would show unprocessed instances as healthy. So its
+        view shows the problems that the previous core knew, or else those that the records show.
+        """
         view = make_view(self._parts, self._session, now)
-        if self._behind and self._inherited is not None:
-            view = with_findings_of(view, self._inherited)
-        elif self._behind and not self._was_whole:
-            view = replace(view, upkeep=replace(view.upkeep, down=DownOnRecord(self.ledger)))
-        self.memory.view = view
+        if self._is_catching_up:
+            if self._previous_core_view is not None:
+                view = with_problems_of(view, self._previous_core_view)
+            elif not self._has_caught_up_once:
+                view = replace(view, upkeep=replace(view.upkeep, down=DownOnRecord(self.ledger)))
+        self.memory.last_view = view
         return view
 
     def impossible_backups(self) -> Iterable[str]:
-        """Return why backups of the present definition cannot be made."""
+        """Return a message for each backup of the definition that has no repository."""
         return self._parts.schedule.impossible().values()
 
     @property
     def suppressed(self) -> bool:
-        """Whether a new subscription is to begin without offers; safe from any thread."""
-        return self._parts.demand.suppressed
+        """Whether a new subscription should suppress offers. Any thread may read this."""
+        return self._parts.offer_demand.suppressed
 
     @property
     def work(self) -> int:
-        """How many events, instances and offers the last step has looked at, and its launches."""
+        """How many events, instances, offers and launches the last step has processed."""
         return self._parts.coordinator.queue.work + self._matching_work
 
     @property
     def is_quiet(self) -> bool:
-        """Whether all is deployed and runs, and nothing is under way that needs a step soon."""
+        """Whether all instances are deployed and running, and nothing needs a step soon."""
         parts = self._parts
         return not (
             operations_need_steps(self.ledger)
             or self.unfinished
             or self._session.reconciling
-            or self._deferred
+            or self._deferred_commands
             or parts.gate.down.names
-            or parts.demand.instances_wait
+            or parts.offer_demand.instances_wait
             or parts.failed_calls.open
             or parts.uninstall.begun
         )
 
     @property
     def has_offers(self) -> bool:
-        """Whether any is not answered yet."""
+        """Whether the core holds an offer that it has neither accepted nor declined."""
         return bool(self._parts.offers)
-
-    def journalled(self) -> Iterator[Journalled | Log]:
-        """Yield the commands of former times and each task's last failure, the oldest first."""
-        told: list[Journalled | Log] = [entry.journalled() for entry in self.ledger.journal.entries]
-        told += [
-            Log(f"{name}: {task.name} failed: {task.failed}", at=task.failed.at)
-            for name, pod in self.ledger.pods.items()
-            for task in pod.tasks
-            if task.failed is not None
-        ]
-        yield from sorted(told, key=lambda each: each.at)
-
-    def take_deferred(self) -> Sequence[ev.Event]:
-        """Return the offers and commands that nobody answered yet, for the core that replaces this
-        one."""
-        commands, self._deferred = self._deferred, []
-        return [*self._parts.offers.take_all(), *commands]
-
-    def refuse_deferred(self, why: Callable[[od.Command], str | None]) -> None:
-        """Refuse each waiting command against which there is a reason by now."""
-        for command in tuple(self._deferred):
-            if (text := why(command)) is not None:
-                self._deferred.remove(command)
-                self._parts.out.send(self._parts.commands.refuse(command, text))
 
     @property
     def withdrawing(self) -> bool:
-        """Whether a launch may still arrive that was given up."""
+        """Whether an ACCEPT that has failed may still reach the master and launch tasks."""
         return self._parts.failed_calls.open
 
-    def give_up(self, now: float) -> list[str]:
-        """While it is uninstalled: forget what is still held, and say of each host what that is.
+    def journalled(self) -> Iterator[Journalled | Log]:
+        """Yield the stored commands and the last failure of each task, the oldest first.
 
-        It is stored with the next step.
+        A restarted scheduler shows these as the history of the service.
         """
-        return self._parts.uninstall.give_up(now)
+        history: list[Journalled | Log] = [
+            entry.journalled() for entry in self.ledger.journal.entries
+        ]
+        for name, pod in self.ledger.pods.items():
+            for task in pod.tasks:
+                if task.failed is not None:
+                    text = f"{name}: {task.name} failed: {task.failed}"
+                    history.append(Log(text, at=task.failed.at))
+        yield from sorted(history, key=lambda entry: entry.at)
+
+    def take_deferred(self) -> Sequence[ev.Event]:
+        """Remove the unanswered offers and commands, and return them for the next core."""
+        commands = self._deferred_commands
+        self._deferred_commands = []
+        return [*self._parts.offers.take_all(), *commands]
+
+    def refuse_deferred(self, why_refused: Callable[[Command], str | None]) -> None:
+        """Refuse each deferred command for which `why_refused` returns a reason."""
+        for command in tuple(self._deferred_commands):
+            reason = why_refused(command)
+            if reason is not None:
+                self._deferred_commands.remove(command)
+                self._parts.outbox.send(self._parts.commands.refuse(command, reason))
+
+    def give_up(self, now: float) -> list[str]:
+        """Forget the reservations that an uninstall still waits for. The next step stores that.
+
+        Return a message for each forgotten host, which says what stays on the host.
+        """
+        return self._parts.uninstall.forget_all_hosts(now)
 
     def end(self) -> list[Effect]:
-        """Once it is uninstalled: nothing is left in Mesos, and the records go. Return what is to
-        be told of that."""
+        """Mark the uninstall as done, once Mesos has nothing of the service any more.
+
+        Return the last effects, such as a warning about data that stays on machines.
+        """
         parts = self._parts
         self._session.connected = False
         parts.tasks.disconnected()
         parts.offers.clear()
-        parts.out.send(*parts.uninstall.end())
-        return parts.out.take()
+        parts.outbox.send(*parts.uninstall.finish())
+        return parts.outbox.take()
 
-    # -- learn: events change records ----------------------------------------------------------
+    # -- stage 1, learn -------------------------------------------------------------------------
 
-    def _learn(self, events: Iterable[ev.Event], now: float) -> None:
+    def _learn(self, new_events: Iterable[ev.Event], now: float) -> None:
+        """Apply the events to the records, and then carry out the commands among them.
+
+        Commands come last, so that they are checked against the newest state.
+        """
         parts = self._parts
+        work_queue = parts.coordinator.queue
         parts.readiness.step(now)
-        parts.news.begin_step()
-        if parts.uninstall.begun or not (self._behind or parts.coordinator.queue.undecided):
+        parts.freshness.begin_step()
+        if parts.uninstall.begun or not (self._is_catching_up or work_queue.undecided):
+            # The offers of a large cluster are used in groups. Take the next group.
             parts.offers.advance(parts.coordinator.wanted.values())
-        # Orders come last: they are judged by all that is known by then.
-        taken, self._deferred = [*self._deferred, *events], []
-        parts.coordinator.queue.begin_step(sum(map(_work_of, taken)))
-        for event in taken:
-            if not isinstance(event, od.Command):
-                self._take(event, now)
-        parts.news.events_taken(now)
+
+        events = [*self._deferred_commands, *new_events]
+        self._deferred_commands = []
+        work_queue.begin_step(sum(map(_estimated_work, events)))
+        for event in events:
+            if not isinstance(event, Command):
+                self._event_handlers.on_event(event, now)
+        parts.freshness.events_taken(now)
+
         if not parts.uninstall.begun:
-            parts.schedule.observe(now, whole=not self._behind)
+            # Commands must see how far backups and triggered plans are after these events.
+            self._update_backup_runs(now)
             parts.backup_checks.step(now)
-            parts.triggers.observe(now)
-        for event in taken:
-            if isinstance(event, od.Command):
-                self._take(event, now)
-        parts.tasks.step(now)
-        if parts.duplicates.follow_records(now):
-            parts.demand.sweep(now)
-        for message in parts.duplicates.take_messages():
-            parts.out.log(message, warning=True)
+            parts.trigger_runner.observe(now)
+        for event in events:
+            if isinstance(event, Command):
+                self._on_command(event, now)
+
+        parts.tasks.step(now)  # declines the offers of failed calls again
+        self._update_duplicates(now)
+        # An offer can prove that a task has ended, or that its external volume is unmounted.
         parts.unreachable.look(parts.offers.values(), now)
         parts.unmounts.look(parts.offers.values(), self._session.subscribed_at, now)
 
-    def _take(self, event: ev.Event, now: float) -> None:
-        parts, session = self._parts, self._session
-        match event:
-            case ev.Subscribed():
-                self._subscribed(event, now)
-            case ev.Disconnected(reason):
-                session.link_changed = now if session.connected else session.link_changed
-                session.connected = False
-                parts.tasks.disconnected()
-                session.subscribed_at = None
-                parts.news.disconnected()
-                if self.ledger.observed.unrecorded.asks:
-                    self.ledger.observed.unrecorded.ask_anew()
-                self.ledger.observed.evidence = self.ledger.observed.evidence.disconnected()
-                parts.offers.clear()
-                parts.inverse_offers.disconnected()
-                parts.failed_calls.clear()
-                parts.uninstall.disconnected()
-                if not parts.uninstall.done:  # then the master has closed the stream on request
-                    parts.out.log(f"disconnected from Mesos: {reason}; tasks keep running")
-            case ev.OffersReceived(offers, held_since):
-                parts.out.count("offers.received", len(offers))
-                times = (now, parts.news.backlog_since, held_since)
-                batch = parts.duplicates.screen(OfferBatch.of(offers), now)
-                parts.offers.add(batch, min(each for each in times if each is not None))
-                parts.unreachable.offered(batch, now)
-                parts.inverse_offers.seen(offers, now)
-            case ev.OfferRescinded(offer_id):
-                parts.offers.drop([offer_id])
-            case ev.InverseOffersReceived(offers):
-                parts.inverse_offers.asked(offers, now)
-            case ev.InverseOfferRescinded(offer_id):
-                parts.inverse_offers.rescinded(offer_id)
-            case ev.StatusReceived(status):
-                self._heard(status, now)
-            case ev.OperationStatusReceived(status):
-                parts.out.send(*operation_acknowledged(status))
-            case ev.AgentFailed(agent_id, executor_id):
-                concerned = live_tasks_on
-                if executor_id is None:
-                    parts.unreachable.failed(agent_id, now)
-                    parts.inspections.forget(agent_id)
-                    parts.duplicates.agent_lost(agent_id)
-                    concerned = unsettled_on
-                parts.unmounts.executor_exited(event)
-                parts.evaluator.unexpected.executor_exited(executor_id)
-                parts.uninstall.agent_failed(agent_id)
-                parts.tasks.ask(concerned(self.ledger, agent_id), now)
-            case ev.CallFailed():
-                self._call_failed(event, now)
-            case ev.AgentInspected():
-                parts.inspections.answered(event, now)
-            case od.Command() if self._behind:
-                self._deferred.append(event)
-                self.unfinished = True
-                parts.coordinator.queue.hurry()
-            case od.Command():
-                answer = parts.commands.carry_out(event, now)
-                parts.out.send(*answer)
-                if not answer:
-                    self._deferred.append(event)
-            case ev.ProgressReported(task_id, progress):
-                parts.reports.note(task_id, progress, now)
-            case ev.RelabelAnswered():
-                parts.relabelling.answered(event)
-            case ev.Surveyed():
-                parts.adopter.answered(event)
-            case ev.QuotasTold():
-                parts.quotas.told(event)
-            case ev.FetchErrorRead():
-                parts.tasks.fetch_failed(event)
-            case ev.DisruptionAnswered():
-                parts.gate.checks.answered(event, now)
-            case ev.SwitchoverEnded():
-                parts.gate.leaders.switchovers.ended(event, now)
-            case ev.StorageAnswered():
-                parts.storage.answered(event, now)
-            case ev.ShortageChanged(shortage):
-                self.ledger.keys = shortage.keys
-                runtimes = parts.gate.shortage.runtimes  # fixed at the start
-                own = shortage.of_service(self.ledger.service.name)
-                parts.coordinator.set_shortage(replace(own, runtimes=runtimes))
-                session.short_since = now
-                parts.evaluator.launcher.signer = shortage.signer
-            case ev.AgentsDeactivated(since):
-                parts.coordinator.set_deactivated(since)
-            case ev.AgentsJoined(reserved):
-                if parts.duplicates.is_any_among(reserved):
-                    parts.demand.sweep(now)
-            case ev.VolumesMeasured():
-                note_volumes(self.ledger, event, now)
-                parts.out.send(*note_stamps(self.ledger, event, now))
-            case ev.ChecksReported(tasks):
-                note_checks(self.ledger, tasks, now)
-            case ev.RepositoriesChecked():
-                parts.out.send(*parts.repositories.take(event, now))
-                parts.schedule.take(event.seen)
-            case ev.PolicyRead(policy):
-                self._policy_read(policy, now)
-            case ev.Backlog(since, until):
-                parts.news.was_behind(since, until, now)
-                parts.readiness.was_behind(since, until)
-            case ev.Tick():
-                pass
-            case od.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
-                raise AssertionError("a core decides for one definition, not for the framework")
-
-    def _policy_read(self, policy: PolicyInForce, now: float) -> None:
-        """What has waited for a place may get one now."""
-        ledger = self.ledger
-        before, ledger.policy = ledger.policy, policy
-        if before.site != policy.site:
-            ledger.observed.policy_changed = now
-            for name in ledger.instance_names():
-                ledger.changes.look_again(name)
-            self._parts.demand.sweep(now)
-
-    def _subscribed(self, event: ev.Subscribed, now: float) -> None:
-        parts, session = self._parts, self._session
-        session.connected = session.reconciling = True
-        parts.news.subscribed()
-        session.subscribed_at = session.link_changed = now
-        parts.readiness.subscribed(now)
-        self.ledger.observed.evidence = self.ledger.observed.evidence.subscribed(now)
-        parts.offers.clear()
-        parts.inverse_offers.disconnected()
-        parts.failed_calls.clear()
-        parts.evaluator.unexpected.releases.clear()
-        parts.duplicates.clear()
-        session.home_region = event.master.region
-        self.ledger.observed.master_version = master = parse_version(event.master.version)
-        parts.demand.subscribed(parts.demand.suppressed)
-        self.ledger.framework = self.ledger.framework.renewed(event.framework_id)
-        parts.tasks.subscribed(now)
-        parts.demand.sweep(now)
-        parts.uninstall.subscribed(now)
-        parts.out.log(f"subscribed to {event.master.url} as {event.framework_id}; reconciling")
-        for problem in keys_too_new(self.ledger.service, master):
-            parts.out.log(f"svc.yml: {problem}", warning=True)
-
-    def _heard(self, status: TaskStatus, now: float) -> None:
+    def _on_command(self, command: Command, now: float) -> None:
+        """Carry out the command and reply, or defer the command to the next step."""
         parts = self._parts
-        if parts.tasks.heard(status, now):
-            note_status(self.ledger, status, now)
-            parts.unreachable.heard(status, now)
-            parts.uninstall.heard(status, now)
-
-    def _call_failed(self, event: ev.CallFailed, now: float) -> None:
-        """A launch that never left is undone; one that may have arrived, or still may, is asked
-        about once its offers are taken back."""
-        parts = self._parts
-        parts.out.count("calls.failed")
-        parts.out.log(f"{type(event.call).__name__.upper()} failed: {event.reason}")
-        tasks = launched_tasks(event.call)
-        if not event.sent:
-            for task_id in tasks:
-                reason = f"the launch was not sent: {event.reason}"
-                self._heard(TaskStatus(task_id, TaskState.DROPPED, message=reason), now)
-            tasks = []
-        if isinstance(event.call, Accept):
-            parts.evaluator.unexpected.releases.clear()
-        if isinstance(event.call, Accept | Decline):
-            parts.failed_calls.failed(event.call, tuple(tasks), now)
-        parts.inverse_offers.failed(event.call)
-        if isinstance(event.call, Reconcile):
-            parts.reconciler.unsent()
-            if not event.call.tasks and self.ledger.observed.unrecorded.asks:
-                self.ledger.observed.unrecorded.ask_anew()
-                parts.reconciler.repeat_round(now)
-        if isinstance(event.call, Suppress | Revive):
-            parts.demand.subscribed(suppressed=False)  # perhaps it has arrived, perhaps not
-
-    # -- what follows from that, for a service that is to run, and for one that goes -------------
-
-    def _keep_up(self, now: float) -> None:
-        parts = self._parts
-        if not self._decide(now):
+        if self._is_catching_up:
+            self._deferred_commands.append(command)
             self.unfinished = True
-            parts.schedule.observe(now, whole=not self._behind)
+            parts.coordinator.queue.hurry()  # catch up in larger slices
+            return
+        effects = parts.commands.carry_out(command, now)
+        parts.outbox.send(*effects)
+        if not effects:
+            self._deferred_commands.append(command)
+
+    def _update_backup_runs(self, now: float) -> None:
+        """Record the progress of running backups; while catching up, only a slice of it."""
+        self._parts.schedule.observe(now, whole=not self._is_catching_up)
+
+    def _update_duplicates(self, now: float) -> None:
+        """Update the duplicates: reservations that another host than the recorded one offers."""
+        parts = self._parts
+        has_forgotten_some = parts.duplicates.follow_records(now)
+        if has_forgotten_some:
+            parts.offer_demand.sweep(now)
+        for message in parts.duplicates.take_messages():
+            parts.outbox.log(message, warning=True)
+
+    # -- stages 2 to 4, for a running service and for an uninstall ------------------------------
+
+    def _run_service(self, now: float) -> None:
+        """Decide, match offers and follow up, for a service that is not being uninstalled."""
+        parts = self._parts
+        all_decided = self._decide(now)
+        if not all_decided:
+            self.unfinished = True
+            self._update_backup_runs(now)
             if self._session.connected:
                 parts.tasks.follow_up(now)
             return
         self.unfinished |= parts.recovery.unfinished or parts.coordinator.queue.has_more
-        soon = parts.countdown.look(parts.offers.values(), now)
-        if parts.countdown.keeps_offers:
-            parts.news.is_confirmed(now)  # asks now for the echo that the failover will need
-        wanted = parts.coordinator.wanted.values()
-        may_start = self.ledger.observed.unrecorded.may_start((each.join for each in wanted), now)
-        if may_start and not (parts.countdown.keeps_offers or parts.relabelling.holds_offers(now)):
-            # Those of moves are read after the offers were used: a target may be new by then.
-            closing = chain(parts.restores.agents(), parts.move_offers.agents(), soon)
-            self._match(wanted, closing, now)
-        self._follow_up(parts.countdown.needs, now)
 
-    def _take_down(self, now: float) -> None:
+        # Shortly before a failover is due, offers are collected and kept for its launch.
+        countdown = parts.failover_countdown
+        failover_agent_ids = countdown.look(parts.offers.values(), now)
+        if countdown.keeps_offers:
+            # Called for its side effect: it requests the master's confirmation early.
+            parts.freshness.is_confirmed(now)
+
+        requirements = parts.coordinator.wanted.values()
+        if self._may_use_offers(requirements, now):
+            # The agents of moves are a generator. It is read after the offers were used, because
+            # a move may have a new target by then.
+            awaited_agent_ids = chain(
+                parts.retired_local_volumes.agents(), parts.move_offers.agents(), failover_agent_ids
+            )
+            self._match_offers(requirements, awaited_agent_ids, now)
+        self._follow_up(countdown.needs, now)
+
+    def _advance_uninstall(self, now: float) -> None:
+        """Use offers only to release resources, follow up, and advance the uninstall."""
         parts = self._parts
-        self._behind = False  # nothing is decided of instances any more
-        parts.news.silence_counted(now)
-        parts.waits.nobody_waits()
-        parts.moves.step(self._session.subscribed_at, now)
-        parts.uninstall.offered(parts.offers.values(), now)
-        self._match((), parts.uninstall.closing_agents(), now)
-        self._follow_up(parts.uninstall.needs(), now)
-        kept = parts.duplicates.as_quarantined() | parts.evaluator.unexpected.quarantined
-        parts.out.send(*parts.uninstall.step(kept, now))
+        self._is_catching_up = False  # no decisions on instances are made any more
+        parts.freshness.silence_counted(now)
+        parts.instance_waits.nobody_waits()
+        parts.move_runner.step(self._session.subscribed_at, now)
+        parts.uninstall.on_offers(parts.offers.values(), now)
+        self._match_offers((), parts.uninstall.awaited_agent_ids(), now)
+        self._follow_up(parts.uninstall.offer_needs(), now)
+        # Reservations that no record explains are not released. The uninstall reports them.
+        unexplained = parts.duplicates.as_quarantined() | parts.evaluator.unexpected.quarantined
+        parts.outbox.send(*parts.uninstall.step(unexplained, now))
 
-    # -- decide: what is to start, stop or wait, and why ----------------------------------------
+    # -- stage 2, decide ------------------------------------------------------------------------
 
     def _decide(self, now: float) -> bool:
-        """Make the moves that need no offer. Return False if some are left for the next step."""
-        parts, session = self._parts, self._session
-        if self._behind and not self._catch_up(now):
+        """Take all actions that need no offer. Return False if the next step must continue.
+
+        Each action may change records, and the following decisions must know these changes. So the
+        core catches up between the actions, and stops when the slice of this step is used up.
+        """
+        parts = self._parts
+        if self._is_catching_up and not self._catch_up(now):
             return False
-        parts.gate.leaders.step(parts.gate.reconciled, now)
-        if session.connected:
-            parts.renewal.step(now)
-            parts.growth.step(now)
-            parts.adopter.step(parts.offers.values(), now)
-        give_way_to_restores(self.ledger, now)
-        if parts.storage.prepare(now):
-            parts.demand.sweep(now)
-        parts.moves.step(session.subscribed_at, now)
-        parts.out.send(*parts.schedule.step(session.connected, now))
+        self._advance_operations(now)
         if not self._catch_up(now):
             return False
-        # In a backlog nothing is replaced: that it is back may be among the unread events.
-        heard_since = session.subscribed_at if parts.news.backlog_since is None else None
-        parts.recovery.assessment.gives_way = parts.coordinator.queue.undecided
-        if parts.recovery.act(heard_since, parts.reconciler.awaits, now):
-            parts.demand.sweep(now)
+
+        if self._recover_failed_instances(now):
+            parts.offer_demand.sweep(now)
             if not self._catch_up(now):
                 return False
-        self._tell_of_update()
-        if parts.coordinator.note_progress(parts.errors):
-            parts.out.log("the service is deployed")
-            parts.schedule.sum_up(now)  # from now on backups are due, also for the next scheduler
-        if parts.triggers.step(session.connected, now) and not self._catch_up(now):
+        self._log_update_failure()
+        self._record_plan_progress(now)
+
+        triggers_made_changes = parts.trigger_runner.step(self._session.connected, now)
+        if triggers_made_changes and not self._catch_up(now):
             return False
-        for name, outcome in parts.coordinator.moves(now).items():
-            parts.waits.note(name, outcome, now)
-        parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
-        if not parts.news.is_missing(now):
+
+        # Each plan takes its next action: it stops an instance, or requires an offer, or waits.
+        for name, result in parts.coordinator.moves(now).items():
+            parts.instance_waits.note(name, result, now)
+        # If a server has just been stopped for a backup, store the deadline with the stop.
+        parts.schedule.observe(now)
+
+        status_is_outdated = parts.freshness.is_missing(now)
+        if not status_is_outdated:
             parts.inverse_offers.answer(parts.unreachable.silent, now)
         return not parts.coordinator.queue.undecided
 
     def _catch_up(self, now: float) -> bool:
-        """Take a slice of the changes into the picture. Return whether that is whole."""
-        parts = self._parts
-        going = parts.inverse_offers.going(now) | parts.unreachable.silent
-        parts.news.silence_counted(now)
-        if parts.coordinator.update(going, now):
-            parts.demand.sweep(now)
-        self._behind = parts.coordinator.behind
-        if self._behind:
-            parts.recovery.assessment.prepare()
-        return not self._behind
+        """Process a slice of the changed records. Return whether all changes are processed.
 
-    def _tell_of_update(self) -> None:
-        """Say when an update stops by itself, and when it goes on."""
+        This updates the status of the plans' steps, and the set of instances that count as down.
+        """
         parts = self._parts
-        failing = min(parts.gate.failing.values(), default=None)
-        if failing and not self._update_fails:
-            parts.out.log(stopped_words(failing), warning=True)
-        elif self._update_fails and not failing:
-            parts.out.log(
+        # Instances count as down on agents in maintenance, and on agents without any status.
+        unavailable_agent_ids = parts.inverse_offers.going(now) | parts.unreachable.silent
+        parts.freshness.silence_counted(now)
+        has_given_up_reservation = parts.coordinator.update(unavailable_agent_ids, now)
+        if has_given_up_reservation:
+            parts.offer_demand.sweep(now)
+        self._is_catching_up = parts.coordinator.behind
+        if self._is_catching_up:
+            parts.recovery.assessment.prepare()
+        return not self._is_catching_up
+
+    def _advance_operations(self, now: float) -> None:
+        """Advance the long operations: switchovers, renewals, growth, adoption, moves, backups."""
+        parts = self._parts
+        session = self._session
+        parts.gate.leaders.step(parts.gate.reconciled, now)
+        if session.connected:
+            parts.certificate_renewal.step(now)
+            parts.volume_growth.step(now)
+            parts.adoption_runner.step(parts.offers.values(), now)
+        give_way_to_restores(self.ledger, now)  # ends backups that could prune a needed backup
+        an_attach_has_failed = parts.storage.prepare(now)
+        if an_attach_has_failed:
+            parts.offer_demand.sweep(now)
+        parts.move_runner.step(session.subscribed_at, now)
+        parts.outbox.send(*parts.schedule.step(session.connected, now))
+
+    def _recover_failed_instances(self, now: float) -> bool:
+        """Replace or fail over the failed instances that are due. Return whether there were any."""
+        parts = self._parts
+        # While events of Mesos wait unread, one of them may say that the instance is back. None
+        # makes recovery replace nothing.
+        has_unread_events = parts.freshness.backlog_since is not None
+        listening_since = None if has_unread_events else self._session.subscribed_at
+        # Recovery takes smaller slices while other instances wait for their decision.
+        parts.recovery.assessment.gives_way = parts.coordinator.queue.undecided
+        return bool(parts.recovery.act(listening_since, parts.reconciler.awaits, now))
+
+    def _log_update_failure(self) -> None:
+        """Log when an update stops because it makes an instance fail, and when it continues."""
+        parts = self._parts
+        failure = min(parts.gate.failing.values(), default=None)
+        if failure and not self._update_is_failing:
+            parts.outbox.log(stopped_words(failure), warning=True)
+        elif self._update_is_failing and not failure:
+            parts.outbox.log(
                 "the instances that failed after the update are ready again; the update continues"
             )
-        self._update_fails = failing is not None
+        self._update_is_failing = failure is not None
 
-    # -- match: offers with what waits for one ---------------------------------------------------
-
-    def _match(self, wanted: Collection[Requirement], closing: Iterable[str], now: float) -> None:
-        """Use the offers for what is wanted. Those of `closing` agents are soon wanted again."""
+    def _record_plan_progress(self, now: float) -> None:
+        """Store the completed plan steps, and log when the deployment becomes complete."""
         parts = self._parts
-        if not (offers := tuple(parts.offers.values())):
+        has_become_deployed = parts.coordinator.note_progress(parts.definition_errors)
+        if has_become_deployed:
+            parts.outbox.log("the service is deployed")
+            # Store that backups are due from now on, so that the next scheduler knows it, too.
+            parts.schedule.sum_up(now)
+
+    # -- stage 3, match -------------------------------------------------------------------------
+
+    def _may_use_offers(self, requirements: Iterable[Requirement], now: float) -> bool:
+        """Return whether this step may use the offers. If not, the core keeps them."""
+        parts = self._parts
+        # A new scheduler first waits until Mesos has shown the tasks and volumes that outdated
+        # records may lack. A task that joins a running executor need not wait for the volumes.
+        joins_executor = (requirement.join for requirement in requirements)
+        if not self.ledger.observed.unrecorded.may_start(joins_executor, now):
+            return False
+        if parts.failover_countdown.keeps_offers:
+            return False
+        return not parts.relabelling.holds_offers(now)
+
+    def _match_offers(
+        self, requirements: Collection[Requirement], awaited_agent_ids: Iterable[str], now: float
+    ) -> None:
+        """Launch the requirements that fit into the offers, clean up, and decline the rest.
+
+        Offers of the agents in `awaited_agent_ids` are needed again soon, so they are declined only
+        for a short time.
+        """
+        parts = self._parts
+        offers = tuple(parts.offers.values())
+        if not offers:
             self.unfinished |= parts.offers.more
             return
-        parts.demand.offered(now)
+        parts.offer_demand.offered(now)
         self._matching_work = len(offers)
-        may_move = bool(self.ledger.moves) and self.ledger.observed.unrecorded.settled(now)
+        # Moves of data to other agents also wait for the search for unrecorded volumes.
+        may_serve_moves = bool(self.ledger.moves) and self.ledger.observed.unrecorded.settled(now)
+        use_for_moves = parts.move_offers.use if may_serve_moves else None
         parts.evaluator.other_work = parts.coordinator.queue.work
-        moves = parts.move_offers.use if may_move else None
-        region, beside = self._session.home_region, parts.offers.beside
-        result = parts.evaluator.use(offers, wanted, region, now, closing, moves, beside=beside)
-        self._matching_work += result.work
-        parts.offers.drop(result.answered)
+        evaluation = parts.evaluator.use(
+            offers,
+            requirements,
+            self._session.home_region,
+            now,
+            awaited_agent_ids,
+            use_for_moves,
+            beside=parts.offers.beside,
+        )
+
+        self._matching_work += evaluation.work
+        parts.offers.drop(evaluation.answered)
         self.unfinished |= bool(parts.offers)
-        parts.out.count("offers.processed", len(result.answered))
+        parts.outbox.count("offers.processed", len(evaluation.answered))
         parts.unreachable.seen(offers)
-        parts.waits.refused(result.refusals)
-        for name in result.started:
+        parts.instance_waits.refused(evaluation.refusals)
+        for name in evaluation.started:
             parts.coordinator.started(name)
-            parts.waits.goes_on(name)
-        if result.ask:
-            parts.tasks.ask(result.ask, now)
-        parts.out.send(*result.calls, *map(Log, result.decisions))
+            parts.instance_waits.goes_on(name)
+        if evaluation.ask:
+            # The offers show that these tasks cannot be running. Reconcile them.
+            parts.tasks.ask(evaluation.ask, now)
+        parts.outbox.send(*evaluation.calls, *map(Log, evaluation.decisions))
 
-    # -- follow up: what is repeated until it is answered, and what offers are wanted for ---------
+    # -- stage 4, follow up ---------------------------------------------------------------------
 
-    def _follow_up(self, needs: Collection[str], now: float) -> None:
+    def _follow_up(self, extra_needs: Collection[str], now: float) -> None:
+        """Repeat unanswered kills and reconciliations, and revive or suppress offers."""
         if self._session.connected:
             self.unfinished |= self._parts.tasks.follow_up(now)
-            self._want_offers(needs, now)
+            self._update_offer_demand(extra_needs, now)
 
-    def _want_offers(self, others: Collection[str], now: float) -> None:
-        """Ask for offers while something waits for one. Each new need is worth a REVIVE."""
+    def _update_offer_demand(self, extra_needs: Collection[str], now: float) -> None:
+        """Ask for offers while anything needs one, and suppress them otherwise.
+
+        A *need* is a text that identifies one reason to want offers. Each new text causes a REVIVE,
+        because an offer that was declined earlier may fit the new need. The needs of instances that
+        wait to start were registered in stage 2.
+        """
         parts = self._parts
-        ledger, waits = self.ledger, parts.demand.instances_wait
-        needs = {*others, *parts.unmounts.needs(parts.coordinator.waits_for_writers)}
-        needs |= {f"room for {name} as of {ledger.target_id}" for name in parts.headroom.waiting}
+        ledger = self.ledger
+        instances_wait = parts.offer_demand.instances_wait
+        needs = self._collect_needs(extra_needs, instances_wait, now)
+
+        # Failovers, and moves of replicated volumes, take seconds. They may revive more often.
+        is_urgent_by_need = dict.fromkeys(needs, False)
+        is_urgent_by_need |= dict.fromkeys(parts.failover_countdown.needs, True)
+        is_urgent_by_need |= dict.fromkeys(
+            parts.move_offers.needs(now), self._is_moving_replicated_volumes()
+        )
+        has_leftovers = bool(ledger.retired or ledger.intents or parts.duplicates.known)
+        any_instance_is_down = bool(parts.gate.down.names)
+        parts.offer_demand.update(
+            is_urgent_by_need, has_leftovers, now, expects_more=any_instance_is_down
+        )
+        # A quota may be the reason why no offer fits.
+        parts.quotas.ask(instances_wait or bool(parts.headroom.waiting), now)
+
+    def _collect_needs(
+        self, extra_needs: Collection[str], instances_wait: bool, now: float
+    ) -> set[str]:
+        """Return `extra_needs` and the needs of the checks that learn something from offers."""
+        parts = self._parts
+        target_id = self.ledger.target_id
+        needs = {*extra_needs, *parts.unmounts.needs(parts.coordinator.waits_for_writers)}
+        needs |= {f"room for {name} as of {target_id}" for name in parts.headroom.waiting}
         needs |= {f"who has what was on {agent_id}" for agent_id in parts.unreachable.silent}
-        if waits and parts.inspections.answers:
-            needs.add(f"{parts.inspections.answers} agents have answered what they support")
+        answer_count = parts.agent_inspections.answers
+        if instances_wait and answer_count:
+            needs.add(f"{answer_count} agents have answered what they support")
         needs.update(parts.duplicates.needs(now))
         if parts.evaluator.unexpected.looks_again(now):
             needs.add("a second look at what is left behind")
-        moving = filter(None, map(ledger.pods.get, ledger.moves))
-        urgent = dict.fromkeys(needs, False) | dict.fromkeys(parts.countdown.needs, True)
-        urgent |= dict.fromkeys(
-            parts.move_offers.needs(now), any(pod.data_outlives_agent for pod in moving)
-        )
-        is_left = bool(ledger.retired or ledger.intents or parts.duplicates.known)
-        parts.demand.update(urgent, is_left, now, expects_more=bool(parts.gate.down.names))
-        parts.quotas.ask(waits or bool(parts.headroom.waiting), now)
+        return needs
+
+    def _is_moving_replicated_volumes(self) -> bool:
+        """Return whether an instance with a move record has its data in Ceph, not on its agent."""
+        for name in self.ledger.moves:
+            pod = self.ledger.pods.get(name)
+            if pod is not None and pod.data_outlives_agent:
+                return True
+        return False
 
 
-def _work_of(event: ev.Event) -> int:
-    """Return to about how many statuses the event comes."""
+def _estimated_work(event: ev.Event) -> int:
+    """Return the approximate cost of processing the event, where a status update costs 1."""
     match event:
         case ev.OffersReceived(offers):
-            return 1 + len(offers) // 100
-        case ev.VolumesMeasured(_, states):
-            return 1 + len(states)
-        case ev.ChecksReported(tasks):
-            return 1 + len(tasks) // 2
+            return 1 + len(offers) // _OFFERS_PER_WORK_UNIT
+        case ev.VolumesMeasured(_, volume_states):
+            return 1 + len(volume_states)
+        case ev.ChecksReported(checks_by_task):
+            return 1 + len(checks_by_task) // _CHECK_REPORTS_PER_WORK_UNIT
     return 1

@@ -1,4 +1,15 @@
-"""Effects: what the core asks the engine to do. It carries out writes, then calls, then acks."""
+"""The effects: all outputs of the core, as immutable dataclasses.
+
+The core does no input or output. Each step returns effects, and the engine carries them out: first
+the writes to ZooKeeper, then the calls to the Mesos master, then the acknowledgements. So no call
+is sent before its reason is stored, and a crash in between is harmless.
+
+A *request* goes to anything other than the master's scheduler API: an agent, Ceph, a shell command.
+It gets a response even if it fails. The response is an event in `events.py`, which repeats the
+request's `id`. A framework may host many services, and `service` names the one that has asked.
+
+The class names of the calls appear in log lines. An *instance* is one pod, such as `db-0`.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -11,137 +22,173 @@ from holdfast.service.extra_model import SwitchoverSpec
 from holdfast.service.model import Fault
 from holdfast_executor.contract.drill import Order
 
+# -- writes to ZooKeeper ------------------------------------------------------------------------
+
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """Store `data` at `path` (relative to the service's root); None deletes the record."""
+    """A write of one record. All writes of a step are stored in one transaction."""
 
     path: str
+    """The record's path, relative to the service's root."""
     data: Mapping[str, Any] | None
-
-
-@dataclass(frozen=True, slots=True)
-class Accept:
-    """ACCEPT with v1 Offer.Operation messages, in order; `refuse_seconds` goes for the rest."""
-
-    offer_ids: tuple[str, ...]
-    operations: tuple[Mapping[str, Any], ...]
-    refuse_seconds: float
-
-
-@dataclass(frozen=True, slots=True)
-class Decline:
-    offer_ids: tuple[str, ...]
-    refuse_seconds: float
-
-
-@dataclass(frozen=True, slots=True)
-class AcceptInverse:
-    """ACCEPT_INVERSE_OFFERS: these machines may be serviced; asked again after `refuse_seconds`."""
-
-    offer_ids: tuple[str, ...]
-    refuse_seconds: float
-
-
-@dataclass(frozen=True, slots=True)
-class DeclineInverse:
-    offer_ids: tuple[str, ...]
-    refuse_seconds: float
-
-
-@dataclass(frozen=True, slots=True)
-class Suppress:
-    """Want no offers for the `roles`; for all of the framework when none is named."""
-
-    roles: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class Revive:
-    """Want offers again for the `roles`; for all of the framework when none is named."""
-
-    roles: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class UpdateFramework:
-    """Tell the master the roles of the framework, and those without offers, as they are now."""
-
-
-@dataclass(frozen=True, slots=True)
-class Kill:
-    task_id: str
-    agent_id: str | None
-
-
-@dataclass(frozen=True, slots=True)
-class TellExecutor:
-    """MESSAGE with the order of a drill. It may be lost; the core repeats it."""
-
-    agent_id: str
-    executor_id: str
-    order: Order
-
-
-@dataclass(frozen=True, slots=True)
-class Reconcile:
-    """RECONCILE the given (task id, agent id) pairs; empty means implicit: the master tells all."""
-
-    tasks: tuple[tuple[str, str | None], ...]
-
-
-@dataclass(frozen=True, slots=True)
-class Teardown:
-    """End the framework for good: the master kills whatever still runs of it."""
+    """The record as JSON. None deletes the record."""
 
 
 @dataclass(frozen=True, slots=True)
 class Wipe:
-    """Delete every record, and all else the store keeps of the service."""
+    """The deletion of all records, and of everything else that is stored for the service."""
+
+
+# -- calls to the Mesos master ------------------------------------------------------------------
+
+
+@dataclass(frozen=True, slots=True)
+class Accept:
+    """The call ACCEPT."""
+
+    offer_ids: tuple[str, ...]
+    operations: tuple[Mapping[str, Any], ...]
+    """The v1 `Offer.Operation` messages, in the order in which Mesos applies them."""
+    refuse_seconds: float
+    """For how long the master should not offer the unused resources again."""
+
+
+@dataclass(frozen=True, slots=True)
+class Decline:
+    """The call DECLINE."""
+
+    offer_ids: tuple[str, ...]
+    refuse_seconds: float
+    """For how long the master should not offer these resources again."""
+
+
+@dataclass(frozen=True, slots=True)
+class AcceptInverse:
+    """The call ACCEPT_INVERSE_OFFERS: these agents may go down for maintenance."""
+
+    offer_ids: tuple[str, ...]
+    refuse_seconds: float
+    """After how many seconds the master asks again."""
+
+
+@dataclass(frozen=True, slots=True)
+class DeclineInverse:
+    """The call DECLINE_INVERSE_OFFERS: these agents should not go down for maintenance."""
+
+    offer_ids: tuple[str, ...]
+    refuse_seconds: float
+    """After how many seconds the master asks again."""
+
+
+@dataclass(frozen=True, slots=True)
+class Suppress:
+    """The call SUPPRESS: the master should send no offers."""
+
+    roles: tuple[str, ...] = ()
+    """The roles that need no offers. Empty for all roles of the framework."""
+
+
+@dataclass(frozen=True, slots=True)
+class Revive:
+    """The call REVIVE: the master should send offers again."""
+
+    roles: tuple[str, ...] = ()
+    """The roles that need offers. Empty for all roles of the framework."""
+
+
+@dataclass(frozen=True, slots=True)
+class UpdateFramework:
+    """The call UPDATE_FRAMEWORK, with the current roles and the currently suppressed roles."""
+
+
+@dataclass(frozen=True, slots=True)
+class Kill:
+    """The call KILL."""
+
+    task_id: str
+    agent_id: str | None
+    """The task's agent, if it is known."""
+
+
+@dataclass(frozen=True, slots=True)
+class TellExecutor:
+    """The call MESSAGE, with an instruction for a drill: a failure that is caused on purpose.
+
+    Mesos may lose the message, so the core repeats it.
+    """
+
+    agent_id: str
+    executor_id: str
+    order: Order
+    """What the executor must do for the drill."""
+
+
+@dataclass(frozen=True, slots=True)
+class Reconcile:
+    """The call RECONCILE."""
+
+    tasks: tuple[tuple[str, str | None], ...]
+    """Pairs of a task id and its agent's id, if known. Empty for an implicit reconciliation."""
+
+
+@dataclass(frozen=True, slots=True)
+class Teardown:
+    """The call TEARDOWN: the master removes the framework for good, and kills all its tasks."""
 
 
 @dataclass(frozen=True, slots=True)
 class Acknowledge:
+    """The call ACKNOWLEDGE, for the status update of a task."""
+
     task_id: str
     agent_id: str
     uuid: str
+    """The uuid of the status update."""
 
 
 @dataclass(frozen=True, slots=True)
 class AcknowledgeOperation:
+    """The call ACKNOWLEDGE_OPERATION_STATUS. The fields are those of the operation's status."""
+
     operation_id: str
     uuid: str
     agent_id: str | None
     resource_provider_id: str | None
 
 
+# -- requests to other programs -----------------------------------------------------------------
+
+
 @dataclass(frozen=True, slots=True)
 class InspectAgent:
-    """Ask the agent what it can do; `AgentInspected` is the answer, and comes in any case."""
+    """A request to an agent for the features that it supports. Response: `AgentInspected`."""
 
     agent_id: str
     url: str
+    """The URL of the agent's HTTP API."""
 
 
 @dataclass(frozen=True, slots=True)
 class AskDisruption:
-    """Ask the URL of a disruption check, or run its command, with `question` as JSON;
-    `DisruptionAnswered` is the answer to `id`, and comes in any case.
-
-    The URL of `check` is filled in; `variables` are the command's.
-    """
+    """A request to a service's own check whether tasks may stop. Response: `DisruptionAnswered`."""
 
     id: str
     service: str
     check: DisruptionCheck
+    """The `disruption-check` of svc.yml: a shell command, or a URL that is already filled in."""
     question: Mapping[str, Any]
+    """The JSON that the check gets. It describes the planned stop."""
     variables: Mapping[str, str]
+    """The environment variables of the shell command."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunSwitchover:
-    """Run the command of `spec` in the container of that task, with these `variables` besides the
-    task's, for at most so many `seconds`. `SwitchoverEnded` is the answer to `id`, in any case."""
+    """A request to run the shell command that makes a service's leader hand over its lead.
+
+    The command runs in the container of the leader's task. Response: `SwitchoverEnded`.
+    """
 
     id: str
     service: str
@@ -149,32 +196,126 @@ class RunSwitchover:
     executor_id: str
     task_id: str
     spec: SwitchoverSpec
+    """The `switchover` of svc.yml, which has the shell command."""
     variables: Mapping[str, str]
+    """The environment variables that the command gets in addition to those of the task."""
     seconds: float
+    """The command's timeout."""
 
 
 @dataclass(frozen=True, slots=True)
-class BeginFault:
-    """Run `cmd` on the scheduler's machine, and `undo` after so many `seconds`, also if this
-    scheduler is gone by then. For any other `fault` than COMMAND the playground has the commands.
+class AskStorage:
+    """A request to Ceph about replicated volumes. Response: `StorageAnswered`."""
 
-    `FaultCommandEnded` tells how `cmd` has ended, in any case, and later how `undo` has.
+    id: str
+    service: str
+    storage: str
+    """The name of the storage class."""
+    request: Request
+    """What to inspect or change."""
+
+
+@dataclass(frozen=True, slots=True)
+class Relabel:
+    """A request to change the labels of a reservation. Response: `RelabelAnswered`."""
+
+    id: str
+    agent_id: str
+    calls: tuple[dict[str, Any], ...]
+    """The calls that `operations.relabel` has built. They are sent to the master in this order."""
+
+
+@dataclass(frozen=True, slots=True)
+class Deed:
+    """An action during an adoption, in which Holdfast takes over from dcos-commons or Marathon.
+
+    The default values do nothing.
+    """
+
+    calls: tuple[dict[str, Any], ...] = ()
+    """Calls of the master's operator API. They are sent in this order, until one fails."""
+    fence: bool | None = None
+    """True keeps the old scheduler from starting, and False lets it start again."""
+    kill: tuple[str, ...] = ()
+    """The ids of the old scheduler's tasks that must be killed for good."""
+    scale: int | None = None
+    """The new number of instances of the Marathon app."""
+
+
+@dataclass(frozen=True, slots=True)
+class AskOldScheduler:
+    """A request to run an action of an adoption, and then to read the resulting state.
+
+    Response: `OldSchedulerSurveyed`.
     """
 
     id: str
     service: str
+    source: str
+    """The URL of the old service."""
+    agents: tuple[str, ...]
+    """The ids of the agents whose state is read."""
+    deed: Deed
+    """The action, which runs first."""
+
+
+@dataclass(frozen=True, slots=True)
+class AskQuotas:
+    """A request to the master for the quotas of roles. Response: `QuotasReceived`."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadFetchError:
+    """A request to read in a sandbox why a launch failed early. Response: `FetchErrorRead`."""
+
+    pod: str
+    """The name of the instance."""
+    task_id: str
+    agent_id: str
+    framework_id: str
+    executors: str
+    """The prefix of the executor ids of all launches of the instance."""
+    failed: str | None = None
+    """The executor id of the failed launch, which may no longer be the latest launch."""
+    ended_at: float | None = None
+    """None asks why the agent could not fetch the task's files. The time of the failure asks
+    instead why the executor ended before its task began."""
+
+
+# -- drills, which cause a failure on purpose ---------------------------------------------------
+
+
+@dataclass(frozen=True, slots=True)
+class BeginFault:
+    """A request to cause a drill's fault with a shell command on the scheduler's machine.
+
+    The fault is undone after `seconds`, even if this scheduler has ended by then. There are two
+    responses `FaultCommandEnded`: one for `cmd`, and a later one for `undo`.
+    """
+
+    id: str
+    """The id of the drill."""
+    service: str
     fault: Fault
+    """The kind of the fault. For any kind but COMMAND, the playground (the local test cluster)
+    supplies both shell commands."""
     cmd: str
+    """The shell command that causes the fault."""
     undo: str
+    """The shell command that ends the fault."""
     variables: Mapping[str, str]
+    """The environment variables of both commands."""
     seconds: float
+    """How long the fault lasts."""
 
 
 @dataclass(frozen=True, slots=True)
 class UndoFault:
-    """Have `undo` run now, unless it has succeeded. Another scheduler may have begun the fault, on
-    any machine, or nobody. A `cmd` that still runs is awaited, unless this `interrupts` it.
-    `FaultCommandEnded` is the answer, in any case."""
+    """A request to run `undo` now, unless it has succeeded. Response: `FaultCommandEnded`.
+
+    The fault may have been begun by another scheduler on another machine, or not at all. The first
+    five fields are those of `BeginFault`.
+    """
 
     id: str
     service: str
@@ -182,146 +323,101 @@ class UndoFault:
     undo: str
     variables: Mapping[str, str]
     interrupts: bool = False
+    """Whether to interrupt a `cmd` that still runs. Otherwise `undo` waits for its end."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndScheduler:
-    """End this process at once, as a crash does, for the drill with that `id`."""
+    """A drill's request to end this process immediately, like a crash. It has no response."""
 
     id: str
+    """The id of the drill."""
 
 
-@dataclass(frozen=True, slots=True)
-class AskStorage:
-    """Have the request carried out in the class `storage`, for that service. `StorageAnswered` is
-    the answer to `id`, and comes in any case."""
-
-    id: str
-    service: str
-    storage: str
-    request: Request
-
-
-@dataclass(frozen=True, slots=True)
-class Relabel:
-    """Send these calls of `operations.relabel` to the master, in order. `RelabelAnswered` is the
-    answer to `id`, and comes in any case."""
-
-    id: str
-    agent_id: str
-    calls: tuple[dict[str, Any], ...]
-
-
-@dataclass(frozen=True, slots=True)
-class Deed:
-    """Send these `calls` of the operator API in order, until one fails. Keep the old scheduler from
-    starting, or let it (`fence`). `kill` these tasks of it for good, or `scale` its app."""
-
-    calls: tuple[dict[str, Any], ...] = ()
-    fence: bool | None = None
-    kill: tuple[str, ...] = ()
-    scale: int | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class AskOldScheduler:
-    """Do the deed, and then look at these agents and at the old service with the URL `source`.
-    `Surveyed` is the answer to `id`, and comes in any case."""
-
-    id: str
-    service: str
-    source: str
-    agents: tuple[str, ...]
-    deed: Deed
-
-
-@dataclass(frozen=True, slots=True)
-class AskQuotas:
-    """Ask the master about the quotas of roles; `QuotasTold` is the answer, in any case."""
-
-
-@dataclass(frozen=True, slots=True)
-class ReadFetchError:
-    """Read in the output of a launch why its agent could not fetch the files of the task.
-
-    `FetchErrorRead` is the answer, in any case. The ids of all launches begin with `executors`;
-    `failed` is that of this one, which need not be the last by then.
-    With `ended_at`, the time of the failure, it asks why the executor ended before its task began.
-    """
-
-    pod: str
-    task_id: str
-    agent_id: str
-    framework_id: str
-    executors: str
-    failed: str | None = None
-    ended_at: float | None = None
+# -- certificates, and the keys of encrypted volumes --------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class RotateAuthority:
-    """Take the scheduler's own authority one step further, if that is its `signer` still."""
+    """The next of the three steps that replace the scheduler's own certificate authority."""
 
     signer: str
+    """The id of the authority's state that the core has seen. If the state is another one by now,
+    nothing is done."""
 
 
 @dataclass(frozen=True, slots=True)
 class KeepKey:
-    """Make the key of a new volume, or derive it from the `secret`, and store it with the records.
-
-    With an `identifier`, only note which key of that secret an existing volume has. A clone gets
-    the key that was made for the volume `origin`, and never a new one.
-    """
+    """The creation of the key of an encrypted volume. The key is stored with the records."""
 
     volume_id: str
     service: str
     secret: str = ""
+    """The secret from which the key is derived. With "", the scheduler makes a new key."""
     identifier: str = ""
+    """For an existing volume, the kernel's name of its key. No key is made then: the scheduler
+    only records which key of the secret the volume has."""
     origin: str = ""
+    """For a clone, the id of the original volume. A clone gets that key, and never a new one."""
 
 
 @dataclass(frozen=True, slots=True)
 class DropKey:
-    """Destroy the key of a volume. With `shred`, a record stays that says so."""
+    """The destruction of the key of an encrypted volume."""
 
     volume_id: str
     shred: bool = False
+    """Whether to keep a record which says that the key was destroyed."""
+
+
+# -- output for operators -----------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class Reply:
-    """The answer to the command `id`: how it ended, and a JSON body."""
+    """The reply to an operator's command."""
 
     id: str
+    """The id of the command."""
     outcome: Outcome
     body: Mapping[str, Any]
+    """The JSON body of the API's response."""
 
 
 @dataclass(frozen=True, slots=True)
 class Log:
-    """One line for the log and for `explain`: what was decided, and why.
-
-    `service` is whose it is, when one framework hosts many. A `warning` waits for an operator. `at`
-    is when it was, in seconds since the epoch, of what is told again after a restart.
-    """
+    """One line for the log and for `holdfast explain`."""
 
     text: str
+    """What was decided, and why."""
     service: str = ""
+    """The service that the line is about, if the framework hosts many services."""
     warning: bool = False
+    """Whether an operator must act."""
     at: float = 0.0
+    """For a past event that is reported again after a restart, its time in seconds since the
+    epoch. Otherwise 0."""
 
 
 @dataclass(frozen=True, slots=True)
 class Journalled:
-    """A command that was taken into the journal, with its answer; `service` as in `Log`."""
+    """An entry of the journal, the stored list of operators' commands, for the event log."""
 
     at: float
+    """When the command was answered, in seconds since the epoch."""
     by: str
+    """Who gave the command."""
     what: str
+    """The command's verb, its target, and the names of its arguments."""
     status: int
+    """The outcome, as an HTTP status."""
     text: str
+    """The message of the reply."""
     service: str = ""
+    """The service of the command, if the framework hosts many services."""
 
+
+# -- groups of effects --------------------------------------------------------------------------
 
 Worded = (
     Accept
@@ -335,13 +431,31 @@ Worded = (
     | Reconcile
     | Teardown
 )
+"""A call whose fields have the complete content of its message."""
+
 Call = Worded | UpdateFramework
+"""Any call to the master, except an acknowledgement."""
+
 CALL_TYPES = (
-    *(Accept, Decline, AcceptInverse, DeclineInverse, Suppress, Revive),
-    *(Kill, TellExecutor, Reconcile, Teardown, UpdateFramework),
+    Accept,
+    Decline,
+    AcceptInverse,
+    DeclineInverse,
+    Suppress,
+    Revive,
+    Kill,
+    TellExecutor,
+    Reconcile,
+    Teardown,
+    UpdateFramework,
 )
+"""The classes of `Call`, for `isinstance`."""
+
 Ack = Acknowledge | AcknowledgeOperation
+
 DrillOrder = BeginFault | UndoFault | EndScheduler
+"""An effect that the scheduler's process carries out for a drill."""
+
 Question = (
     InspectAgent
     | AskDisruption
@@ -353,19 +467,23 @@ Question = (
     | RunSwitchover
     | DrillOrder
 )
+"""Any request. The engine passes it on, and does not wait for the response."""
+
 KeyOrder = KeepKey | DropKey
+"""An effect on the key of an encrypted volume."""
+
 Effect = (
     Write | Wipe | Call | Ack | Question | RotateAuthority | KeyOrder | Reply | Log | Journalled
 )
+"""Any output of a step."""
 
 
 def launched_tasks(call: Call) -> list[str]:
-    """Return the ids of the tasks that a call launches."""
+    """Return the ids of the tasks that the call launches. Only an ACCEPT launches any."""
     if not isinstance(call, Accept):
         return []
-    return [
-        info["task_id"]["value"]
-        for operation in call.operations
-        if operation["type"] == "LAUNCH"
-        for info in operation["launch"]["task_infos"]
-    ]
+    task_ids: list[str] = []
+    for operation in call.operations:
+        if operation["type"] == "LAUNCH":
+            task_ids += [task["task_id"]["value"] for task in operation["launch"]["task_infos"]]
+    return task_ids

@@ -1,49 +1,68 @@
-"""How a command can end, and the exceptions that refuse one."""
+"""The outcomes of an operator's command, and the exceptions that refuse a command.
+
+The code of a command raises a `CommandRefused`. `commands/handler.py` catches the exception, and
+replies with its message and its outcome. The API turns the outcome into an HTTP status.
+"""
 
 from enum import Enum, auto
 from typing import ClassVar
 
 
 class Outcome(Enum):
+    """How a command has ended."""
+
     DONE = auto()
+    """The command was accepted (HTTP 200). The work that it has started may still be running."""
     UNCHANGED = auto()
-    """There was nothing to do."""
+    """There was nothing to do (HTTP 208)."""
     INVALID = auto()
+    """The command is malformed (HTTP 400)."""
     NOT_FOUND = auto()
+    """The command names something that does not exist (HTTP 404)."""
     CONFLICT = auto()
+    """The state of the service does not allow the command (HTTP 409)."""
 
 
 class CommandRefused(Exception):
-    """The command cannot be carried out. The message is the answer to the operator."""
+    """The base class of all refusals. The exception's message is the reply to the operator."""
 
     outcome: ClassVar[Outcome]
+    """The outcome of the reply. Each subclass sets it."""
 
 
 class Invalid(CommandRefused):
-    """The command is malformed."""
+    """A refusal because the command is malformed."""
 
     outcome = Outcome.INVALID
 
 
 class NotFound(CommandRefused):
-    """What the command names does not exist."""
+    """A refusal because the command names something that does not exist."""
 
     outcome = Outcome.NOT_FOUND
 
 
 class Conflict(CommandRefused):
-    """The state of the service does not allow the command."""
+    """A refusal because the state of the service does not allow the command."""
 
     outcome = Outcome.CONFLICT
 
 
 class NotYet(Conflict):
-    """The command has waited for as long as it may. Given again, it may be carried out."""
+    """A refusal because the command cannot wait any longer. It may succeed if it is repeated."""
 
     def __init__(self, text: str, waits_for: str) -> None:
         super().__init__(text)
         self.waits_for = waits_for
+        """What the command was waiting for. The reply has this text in a key of its own."""
 
 
 class CannotRestore(Conflict):
-    """A backup cannot be restored as asked. The text says why, and what to do."""
+    """A refusal to restore a backup. The message says why, and what the operator can do."""
+
+
+class CommandDeferred(Exception):
+    """A signal that the command waits for a response, such as that of a service's own check.
+
+    This is no refusal. The operator gets no reply yet, and the next step tries the command again.
+    """

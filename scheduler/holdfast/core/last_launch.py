@@ -1,15 +1,19 @@
-"""Rebuilds the TaskInfo of a task's last launch from the records.
+"""Rebuilds the TaskInfo and TaskStatus of a task's last launch from the records, for the API.
 
-As dcos-commons launches tasks: with their command, where ours have data for the executor.
+dcos-commons stores both messages, and its clients expect them in the details of a pod. Holdfast
+stores only smaller records, so it builds the messages again when a client asks.
+
+The result imitates dcos-commons, and is not exactly the message that was sent. A real task of
+Holdfast has its shell command in `data`, for Holdfast's executor. Here the task has a `command`.
 """
 
 import json
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
 from holdfast.core.launch.task_info import Launch, described
 from holdfast.core.placement.difference import ReservedResources
-from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Pod, Port, Reservation, Task
 from holdfast.core.view import View
 from holdfast.mesos.messages import NEW_KEY, RESOURCE_ID
@@ -19,104 +23,129 @@ from holdfast.service.redact import NOT_SHOWN, redacted, shown_pairs
 
 Json = dict[str, Any]
 
-_OF_OTHERS = "POD_PEERS"
-"""The variable that says where the others were at that time, which nobody remembers."""
+_PEERS_VARIABLE = "POD_PEERS"
+"""The variable with the addresses of the other pods. Its value at the launch is not recorded, so
+the rebuilt environment leaves it out."""
 
 
-def task_info(view: View, pod: Pod, held: Reservation, task: Task) -> Json:
-    """Return the TaskInfo of a task that was launched on what the instance holds.
+def task_info(view: View, pod: Pod, reservation: Reservation, task: Task) -> Json:
+    """Return the TaskInfo of the task's last launch on the pod's reservation.
 
-    Variables that look secret, and parameters of plans, are left out.
+    The values of variables that seem secret, and of a plan's parameters, are hidden.
     """
     service = view.configs.get(task.config_id, view.service)
-    spec = service.pod(pod.type)
-    parameters = _orders(view, task).parameters
-    ports = held.task_ports(task.name)
-    # What ended before an update may have had others, of which only svc.yml tells.
-    former = (
+    pod_spec = service.pod(pod.type)
+    task_spec = pod_spec.task(task.name)
+
+    # A task that ended before an update may have had ports that the reservation no longer has.
+    # Only the task's old svc.yml still lists them.
+    reserved_ports = reservation.task_ports(task.name)
+    released_ports = (
         Port(task.name, port.name, port.port)
-        for port in spec.resources(spec.task(task.name)).ports
-        if port.name not in ports
+        for port in pod_spec.resources(task_spec).ports
+        if port.name not in reserved_ports
     )
+    reservation_at_launch = replace(reservation, ports=(*reservation.ports, *released_ports))
+
     launch = Launch(
         service=service,
-        spec=spec,
-        identity=pod_config_id(running_part(spec)),
-        pod=replace(pod, reservation=replace(held, ports=(*held.ports, *former))),
-        tasks=(spec.task(task.name),),
-        holding=_holding(pod),
+        spec=pod_spec,
+        identity=pod_config_id(running_part(pod_spec)),
+        pod=replace(pod, reservation=reservation_at_launch),
+        tasks=(task_spec,),
+        holding=_resource_templates(pod),
         peers="",
-        parameters=dict.fromkeys(parameters, NOT_SHOWN),
+        parameters=dict.fromkeys(_plan_parameters(view, task), NOT_SHOWN),
         paused=frozenset({task.name} if task.paused else ()),
     )
-    ((info, data),) = described(launch, view.settings)
-    variables = shown_pairs({n: v for n, v in data.environment.items() if n != _OF_OTHERS})
+    # The launch has one task, so there is one pair of a TaskInfo and the data for the executor.
+    ((info, executor_data),) = described(launch, view.settings)
+
+    environment = {
+        name: value for name, value in executor_data.environment.items() if name != _PEERS_VARIABLE
+    }
+    variables = [{"name": name, "value": value} for name, value in shown_pairs(environment).items()]
     command = {
-        "shell": bool(data.command),
-        "value": data.command or spec.task(task.name).command_line,
-        "environment": {"variables": [{"name": n, "value": v} for n, v in variables.items()]},
+        "shell": bool(executor_data.command),
+        "value": executor_data.command or task_spec.command_line,
+        "environment": {"variables": variables},
         "user": service.user,
     }
-    return {**info, "command": command, **({"container": data.container} if data.container else {})}
+    rebuilt_info = {**info, "command": command}
+    if executor_data.container:
+        rebuilt_info["container"] = executor_data.container
+    return rebuilt_info
 
 
-def _orders(view: View, task: Task) -> PlanOverrides:
-    """Return the orders on the run of a plan that launched the task; none if there was another
-    since."""
-    found = (orders for orders in view.orders.values() if task.run == orders.run_id)
-    return next(found, PlanOverrides(""))
+def _plan_parameters(view: View, task: Task) -> Mapping[str, str]:
+    """Return the parameters of the plan's run that launched the task.
+
+    Only the latest run of a plan is recorded, so the result is empty after a later run.
+    """
+    for overrides in view.orders.values():
+        if task.run == overrides.run_id:
+            return overrides.parameters
+    return {}
 
 
-def _holding(pod: Pod) -> ReservedResources:
-    """Return what the instance is launched on: its executor has a part of each kind but ports and
-    GPUs."""
-    parts: list[Json] = (pod.executor or {}).get("resources", [])
-    scalars = {part["name"]: part for part in parts if "disk" not in part}
-    cpus = scalars.get("cpus", {})
-    bare = {key: value for key, value in cpus.items() if key != "scalar"}
+def _resource_templates(pod: Pod) -> ReservedResources:
+    """Return Resource messages with the roles and labels of the pod's reservation.
+
+    They are copied from the stored ExecutorInfo. An executor has no ports and no GPUs, so the
+    messages for these are derived from the message for its CPUs.
+    """
+    executor_resources: list[Json] = (pod.executor or {}).get("resources", [])
+    by_name = {
+        resource["name"]: resource for resource in executor_resources if "disk" not in resource
+    }
+    cpus = by_name.get("cpus", {})
+    template = {key: value for key, value in cpus.items() if key != "scalar"}
     return ReservedResources(
         cpus=cpus,
-        mem=scalars.get("mem", {}),
-        gpus={**bare, "name": "gpus"} if bare else None,
-        ports={**bare, "name": "ports", "type": "RANGES"} if bare else None,
+        mem=by_name.get("mem", {}),
+        gpus={**template, "name": "gpus"} if template else None,
+        ports={**template, "name": "ports", "type": "RANGES"} if template else None,
         volumes=(),
     )
 
 
-def shown_message(message: Json) -> Json:
-    """A message as dcos-commons shows it, without what looks secret.
-
-    It is in the JSON of Mesos' older API: `slaveId`, not `agent_id`. Its clients find the id of a
-    reservation under RESOURCE_ID.
-    """
-    shown: Json = _renamed(redacted(message))
-    return shown
-
-
-def _renamed(message: Any) -> Any:
-    if isinstance(message, list | tuple):
-        return [_renamed(each) for each in message]
-    if not isinstance(message, dict):
-        return message
-    if message.get("key") == NEW_KEY:
-        return {**message, "key": RESOURCE_ID}
-    return {_camel(key): _renamed(value) for key, value in message.items()}
-
-
-def _camel(key: str) -> str:
-    first, *others = key.replace("agent", "slave").split("_")
-    return first + "".join(map(str.capitalize, others))
-
-
 def task_status(pod: Pod, task: Task) -> Json:
-    """Return the last TaskStatus of the task."""
-    agent = {"agent_id": {"value": pod.reservation.agent_id}} if pod.reservation else {}
-    return {
+    """Return the task's last TaskStatus: the recorded state, and the other stored fields."""
+    status: Json = {
         "task_id": {"value": task.id},
         "state": task.state.value,
         "message": task.message.text,
         "timestamp": task.since,
         "executor_id": {"value": pod.executor_id},
-        **agent,
-        **json.loads(task.last_status or "{}"),
     }
+    if pod.reservation:
+        status["agent_id"] = {"value": pod.reservation.agent_id}
+    status.update(json.loads(task.last_status or "{}"))
+    return status
+
+
+def shown_message(message: Json) -> Json:
+    """Return a Mesos message in the format of dcos-commons, without values that seem secret.
+
+    That format is the JSON of Mesos' older API, with keys such as `slaveId` for `agent_id`.
+    """
+    converted: Json = _with_old_keys(redacted(message))
+    return converted
+
+
+def _with_old_keys(value: Any) -> Any:
+    """Return a JSON value in which all keys, at any depth, have their names of the older API."""
+    if isinstance(value, list | tuple):
+        return [_with_old_keys(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    if value.get("key") == NEW_KEY:
+        # This is the label with a reservation's id. Clients of dcos-commons know only its old key.
+        return {**value, "key": RESOURCE_ID}
+    return {_old_key(key): _with_old_keys(item) for key, item in value.items()}
+
+
+def _old_key(key: str) -> str:
+    """Return the key in camel case, with `slave` for `agent`."""
+    first, *others = key.replace("agent", "slave").split("_")
+    return first + "".join(map(str.capitalize, others))

@@ -1,18 +1,35 @@
-"""Keeps steps short: large work goes in slices, and what waits for a time has an alarm."""
+"""Keeps each step of the core short, also for a service with thousands of pod instances.
+
+The core processes events in steps, and nothing else happens while a step runs. So in a usual step
+no component scans all instances. Instead:
+
+- A component follows the changes of the records, and processes only the changed instances.
+- If an instance waits for a time, such as the end of a backoff, the component sets an alarm.
+- If many instances need work, the component processes only a *slice* of them in each step.
+  `Core.has_unfinished_work` then asks for the next step immediately.
+
+`core.py` says what must wait while slices remain. `framework/inboxes.py` limits the work in the
+same way when a framework has many services.
+"""
 
 import heapq
 from itertools import islice
 from math import inf
 
 SLICE = 40
-"""How many pod instances a step looks at, unless it has about as many events."""
+"""How many instances one step processes. A step with about that many events, or more, also
+processes the instances that those events have changed."""
 
 
-def take(names: dict[str, None], most: int) -> list[str]:
-    """Remove the first names, and return them."""
-    taken = list(islice(names, max(0, most)))
+def take(names: dict[str, None], limit: int) -> list[str]:
+    """Remove up to `limit` names from the front of an ordered set, and return them.
+
+    The ordered set is a dict without values. A negative `limit` counts as 0.
+    """
+    taken = list(islice(names, max(0, limit)))
     if len(taken) == len(names):
-        names.clear()  # also frees the table, which a loop would still walk through
+        # Unlike `del`, this frees the dict's table. Later loops would walk its empty slots.
+        names.clear()
         return taken
     for name in taken:
         del names[name]
@@ -20,26 +37,29 @@ def take(names: dict[str, None], most: int) -> list[str]:
 
 
 class Alarms:
-    """One time for each name."""
+    """A set of timers, with at most one timer for each name. The owner polls `take_due`."""
 
     def __init__(self) -> None:
         self._heap: list[tuple[float, str]] = []
-        self._times: dict[str, float] = {}
+        """A min-heap of (time, name). Replaced and cancelled alarms stay in it until their time,
+        because removing an entry from a heap is slow."""
+        self._time_by_name: dict[str, float] = {}
+        """The time of each valid alarm. A heap entry with another time is outdated."""
 
     def set(self, name: str, at: float) -> None:
-        """Replace the alarm of that name; `inf` is none."""
+        """Set the alarm for `name`, in place of its previous one. The time `inf` cancels it."""
         if at == inf:
-            self._times.pop(name, None)
-        elif self._times.get(name) != at:
-            self._times[name] = at
+            self._time_by_name.pop(name, None)
+        elif self._time_by_name.get(name) != at:
+            self._time_by_name[name] = at
             heapq.heappush(self._heap, (at, name))
 
     def due(self, now: float) -> list[str]:
         """Remove the alarms whose time has come, and return their names, the earliest first."""
-        names = []
+        due_names = []
         while self._heap and self._heap[0][0] <= now:
             at, name = heapq.heappop(self._heap)
-            if self._times.get(name) == at:
-                del self._times[name]
-                names.append(name)
-        return names
+            if self._time_by_name.get(name) == at:
+                del self._time_by_name[name]
+                due_names.append(name)
+        return due_names

@@ -1,4 +1,12 @@
-"""Builds the parts of a service's core, and connects them."""
+"""Builds the components of a service's core, and connects them.
+
+`Core` in `core.py` creates one `CoreParts` for each definition (version of svc.yml) of a service,
+and calls the components in each step. This module decides nothing itself.
+
+Nearly all components share two objects. The *ledger* has the service's records in memory, and knows
+which of them must be written to ZooKeeper. The *outbox* collects the calls and log lines of a step.
+An *instance* is one pod, such as `db-0`.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -58,93 +66,133 @@ from holdfast.core.volumes.rule import GrowthRules
 
 
 @dataclass(slots=True)
-class Session:
-    """What a core knows of its connection to Mesos. Times are seconds since the epoch.
-
-    `begun` is its first step, and `short_since` the last change of what the scheduler lacks.
-    """
+class MesosSession:
+    """The state of one core's connection to Mesos. Times are seconds since the epoch."""
 
     connected: bool = False
+    """Whether the framework is subscribed."""
     reconciling: bool = False
+    """Whether the reconciliation after the last subscription is still running."""
     home_region: str | None = None
+    """The region of the master's fault domain. None if the master has none, or is not known."""
     subscribed_at: float | None = None
-    begun: float = 0.0
-    link_changed: float = 0.0
-    short_since: float = 0.0
+    """When this core learned of the current subscription. None without a subscription."""
+    first_step_at: float = 0.0
+    """When this core made its first step. 0 before that."""
+    connection_changed_at: float = 0.0
+    """When a subscription last began or ended. 0 before the first subscription."""
+    shortage_changed_at: float = 0.0
+    """When this core last learned which secrets and certificates are missing. 0 if never."""
 
 
 class Memory:
-    """All that a core hands to the core of the next definition, beside the ledger."""
+    """The state outside the ledger that survives an update of the service's definition.
 
-    def __init__(self, ledger: Ledger, conduct: CoreSettings, echo: Echo) -> None:
-        reconciler = Reconciler(conduct.reconciliation)
+    An update replaces the core and all its other components. None of this state is stored.
+    """
+
+    def __init__(self, ledger: Ledger, core_settings: CoreSettings, echo: Echo) -> None:
+        reconciler = Reconciler(core_settings.reconciliation)
         self.news = News(reconciler, ledger.observed.unrecorded, echo, ledger.service.name)
-        self.overdue = OverdueReports(ledger)
-        self.switchovers: dict[str, Watch] = {}
-        self.view: View | None = None
+        """Knows whether the recorded task states are current, and owns the reconciler."""
+        self.overdue_reports = OverdueReports(ledger)
+        """Finds the instances whose executor has missed its periodic report."""
+        self.switchover_progress: dict[str, Watch] = {}
+        """What this process has seen of each running switchover, a planned change of leader."""
+        self.last_view: View | None = None
+        """The last snapshot that the current core has made."""
 
     def hand_over(self) -> View | None:
-        """A new core begins. Return the last view of the former one."""
+        """Prepare this state for a new core. Return the previous core's last view, if any."""
         self.news.begin_anew()
-        self.overdue.follow()
-        view, self.view = self.view, None
-        return view
+        self.overdue_reports.follow()
+        last_view = self.last_view
+        self.last_view = None
+        return last_view
 
 
-class Parts:
-    """All that decides for one ledger. `Core` calls them in order."""
+class CoreParts:
+    """All components of one core. Each one is built after the components that it uses."""
 
     def __init__(
         self,
         ledger: Ledger,
-        settings: LaunchSettings,
+        launch_settings: LaunchSettings,
         new_id: Callable[[], str],
-        errors: Sequence[str],
-        conduct: CoreSettings,
+        definition_errors: Sequence[str],
+        core_settings: CoreSettings,
         memory: Memory,
     ) -> None:
         self.ledger = ledger
-        self.out = Outbox()
-        self.settings = settings
-        self.errors = tuple(errors)
+        self.outbox = outbox = Outbox()
+        self.launch_settings = launch_settings
+        """What every launch needs to know about the scheduler, such as the executor's URL."""
+        self.definition_errors = tuple(definition_errors)
+        """Why a changed svc.yml was refused. Empty if none was refused."""
+        self.has_backup_repositories = bool(core_settings.repositories)
+        """Whether the scheduler is configured with any repository for backups."""
+
         self.offers = HeldOffers(ledger)
-        self.news, self.reconciler = memory.news, memory.news.reconciler
+        """The offers that are neither accepted nor declined yet."""
+        self.freshness = memory.news
+        """Knows whether the recorded task states are current enough to stop an instance."""
+        self.reconciler = memory.news.reconciler
+        """Knows which tasks to reconcile, and when."""
         self.failed_calls = FailedCalls()
-        self.reports = Reports(ledger)
-        self.demand = Demand(self.out, conduct.suppress)
-        self.has_repositories = bool(conduct.repositories)
-        self.waits = Waits(ledger, self.demand)
+        """Declines the offers of a failed ACCEPT or DECLINE again."""
+        self.progress_reports = Reports(ledger)
+        """Keeps the latest progress of each task that backs up, restores or copies data."""
+        self.offer_demand = Demand(outbox, core_settings.suppress)
+        """Sends SUPPRESS and REVIVE."""
+        request_all_offers = self.offer_demand.sweep
+        self.instance_waits = Waits(ledger, self.offer_demand)
+        """Remembers why each instance waits, for `holdfast explain`."""
         self.readiness = Readiness(ledger)
-        checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
-        self.backup_checks = BackupChecks(ledger, self.out, new_id)
-        self.inspections = Inspections(ledger, self.out)
-        self.headroom = Headroom(ledger, settings.executor, self.inspections)
-        paused = partial(recovery_pause, ledger)
+        """Decides when a restarted task has been ready for long enough to count as available."""
+
+        disruption_checks = DisruptionChecks(ledger, outbox, launch_settings.domains, new_id)
+        self.backup_checks = BackupChecks(ledger, outbox, new_id)
+        """Checks on an agent whether a backup or restore would work, before anything stops."""
+        self.agent_inspections = Inspections(ledger, outbox)
+        """Asks agents which features they support, and remembers the responses."""
+        self.headroom = Headroom(ledger, launch_settings.executor, self.agent_inspections)
+        """Checks that an agent has the free resources before an instance is stopped to grow."""
+        why_recovery_is_paused = partial(recovery_pause, ledger)
+        switchovers = Switchovers(
+            ledger, outbox, KnownRoles(ledger), new_id, memory.switchover_progress
+        )
         self.gate = Gate(
             ledger,
-            checks,
+            disruption_checks,
             self.headroom.refusal,
-            paused,
+            why_recovery_is_paused,
             self.backup_checks.refusal,
-            Switchovers(ledger, self.out, KnownRoles(ledger), new_id, memory.switchovers),
-            self.news,
-            memory.overdue,
+            switchovers,
+            self.freshness,
+            memory.overdue_reports,
             self.headroom.why_unsupported,
         )
-        if settings.runtimes is not None:
-            self.gate.shortage = Shortage(runtimes=frozenset(settings.runtimes.digests))
-        self.stopper = TaskStopper(ledger, self.out, new_id, self.gate)
+        """The one place that decides whether an instance may be stopped on purpose."""
+        if launch_settings.runtimes is not None:
+            self.gate.shortage = Shortage(runtimes=frozenset(launch_settings.runtimes.digests))
+        self.stopper = TaskStopper(ledger, outbox, new_id, self.gate)
+        """Stops tasks, and gives up the reservations of instances that are removed."""
+
         self.tasks = TaskTracker(
             ledger,
-            self.out,
+            outbox,
             self.reconciler,
             self.readiness,
             self.failed_calls,
-            conduct.backoff,
+            core_settings.backoff,
         )
-        self.unreachable = UnreachableAgents(ledger, self.reconciler, self.out)
+        """Records status updates, and sends kills and reconciliations."""
+        self.unreachable = UnreachableAgents(ledger, self.reconciler, outbox)
+        """Knows which agents are unreachable, and about which agents Mesos reports nothing."""
         self.unmounts = Unmounts(ledger)
-        self.storage = StorageRunner(ledger, self.out, new_id, conduct.storages or {})
+        """Follows ended tasks until their agent has unmounted their external volumes."""
+        self.storage = StorageRunner(ledger, outbox, new_id, core_settings.storages or {})
+        """Creates, inspects and destroys replicated volumes, which are images in Ceph."""
         self.coordinator = PlanCoordinator(
             ledger,
             self.headroom,
@@ -154,60 +202,95 @@ class Parts:
             self.readiness,
             self.storage,
         )
-        self.inverse_offers = InverseOffers(ledger, self.out, self.gate)
-        self.relabelling = Relabelling(ledger, self.out, self.offers, new_id)
-        self.quotas = Quotas(self.out)
-        self.evaluator = OfferEvaluator(ledger, settings, new_id, self.inspections, self.headroom)
-        self.duplicates = self.evaluator.duplicates
-        self.recovery = RecoveryPolicy(
-            ledger, self.out, self.gate, self.unreachable, self.duplicates, new_id
+        """Derives from all plans the next action for each instance: start, stop or wait."""
+
+        self.inverse_offers = InverseOffers(ledger, outbox, self.gate)
+        """Accepts or declines the inverse offers of Mesos' maintenance schedule."""
+        self.relabelling = Relabelling(ledger, outbox, self.offers, new_id)
+        """Gives old reservations the new key of their label."""
+        self.quotas = Quotas(outbox)
+        """Asks the master for the quotas of roles while instances wait for offers."""
+        self.evaluator = OfferEvaluator(
+            ledger, launch_settings, new_id, self.agent_inspections, self.headroom
         )
-        self.countdown = Countdown(ledger, self.recovery, self.inspections)
-        self.move_offers = MoveOffers(ledger, self.out, settings, new_id, self.inspections)
-        self.moves = MoveRunner(
+        """Matches offers with waiting instances, launches them, and releases unused resources."""
+        self.duplicates = self.evaluator.duplicates
+        """Tracks recorded reservations that another host offers, such as a cloned machine."""
+
+        self.recovery = RecoveryPolicy(
+            ledger, outbox, self.gate, self.unreachable, self.duplicates, new_id
+        )
+        """Decides whether a failed instance waits, is replaced, or fails over to another agent."""
+        self.failover_countdown = Countdown(ledger, self.recovery, self.agent_inspections)
+        """Collects offers shortly before a failover is due, so that its launch is immediate."""
+        self.move_offers = MoveOffers(
+            ledger, outbox, launch_settings, new_id, self.agent_inspections
+        )
+        """Uses offers for moves. A move copies an instance's data to another agent."""
+        self.move_runner = MoveRunner(
             ledger,
-            self.out,
+            outbox,
             new_id,
             gate=self.gate,
             stopper=self.stopper,
             tasks=self.tasks,
-            reports=self.reports,
+            reports=self.progress_reports,
             unreachable=self.unreachable,
             offers=self.move_offers,
-            sweep=self.demand.sweep,
+            sweep=request_all_offers,
         )
+        """Takes each move through its phases."""
+
         self.uninstall = Uninstall(ledger)
-        self.restores = FromAgent(
-            ledger, settings.executor, new_id, self.offers.values, self.demand.sweep
+        """Uninstalls the service, once an operator has asked for that."""
+        self.retired_local_volumes = FromAgent(
+            ledger, launch_settings.executor, new_id, self.offers.values, request_all_offers
         )
-        self.renewal = CertificateRenewal(ledger, self.out, self.gate, conduct.renew_before)
-        self.growth = GrowthRules(ledger, self.out, self.gate.down, self.coordinator.update_waits)
-        self.adopter = AdoptionRunner(
-            ledger, self.out, self.gate, self.stopper, self.headroom, new_id, self.demand.sweep
+        """Gives an instance a local volume back that it has left, for `volumes restore`."""
+        self.certificate_renewal = CertificateRenewal(
+            ledger, outbox, self.gate, core_settings.renew_before
+        )
+        """Restarts instances before their TLS certificates expire."""
+        self.volume_growth = GrowthRules(
+            ledger, outbox, self.gate.down, self.coordinator.update_waits
+        )
+        """Grows volumes by the rules in svc.yml, or proposes that to an operator."""
+        self.adoption_runner = AdoptionRunner(
+            ledger, outbox, self.gate, self.stopper, self.headroom, new_id, request_all_offers
+        )
+        """Takes over the instances of dcos-commons or Marathon in place."""
+
+        retired_replicated_volumes = FromStorage(ledger, self.storage, new_id)
+        restore_checks = RestoreOrders(ledger, launch_settings.executor, self.backup_checks)
+        duplicate_commands = DuplicateCommands(
+            ledger, self.duplicates, self.offers, self.unreachable, outbox, request_all_offers
         )
         self.commands = CommandHandler(
             ledger,
-            self.coordinator,
-            self.recovery,
-            self.gate,
-            self.evaluator.unexpected,
-            self.uninstall,
-            (FromStorage(ledger, self.storage, new_id), self.restores),
-            RestoreOrders(ledger, settings.executor, self.backup_checks),
-            self.unreachable,
-            new_id,
-            self.tasks.kill,
-            self.demand.sweep,
-            self.growth,
-            self.adopter,
-            DuplicateCommands(
-                ledger, self.duplicates, self.offers, self.unreachable, self.out, self.demand.sweep
-            ),
-            self.errors,
+            coordinator=self.coordinator,
+            recovery=self.recovery,
+            gate=self.gate,
+            unexpected_resources=self.evaluator.unexpected,
+            uninstall=self.uninstall,
+            retired_volume_keepers=(retired_replicated_volumes, self.retired_local_volumes),
+            restore_checks=restore_checks,
+            unreachable_agents=self.unreachable,
+            new_id=new_id,
+            kill_task=self.tasks.kill,
+            request_all_offers=request_all_offers,
+            volume_growth=self.volume_growth,
+            adoption_runner=self.adoption_runner,
+            duplicate_commands=duplicate_commands,
+            definition_errors=self.definition_errors,
         )
+        """Carries out operators' commands, and replies to them."""
         self.schedule = BackupSchedule(
-            ledger, self.backup_checks, self.commands.carry_out, conduct.repositories
+            ledger, self.backup_checks, self.commands.carry_out, core_settings.repositories
         )
-        self.drills = ForDrills(ledger, self.out, self.gate, self.commands.carry_out)
-        self.triggers = TriggerRunner(ledger, self.out, self.gate, self.coordinator.is_complete)
-        self.repositories = RepositoryTroubles()
+        """Starts backups and test restores when they are due, and records their results."""
+        self.drill_access = ForDrills(ledger, outbox, self.gate, self.commands.carry_out)
+        """Lets a drill, a failure that is caused on purpose, use the gate and give commands."""
+        self.trigger_runner = TriggerRunner(ledger, outbox, self.gate, self.coordinator.is_complete)
+        """Starts the plans that have `triggers` in svc.yml."""
+        self.repository_problems = RepositoryTroubles()
+        """Keeps the problems that the last check of the backup repositories has found."""

@@ -1,4 +1,12 @@
-"""Which secrets and certificates cannot be delivered, which secrets changed, and who signs."""
+"""Describes which secrets, keys and certificates the scheduler cannot deliver to tasks.
+
+The core never sees the value of a secret. The scheduler's process checks the secret store and the
+certificate authority, and sends the core a `Shortage` whenever the result changes. The core then
+launches no task that would lack something. It also stops no task that could not start again.
+
+A `Shortage` also carries related facts: which secrets have changed, and who signs certificates.
+Times are seconds since the epoch.
+"""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -13,113 +21,149 @@ from holdfast_executor.contract.confidential import Secret
 
 @dataclass(frozen=True, slots=True)
 class PodSecrets:
-    """What each task of a pod is given of secrets, and whether by the agent's API, as with an
-    `image`: that takes variables as text alone. With `own`, these are the secrets of one task."""
+    """A group of secrets that is delivered together: those of a pod, or those of one task."""
 
     secrets: tuple[SecretSpec, ...]
+    """The secrets as svc.yml declares them."""
     image: bool
+    """Whether the pod has a container image. Its tasks get secrets through the agent's API, which
+    accepts only text in environment variables."""
     own: bool = False
+    """True for the secrets of one task. False for the secrets that all tasks of the pod get."""
 
     @classmethod
     def of(cls, pod: PodSpec) -> Self:
+        """Return the secrets that all tasks of the pod get."""
         return cls(pod.secrets, pod.image is not None)
 
     @classmethod
     def of_task(cls, pod: PodSpec, task: TaskSpec) -> Self:
+        """Return the secrets that only this task gets."""
         return cls(task.secrets, pod.image is not None, own=True)
 
     def handed(self) -> tuple[Secret, ...]:
-        """Return the secrets as tasks are given them, without their values."""
+        """Return the secrets in the form that the executor gets, but without their values."""
         return tuple(
-            Secret(each.secret, each.env_key or "", each.file or "") for each in self.secrets
+            Secret(spec.secret, spec.env_key or "", spec.file or "") for spec in self.secrets
         )
 
 
 class Version(NamedTuple):
-    """A value that launches got of a secret `since` that time. Equal values have one `number`."""
+    """One period in the history of a secret, during which launches got the same value."""
 
     since: float
+    """When the period began."""
     number: int
+    """A number that stands for the value. Periods with equal values have equal numbers."""
 
 
-def number_at(versions: Sequence[Version], launched: float) -> int | None:
-    """Return the number of the value that a launch got; None if it was before all `versions`."""
-    return next((each.number for each in reversed(versions) if each.since <= launched), None)
+def number_at(versions: Sequence[Version], launched_at: float) -> int | None:
+    """Return the number of the secret's value that a launch at that time got.
+
+    `versions` are sorted by time. Return None if the launch was before all of them.
+    """
+    for version in reversed(versions):
+        if version.since <= launched_at:
+            return version.number
+    return None
 
 
 class Stage(StrEnum):
-    """How far the scheduler's own authority is on its way to another one."""
+    """How far the replacement of the scheduler's own certificate authority is."""
 
     ALONE = "alone"
+    """There is only one authority. No rotation is running."""
     COMING = "the next one is already trusted"
+    """New tasks also trust the next authority, but the old authority still signs."""
     FORMER = "the former one is still trusted"
+    """The new authority signs, and new tasks still trust the old authority."""
 
 
 @dataclass(frozen=True, slots=True)
 class Signer:
-    """Who signs certificates: `id` stands for it and for all that tasks are told to trust.
-
-    `ends` is when its own certificate does, in seconds since the epoch; `stage` is None of an
-    authority that the operator gave. `above` is the name and the end of a certificate on the way to
-    the root that ends sooner.
-    """
+    """The certificate authority that signs the TLS certificates of tasks."""
 
     id: str
+    """Identifies the authority together with all certificates that tasks are given to trust."""
     ends: float
+    """When the authority's own certificate expires."""
     stage: Stage | None = None
+    """The stage of the rotation. None for an authority that the operator provides."""
     above: tuple[str, float] | None = None
+    """The name and expiry time of a certificate higher in the chain, if that expires earlier."""
 
     @property
     def trusted_until(self) -> float:
-        """When clients begin to refuse it. Java accepts an expired root, so it goes on signing."""
-        return self.above[1] if self.above else self.ends
+        """When clients begin to refuse the chain.
+
+        The authority keeps signing after a higher certificate has expired, because Java accepts an
+        expired root.
+        """
+        if self.above is None:
+            return self.ends
+        _, issuer_expires_at = self.above
+        return issuer_expires_at
 
 
 @dataclass(frozen=True, slots=True)
 class Shortage:
-    """What cannot be delivered now.
-
-    `secrets` has the reason for each pod that cannot have its own, `certificates` why none can be
-    made, "" if they can; `signer` makes them. `versions` has the secrets that this scheduler has
-    seen change, by path. `marks` stand for the present values of the secrets whose change starts a
-    plan, the latest last; they say nothing about the values. `keys` are those of volumes.
-    `runtimes` are those that this scheduler serves. `tool_folders` has the reason for each service
-    and repository whose tool folders cannot be had.
-    """
+    """Everything that launches would lack at the moment. By default nothing is lacking."""
 
     secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
+    """The groups of secrets that cannot be delivered. Each reason continues "it waits ..."."""
     certificates: str = ""
+    """Why no certificate can be made. "" if certificates can be made."""
     signer: Signer | None = None
+    """The authority that makes the certificates. None if there is none, or no task needs one."""
     versions: Mapping[str, tuple[Version, ...]] = field(default_factory=dict)
+    """The history of each secret that this scheduler has seen change, by the secret's path."""
     marks: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """For each secret whose change starts a plan, the marks of its current value, the latest last.
+    A mark is a token that stands for a value and reveals nothing about it, so it can be stored."""
     keys: Keys = field(default_factory=Keys)
+    """The state of the keys of encrypted volumes."""
     runtimes: frozenset[str] = frozenset()
+    """The names of the runtimes that this scheduler serves to tasks. Other runtimes are missing."""
     tool_folders: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """Why tool folders are unavailable, by (service, repository). A tool folder is a directory in
+    a backup repository that a service's own backup tool uses."""
 
-    def of_service(self, name: str) -> Self:
-        """Return it without the tool folders of other services."""
-        own = {key: why for key, why in self.tool_folders.items() if key[0] == name}
-        return replace(self, tool_folders=own)
+    def of_service(self, service_name: str) -> Self:
+        """Return the shortage without the tool folders of other services."""
+        tool_folders = {
+            (service, repository): reason
+            for (service, repository), reason in self.tool_folders.items()
+            if service == service_name
+        }
+        return replace(self, tool_folders=tool_folders)
 
-    def of_own(self, spec: PodSpec, tasks: Collection[str]) -> str | None:
-        """Return which of their own secrets those tasks lack. No other task waits for these."""
-        own = (PodSecrets.of_task(spec, task) for task in spec.rerun_tasks if task.name in tasks)
-        return next(
-            (f"it waits {self.secrets[each]}" for each in own if each in self.secrets), None
-        )
+    def of_own(self, spec: PodSpec, task_names: Collection[str]) -> str | None:
+        """Return why one of these tasks cannot get the secrets that only this task has, or None.
 
-    def of(self, spec: PodSpec, tasks: Iterable[str]) -> str | None:
-        """Return why those tasks of the pod cannot be launched now; None when nothing is short."""
-        why = self.secrets.get(PodSecrets.of(spec))
-        lacking = [why] if why else []
-        names = set(tasks)
+        Such secrets delay only their own task, not the other tasks of the pod.
+        """
+        for task in spec.rerun_tasks:
+            if task.name in task_names:
+                task_secrets = PodSecrets.of_task(spec, task)
+                if task_secrets in self.secrets:
+                    return f"it waits {self.secrets[task_secrets]}"
+        return None
+
+    def of(self, spec: PodSpec, task_names: Iterable[str]) -> str | None:
+        """Return why these tasks of the pod cannot be launched now. None if they lack nothing."""
+        reasons = []
+        if secrets_reason := self.secrets.get(PodSecrets.of(spec)):
+            reasons.append(secrets_reason)
+        names = set(task_names)
         if self.certificates and any(
             task.transport_encryption for task in spec.tasks if task.name in names
         ):
-            lacking.append(f"for a certificate: {self.certificates}")
-        for (_, repository), fault in self.tool_folders.items():
-            if any(each.repository == repository for each in spec.tool_folders):
-                lacking.append(f"for a tool folder: {fault}")
-        if missing := missing_runtime(spec, self.runtimes):
-            lacking.append(f"for {missing}")
-        return f"it waits {'; '.join(lacking)}" if lacking else None
+            reasons.append(f"for a certificate: {self.certificates}")
+        for (_, repository), problem in self.tool_folders.items():
+            if any(folder.repository == repository for folder in spec.tool_folders):
+                reasons.append(f"for a tool folder: {problem}")
+        if runtime := missing_runtime(spec, self.runtimes):
+            reasons.append(f"for {runtime}")
+        if not reasons:
+            return None
+        return f"it waits {'; '.join(reasons)}"

@@ -1,123 +1,307 @@
-"""Uninstalls a service: kills its tasks, destroys its volumes, releases its reservations.
+"""Uninstalls a service: kills its tasks, destroys its volumes, and releases its reservations.
 
-Ordered by an operator, or by SDK_UNINSTALL in the scheduler's environment; there is no way back.
-Every pod instance becomes a retired reservation whose volumes are all ordered destroyed by their
-ids. What remains is done by what always kills, destroys and gives back. Things no record explains
-are left alone. The plan is shown as `deploy`, as in dcos-commons, where Cosmos waits for it. Once
-nothing is held any more, what is left is for the framework to do.
+An operator's command starts the uninstall, or SDK_UNINSTALL in the scheduler's environment. It
+cannot be undone. The core then calls `Uninstall.step` in each step.
+
+This module only changes records in the *ledger*, the service's records in memory. It turns each pod
+instance into a *retired* reservation, one that no instance uses any more, and stores the permission
+to destroy each volume. The core's usual cleanup then kills the tasks, and sends DESTROY and
+UNRESERVE when the agent offers the resources. *Quarantined* resources, which no record explains,
+are not touched, only reported.
+
+If a host never offers the resources again, an operator can *forget* the host: its records are
+dropped, and its data stays on the machine. When no reservation is left, the record of the uninstall
+is marked as `deregistering`, and `framework/` removes the service. `uninstall_plan.py` shows the
+progress.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
 
-from holdfast.core import orders as od
 from holdfast.core.effects import Effect, Log, Reconcile
 from holdfast.core.errors import Conflict, Invalid
+from holdfast.core.orders import PlanCommand
 from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey, pools
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
 from holdfast.core.records.stored_service import Records
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
-from holdfast.core.records.writers import (
-    Writer,
-    awaits_unmount,
-    may_write,
-    unfenced_volumes,
-)
+from holdfast.core.records.writers import Writer, awaits_unmount, may_write, unfenced_volumes
 from holdfast.core.replicated import uninstall as replicated
-from holdfast.core.replicated.hanging import is_stuck
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
-from holdfast.service.model import Strategy
 
-KILL_TASKS = "kill-tasks"
 UNRESERVE = "unreserve-resources-"
+"""The name of a host's phase in the uninstall's plan is this prefix and the hostname."""
+
 DEREGISTER = "deregister-service"
+"""The name of the last phase in the uninstall's plan."""
 
 LOOK_SECONDS = 15.0
-"""For how long offers are awaited that show what no record explains: after the uninstall begins,
-since none may have come for long, and after each subscription."""
+"""How long the uninstall waits at least for offers that show quarantined resources. The wait
+begins with the uninstall, because offers may have been suppressed, and with each subscription."""
 
 SILENT_SECONDS = 30.0
-"""After which an agent that has told nothing is shown as one that is missing."""
+"""A host counts as silent after this long without an offer or a status update from it."""
 
-FREED_SECONDS = 180.0
-"""How long after it was given back whole a reservation may stay unseen to be taken for gone, when
-its agent offers nothing: others have taken what was freed. Longer than Mesos needs to notice that
-the agent is dead (75 s)."""
+ASSUME_RELEASED_SECONDS = 180.0
+"""A completely released reservation counts as gone after this long, even if no later offer confirms
+that: other frameworks may have taken the freed resources. The time is longer than Mesos needs to
+notice a dead agent (75 s)."""
 
-BLOCKED_SECONDS = 300.0
-"""A host needs an operator if it is silent for so much longer than its tasks may take to stop."""
+GONE_POLL_SECONDS = 30.0
+"""How often the master is asked whether an operator has marked a silent agent as gone."""
 
-ASK_SECONDS = 30.0
-"""How often Mesos is asked whether an operator has marked a silent agent gone."""
-
-
-def forget_command(host: str) -> str:
-    """Return the command that forgets what a service that is being uninstalled has on a host."""
-    return f"`holdfast plan force-complete {DEPLOY} {UNRESERVE}{host}`"
-
-
-def left_mounted(records: Records, pod: Pod) -> str | None:
-    """Return why an unfenced volume may still be mounted, if the unmount failed or is overdue."""
-    tasks = [task for task in pod.tasks if unfenced_volumes(records, pod, task)]
-    mounts = {task.mount for task in tasks}
-    mount = next((each for each in (Mount.FAILED, Mount.OVERDUE) if each in mounts), None)
-    if mount is None or pod.reservation is None or not all(task.dead for task in pod.tasks):
-        return None
-    volumes = sorted({name for task in tasks for name in unfenced_volumes(records, pod, task)})
-    writer = Writer(
-        pod.name,
-        pod.reservation.hostname,
-        tuple(volumes),
-        tuple(task.id for task in tasks),
-        unreachable=True,
-        since=max(task.since for task in tasks),
-        mount=mount,
-    )
-    return writer.words("")
-
-
-def after_unmount(host: str, command: str) -> str:
-    """Return what an operator does about volumes that may still be mounted on a host."""
-    return (
-        f"Make sure that no such volume is mounted on {host} (unmount it, or turn the machine off)."
-        f" Only then type {command}"
-    )
+_NEVER = -1e9
+"""A time that is long before any other."""
 
 
 class Uninstall:
-    """Drives the uninstall of one ledger's service, once there is one."""
+    """The component that carries out the uninstall of one service, once it has begun."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._heard: dict[str, float] = {}
-        self._freed: dict[str, float] = {}
-        self._gone: set[str] = set()
-        self._asked_for_gone = -1e9
-        self._began: float | None = None
-        self._subscribed: float | None = None
+        self.started_at: float | None = None
+        """When this core first worked on the uninstall. None before that."""
+        self.last_contact: dict[str, float] = {}
+        """When the last offer or status update came from each host, by hostname."""
+        self._released_at: dict[str, float] = {}
+        """When each retired reservation was last offered completely, and so was released. The key
+        is the id of the reservation's record."""
+        self._gone_agent_ids: set[str] = set()
+        """The agents that an operator has marked as gone in Mesos."""
+        self._polled_gone_at = _NEVER
+        """When the master was last asked about the silent agents."""
+        self._subscribed_at: float | None = None
+        """When the current subscription began. None without a subscription."""
 
     @property
     def begun(self) -> bool:
+        """Whether the service is being uninstalled, or has been."""
         return self._ledger.uninstalling is not None
 
     @property
     def done(self) -> bool:
+        """Whether the uninstall is complete. Nothing is stored any more then."""
         record = self._ledger.uninstalling
         return record is not None and record.done
 
-    def order(self, service: str, now: float) -> str:
-        """Return the operator's word, which names the service. Raises CommandRefused."""
+    # -- events ---------------------------------------------------------------------------------
+
+    def on_subscribed(self, now: float) -> None:
+        """Start anew: the calls of the previous subscription may not have reached the master."""
+        self._subscribed_at = now
+        self._released_at.clear()
+        self._polled_gone_at = _NEVER
+
+    def on_disconnected(self) -> None:
+        self._subscribed_at = None
+
+    def on_agent_failed(self, agent_id: str) -> None:
+        """Stop counting the agent's reservations as released: the operations may be lost."""
+        for retired_id, retired in self._ledger.retired.items():
+            if retired.reservation.agent_id == agent_id:
+                self._released_at.pop(retired_id, None)
+
+    def on_status_update(self, status: TaskStatus, now: float) -> None:
+        """Record that the task's agent is marked as gone, or that its host is alive."""
+        if status.state is TaskState.GONE_BY_OPERATOR and status.agent_id is not None:
+            self._gone_agent_ids.add(status.agent_id)
+        retired = self._ledger.retired.get(self._ledger.owner_of(status.task_id) or "")
+        # An update without a uuid comes from the master, and proves nothing about the host.
+        if status.uuid and retired is not None:
+            self.last_contact[retired.reservation.hostname] = now
+
+    def on_offers(self, offers: Iterable[Offer], now: float) -> None:
+        """Record which hosts are alive, and which reservations this step releases completely."""
+        ledger = self._ledger
+        pool_by_key = pools(offers)  # a pool has the resources that one agent offers to one role
+        for pool in pool_by_key.values():
+            self.last_contact[pool.hostname] = now
+        for retired in ledger.retired.values():
+            reservation = retired.reservation
+            role = role_for(ledger.service, reservation.pre_reserved_role)
+            agent_pool = pool_by_key.get(PoolKey(reservation.agent_id, role))
+            if agent_pool is None or not reservation.resource_ids & agent_pool.reserved.keys():
+                continue
+            # Some part is still reserved, so an earlier release has not taken effect.
+            self._released_at.pop(retired.id, None)
+            if awaits_unmount(ledger, retired.former):
+                continue  # the cleanup keeps it until the external volumes are unmounted
+            if not missing_parts(reservation, agent_pool.seen(reservation)):
+                self._released_at[retired.id] = now
+
+    # -- offers that the uninstall needs --------------------------------------------------------
+
+    def awaited_agent_ids(self) -> set[str]:
+        """Return the agents that still have reservations. Their offers are needed again soon."""
+        return {retired.reservation.agent_id for retired in self._ledger.retired.values()}
+
+    def offer_needs(self) -> set[str]:
+        """Return a text for each reason to want offers. The core revives for each new text."""
+        record = self._ledger.uninstalling
+        if record is None or record.deregistering:
+            return set()
+        hosts = {retired.reservation.hostname for retired in self._ledger.retired.values()}
+        return {"a look at what no record explains", *(f"{UNRESERVE}{host}" for host in hosts)}
+
+    # -- progress -------------------------------------------------------------------------------
+
+    def step(self, quarantined: Mapping[str, Quarantined], now: float) -> Iterator[Effect]:
+        """Advance the uninstall as far as possible. Each part is safe to repeat after a crash."""
+        ledger = self._ledger
+        record = ledger.uninstalling
+        if record is None or record.deregistering:
+            return
+        if self.started_at is None:
+            self.started_at = now
+            yield Log(f"uninstalling {ledger.service.name}: this cannot be undone")
+        self._retire_all_instances(now)
+        self._allow_destruction_of_all_volumes(now)
+        yield from self._drop_released_reservations(now)
+        yield from self._forget_gone_agents(now)
+        if ledger.retired or ledger.moves or replicated.remaining(ledger):
+            return
+
+        # A service that has never subscribed cannot have any resources in Mesos.
+        if ledger.framework_id is None:
+            yield self._begin_deregistering(())
+        elif self._subscribed_at is not None:
+            offers_watched_since = max(self._subscribed_at, self.started_at)
+            if now - offers_watched_since >= LOOK_SECONDS:
+                yield self._begin_deregistering(quarantined.values())
+
+    def finish(self) -> Iterator[Effect]:
+        """Mark the uninstall as done, just before its records are deleted. Warn of leftovers."""
+        self._subscribed_at = None
+        record = self._ledger.uninstalling
+        if record is None or record.done:
+            return
+        self._ledger.forget_all(replace(record, deregistering=True, done=True))
+        if record.forgotten or record.left:
+            yield Log(
+                f"some machines may still have data of the service: {describe_leftovers(record)}",
+                warning=True,
+            )
+
+    def _retire_all_instances(self, now: float) -> None:
+        """Replace the record of each instance by that of a retired reservation."""
+        ledger = self._ledger
+        for pod in list(ledger.pods.values()):
+            if pod.reservation is not None:
+                # With a new id, a repetition after a crash would make a second record.
+                retired_id = pod.reservation.resource_id
+                cause = Cause(CauseCode.UNINSTALLED, "uninstalled")
+                ledger.put_retired(Retired(retired_id, pod, cause, now))
+            ledger.drop_pod(pod.name)
+
+    def _allow_destruction_of_all_volumes(self, now: float) -> None:
+        """Store the permission to destroy each volume, on agents and in Ceph.
+
+        Also store what each reservation consists of, so that the plan can still list its completed
+        steps after the reservation is gone.
+        """
+        ledger = self._ledger
+        replicated.destroy_all(ledger)
+        for retired in ledger.retired.values():
+            reservation = retired.reservation
+            if retired.id not in ledger.holdings:
+                disk_ids = (volume.resource_id for volume in reservation.volumes)
+                resource_ids = (reservation.resource_id, *disk_ids)
+                task_ids = tuple(task.id for task in retired.tasks if not task.dead)
+                ledger.put_holding(
+                    HeldReservation(
+                        retired.id, retired.pod, reservation.hostname, task_ids, resource_ids
+                    )
+                )
+            for volume in reservation.volumes:
+                if volume.id not in ledger.intents:
+                    ledger.put_intent(DestroyIntent(volume.id, now))
+
+    def _drop_released_reservations(self, now: float) -> Iterator[Effect]:
+        """Drop the reservations that were released long ago, and were not offered again."""
+        for retired in list(self._ledger.retired.values()):
+            released_at = self._released_at.get(retired.id)
+            if released_at is None or now - released_at <= ASSUME_RELEASED_SECONDS:
+                continue
+            all_tasks_are_dead = all(task.dead for task in retired.tasks)
+            # The container of a dead task may still have an external volume mounted.
+            if all_tasks_are_dead and not may_write(self._ledger, retired.former):
+                self._drop_records(retired)
+                host = retired.reservation.hostname
+                yield Log(f"released what {retired.pod} had reserved on {host}")
+
+    def _forget_gone_agents(self, now: float) -> Iterator[Effect]:
+        """Forget the reservations on agents that are marked as gone: these never come back."""
+        all_retired = list(self._ledger.retired.values())
+        on_gone_agents = [
+            retired
+            for retired in all_retired
+            if retired.reservation.agent_id in self._gone_agent_ids
+        ]
+        if on_gone_agents:
+            hosts = ", ".join(sorted({retired.reservation.hostname for retired in on_gone_agents}))
+            self._forget_reservations(on_gone_agents, now)
+            yield Log(f"{hosts} is marked gone, with what the service had reserved there")
+        yield from self._poll_silent_agents(all_retired, now)
+
+    def _poll_silent_agents(self, all_retired: Iterable[Retired], now: float) -> Iterator[Effect]:
+        """Ask the master whether the silent agents are marked as gone.
+
+        The master reports that by itself only for tasks that were running there. But it answers
+        GONE_BY_OPERATOR for any task id on such an agent, so a made-up task is reconciled.
+        """
+        if self._subscribed_at is None or now - self._polled_gone_at < GONE_POLL_SECONDS:
+            return
+        silent_agent_ids = {
+            retired.reservation.agent_id
+            for retired in all_retired
+            if now - self.last_contact.get(retired.reservation.hostname, _NEVER) >= SILENT_SECONDS
+        }
+        agent_ids = sorted(silent_agent_ids - self._gone_agent_ids)
+        if agent_ids:
+            self._polled_gone_at = now
+            prefix = self._ledger.task_prefix
+            yield Reconcile(
+                tuple((f"{prefix}none__{agent_id}", agent_id) for agent_id in agent_ids)
+            )
+
+    def _begin_deregistering(self, quarantined: Iterable[Quarantined]) -> Log:
+        """Store that nothing is left to release. Return the log line about what stays."""
+        record = self._ledger.uninstalling
+        assert record is not None
+        on_agents = [
+            Left(resource.id, resource.kind, resource.size, resource.hostname, resource.owner)
+            for resource in quarantined
+        ]
+        in_ceph = replicated.left(self._ledger)
+        record = replace(record, deregistering=True, left=(*on_agents, *in_ceph))
+        self._ledger.put_uninstalling(record)
+        return Log(describe_leftovers(record))
+
+    def _drop_records(self, retired: Retired) -> None:
+        """Drop the reservation's record, and the permissions to destroy its volumes."""
+        self._ledger.drop_retired(retired.id)
+        for volume in retired.reservation.volumes:
+            if volume.id in self._ledger.intents:
+                self._ledger.drop_intent(volume.id)
+
+    # -- commands -------------------------------------------------------------------------------
+
+    def begin(self, confirmed_name: str, now: float) -> str:
+        """Begin the uninstall, and return the reply. The operator must name the service.
+
+        Raises CommandRefused.
+        """
         name = self._ledger.service.name
-        if service != name:
-            raise Invalid(f"this is the service {name!r}, not {service!r}; nothing was changed")
+        if confirmed_name != name:
+            raise Invalid(
+                f"this is the service {name!r}, not {confirmed_name!r}; nothing was changed"
+            )
         if self.begun:
             raise Conflict(
                 f"{name} is already being uninstalled; its plan deploy shows the progress"
@@ -128,374 +312,150 @@ class Uninstall:
             " progress"
         )
 
-    # -- what is learnt -----------------------------------------------------------------------
+    def force_complete(self, command: PlanCommand, now: float) -> str:
+        """Carry out `plan force-complete`: forget one host, or all volumes in Ceph.
 
-    def subscribed(self, now: float) -> None:
-        """Offers, and what was sent to the master before, are void: look and ask anew."""
-        self._subscribed = now
-        self._freed.clear()
-        self._asked_for_gone = -1e9
-
-    def disconnected(self) -> None:
-        self._subscribed = None
-
-    def agent_failed(self, agent_id: str) -> None:
-        """What was given back there may not have arrived."""
-        for id_, left in self._ledger.retired.items():
-            if left.reservation.agent_id == agent_id:
-                self._freed.pop(id_, None)
-
-    def heard(self, status: TaskStatus, now: float) -> None:
-        """Only what has an uuid comes from an agent, not from the master."""
-        if status.state is TaskState.GONE_BY_OPERATOR and status.agent_id is not None:
-            self._gone.add(status.agent_id)
-        left = self._ledger.retired.get(self._ledger.owner_of(status.task_id) or "")
-        if status.uuid and left is not None:
-            self._heard[left.reservation.hostname] = now
-
-    def offered(self, offers: Iterable[Offer], now: float) -> None:
-        """Note which agents are there, and what will be given back whole."""
-        by_key = pools(offers)
-        for pool in by_key.values():
-            self._heard[pool.hostname] = now
-        for left in self._ledger.retired.values():
-            held = left.reservation
-            role = role_for(self._ledger.service, held.pre_reserved_role)
-            pool_of_it = by_key.get(PoolKey(held.agent_id, role))
-            if pool_of_it is not None and held.resource_ids & pool_of_it.reserved.keys():
-                self._freed.pop(left.id, None)
-                kept = awaits_unmount(self._ledger, left.former)
-                if not kept and not missing_parts(held, pool_of_it.seen(held)):
-                    self._freed[left.id] = now
-
-    def closing_agents(self) -> set[str]:
-        """Return the agents whose offers are wanted again soon."""
-        return {left.reservation.agent_id for left in self._ledger.retired.values()}
-
-    def needs(self) -> set[str]:
-        """Return what offers are wanted for, by a key each."""
-        if self._ledger.uninstalling is None or self._ledger.uninstalling.deregistering:
-            return set()
-        hosts = {left.reservation.hostname for left in self._ledger.retired.values()}
-        return {"a look at what no record explains", *(f"{UNRESERVE}{host}" for host in hosts)}
-
-    # -- what is done -------------------------------------------------------------------------
-
-    def step(self, quarantined: Mapping[str, Quarantined], now: float) -> Iterator[Effect]:
-        """One step further, as far as the records let it; all of it may be repeated."""
-        record = self._ledger.uninstalling
-        if record is None or record.deregistering:
-            return
-        if self._began is None:
-            self._began = now
-            yield Log(f"uninstalling {self._ledger.service.name}: this cannot be undone")
-        self._take_all(now)
-        for left in list(self._ledger.retired.values()):
-            freed = self._freed.get(left.id)
-            if freed is not None and now - freed > FREED_SECONDS and self._has_ended(left):
-                self._drop(left)
-                yield Log(f"released what {left.pod} had reserved on {left.reservation.hostname}")
-        yield from self._forget_gone(now)
-        if self._ledger.retired or self._ledger.moves or replicated.remaining(self._ledger):
-            return
-        record = self._ledger.uninstalling
-        assert record is not None
-        found: tuple[Left, ...] = ()
-        if self._ledger.framework_id is not None:  # else it never was known to Mesos
-            if self._subscribed is None or now - max(self._subscribed, self._began) < LOOK_SECONDS:
-                return
-            found = tuple(
-                Left(q.id, q.kind, q.size, q.hostname, q.owner) for q in quarantined.values()
-            )
-        record = replace(record, deregistering=True, left=(*found, *replicated.left(self._ledger)))
-        self._ledger.put_uninstalling(record)
-        yield Log(_report(record))
-
-    def _has_ended(self, left: Retired) -> bool:
-        """Return whether its tasks are dead, and their container has no unfenced volume mounted."""
-        return all(task.dead for task in left.tasks) and not may_write(self._ledger, left.former)
-
-    def _forget_gone(self, now: float) -> Iterator[Effect]:
-        """Forget what is on agents that an operator has marked gone: they never come back.
-
-        Mesos tells that of tasks that ran there, and of any task if it is asked. The names of those
-        asked about are none of a task.
+        The command names the phase of the uninstall's plan. Return the reply, or raise Conflict.
         """
-        left = list(self._ledger.retired.values())
-        gone = [each for each in left if each.reservation.agent_id in self._gone]
-        if gone:
-            hosts = ", ".join(sorted({each.reservation.hostname for each in gone}))
-            self._forget(gone, now)
-            yield Log(f"{hosts} is marked gone, with what the service had reserved there")
-        if self._subscribed is None or now - self._asked_for_gone < ASK_SECONDS:
-            return
-        silent = {
-            each.reservation.agent_id
-            for each in left
-            if now - self._heard.get(each.reservation.hostname, -1e9) >= SILENT_SECONDS
-        }
-        if silent - self._gone:
-            self._asked_for_gone = now
-            prefix = self._ledger.task_prefix
-            agents = sorted(silent - self._gone)
-            yield Reconcile(tuple((f"{prefix}none__{agent_id}", agent_id) for agent_id in agents))
-
-    def end(self) -> Iterator[Effect]:
-        """Nothing is left but the records, and they go."""
-        self._subscribed = None
-        record = self._ledger.uninstalling
-        if record is None or record.done:
-            return
-        self._ledger.forget_all(replace(record, deregistering=True, done=True))
-        if record.forgotten or record.left:
-            yield Log(
-                f"some machines may still have data of the service: {_report(record)}", warning=True
-            )
-
-    def _take_all(self, now: float) -> None:
-        """Turn every pod instance into a retired reservation, and order every volume destroyed.
-
-        The reservation's own id is that of the record: a crash half-way makes no second one.
-        """
-        ledger = self._ledger
-        for pod in list(ledger.pods.values()):
-            if pod.reservation is not None:
-                id_ = pod.reservation.resource_id
-                ledger.put_retired(
-                    Retired(id_, pod, Cause(CauseCode.UNINSTALLED, "uninstalled"), now)
-                )
-            ledger.drop_pod(pod.name)
-        replicated.destroy_all(ledger)
-        for left in ledger.retired.values():
-            held = left.reservation
-            if left.id not in ledger.holdings:
-                ids = (held.resource_id, *(volume.resource_id for volume in held.volumes))
-                tasks_of_it = tuple(task.id for task in left.tasks if not task.dead)
-                ledger.put_holding(
-                    HeldReservation(left.id, left.pod, held.hostname, tasks_of_it, ids)
-                )
-            for volume in held.volumes:
-                if volume.id not in ledger.intents:
-                    ledger.put_intent(DestroyIntent(volume.id, now))
-
-    def _drop(self, left: Retired) -> None:
-        self._ledger.drop_retired(left.id)
-        for volume in left.reservation.volumes:
-            if volume.id in self._ledger.intents:
-                self._ledger.drop_intent(volume.id)
-
-    def force(self, command: od.PlanCommand, now: float) -> str:
-        """Force-complete the phase of a host: what it has is forgotten. Raises CommandRefused."""
         phase = command.phase or ""
-        if (command.target, phase, command.step) == (DEPLOY, replicated.PHASE, None):
+        names_only_a_phase = command.target == DEPLOY and command.step is None
+        if names_only_a_phase and phase == replicated.PHASE:
             return replicated.forget_all(self._ledger, now)
-        hostname = phase.removeprefix(UNRESERVE)
-        if command.target != DEPLOY or not phase.startswith(UNRESERVE) or command.step is not None:
+        if not names_only_a_phase or not phase.startswith(UNRESERVE):
             raise Conflict(
                 "while uninstalling, you can only forget a whole host: name the plan deploy and a"
                 f" phase {UNRESERVE}HOST, without a step. Nothing was changed",
             )
-        if not any(r.reservation.hostname == hostname for r in self._ledger.retired.values()):
+        host = phase.removeprefix(UNRESERVE)
+        if not retired_on_host(self._ledger, host):
             raise Conflict(
-                f"the service has nothing reserved on {hostname} any more; nothing was changed"
+                f"the service has nothing reserved on {host} any more; nothing was changed"
             )
-        return self._forget_host(hostname, now)
+        return self._forget_host(host, now)
 
-    def give_up(self, now: float) -> list[str]:
-        """Forget what all hosts still have; says what that is, of each of them.
+    def forget_all_hosts(self, now: float) -> list[str]:
+        """Forget all remaining hosts and volumes in Ceph. Return messages about what stays there.
 
-        Not hosts that may still write to an external volume: only an operator can rule that out.
+        A host that may still write to an external volume is not forgotten. Only an operator can
+        make sure that its task has stopped.
         """
-        retired = self._ledger.retired.values()
-        hosts = {left.reservation.hostname for left in retired}
-        hosts -= {r.reservation.hostname for r in retired if may_write(self._ledger, r.former)}
-        told = [self._forget_host(host, now) for host in sorted(hosts)]
-        if replicated.remaining(self._ledger):
-            told.append(replicated.forget_all(self._ledger, now))
-        return told
+        ledger = self._ledger
+        hosts = {retired.reservation.hostname for retired in ledger.retired.values()}
+        for retired in ledger.retired.values():
+            if may_write(ledger, retired.former):
+                hosts.discard(retired.reservation.hostname)
+        messages = [self._forget_host(host, now) for host in sorted(hosts)]
+        if replicated.remaining(ledger):
+            messages.append(replicated.forget_all(ledger, now))
+        return messages
 
-    def _forget(self, lost: Sequence[Retired], now: float) -> None:
-        record = self._ledger.uninstalling
-        assert record is not None
-        forgotten = tuple(
-            Forgotten(
-                r.pod,
-                r.reservation.hostname,
-                tuple(v.id for v in r.reservation.volumes),
-                now,
-            )
-            for r in lost
-        )
-        self._ledger.put_uninstalling(replace(record, forgotten=record.forgotten + forgotten))
-        for left in lost:
-            self._drop(left)
-
-    def _forget_host(self, hostname: str, now: float) -> str:
-        lost = [r for r in self._ledger.retired.values() if r.reservation.hostname == hostname]
-        writers = self._writers_on(hostname)
-        self._forget(lost, now)
-        pods = ", ".join(sorted({left.pod for left in lost}))
+    def _forget_host(self, host: str, now: float) -> str:
+        """Forget all reservations on the host, and return a message about what stays there."""
+        on_host = retired_on_host(self._ledger, host)
+        writers = describe_writers_on_host(self._ledger, host)
+        self._forget_reservations(on_host, now)
+        instances = ", ".join(sorted({retired.pod for retired in on_host}))
         text = (
-            f"{hostname} was forgotten, with what {pods} had reserved there. If the machine comes"
+            f"{host} was forgotten, with what {instances} had reserved there. If the machine comes"
             " back, its reservations and volumes are still on it, with the data; nothing uses or"
             " destroys them"
         )
         if writers:
             text += (
                 f". Warning: {writers}, and nothing keeps another service from that volume any"
-                f" more. Make sure that {hostname} is off, or cut off from the storage"
+                f" more. Make sure that {host} is off, or cut off from the storage"
             )
         return text
 
-    def _writers_on(self, host: str) -> str:
-        """Return who may write to unfenced external volumes from the host; empty if nobody."""
-        found = {
-            f"{left.pod} may still write to the external volume {volume}"
-            for left in self._ledger.retired.values()
-            if left.reservation.hostname == host
-            for task in left.tasks
-            for volume in unfenced_volumes(self._ledger, left.former, task)
-        }
-        return ", ".join(sorted(found))
-
-    # -- what is shown ------------------------------------------------------------------------
-
-    def plan(self, now: float) -> Plan:
-        """Return the plan as it stands."""
-        holdings = sorted(self._ledger.holdings.values(), key=lambda h: (h.pod, h.id))
-        kills = Phase(
-            KILL_TASKS,
-            Strategy.PARALLEL,
-            tuple(self._kill_step(held, id_) for held in holdings for id_ in held.tasks),
-        )
-        unseen = self._unreachable()
-        by_host: dict[str, list[Step]] = {}
-        for held in holdings:
-            host = self._host(held)
-            by_host.setdefault(host, []).extend(
-                self._unreserve_steps(held, host, host in unseen, now)
-            )
-        hosts = (
-            Phase(f"{UNRESERVE}{host}", Strategy.PARALLEL, tuple(steps))
-            for host, steps in sorted(by_host.items())
-        )
-        last = Phase(DEREGISTER, Strategy.SERIAL, (self._last_step(),))
-        return Plan(
-            DEPLOY, Strategy.PARALLEL, (kills, *hosts, *replicated.phases(self._ledger), last)
-        )
-
-    def blocked(self, now: float) -> list[str]:
-        """Return why hosts keep the uninstall from ending until an operator acts."""
-        unseen, began = self._unreachable(), now if self._began is None else self._began
-        tasks = (task for pod in self._ledger.service.pods for task in pod.tasks)
-        patience = BLOCKED_SECONDS + max((task.kill_grace_period for task in tasks), default=0)
-        return replicated.blocked(self._ledger, now) + [
-            self._waits_for(host, host in unseen, now)
-            for host in sorted(
-                {left.reservation.hostname for left in self._ledger.retired.values()}
-            )
-            if host in unseen
-            or now - self._heard.get(host, began) >= patience
-            or self._mounted_on(host)
-            or self._stuck_on(host, now)
-        ]
-
-    def _host(self, held: HeldReservation) -> str:
-        left = self._ledger.retired.get(held.id)
-        return left.reservation.hostname if left is not None else held.hostname
-
-    def _kill_step(self, held: HeldReservation, task_id: str) -> Step:
-        left = self._ledger.retired.get(held.id)
-        task = next((t for t in left.tasks if t.id == task_id), None) if left is not None else None
-        name = f"kill-task-{task_id}"
-        if left is None or task is None or task.dead:
-            return Step(name, held.pod, (), Status.COMPLETE)
-        where = left.reservation.hostname
-        if task.uncertain:
-            text = f"it was on {where}, which the master cannot see; it may still run there"
-        else:
-            text = f"it is being killed on {where}"
-        return Step(name, held.pod, (), Status.IN_PROGRESS, text)
-
-    def _unreserve_steps(
-        self, held: HeldReservation, host: str, unseen: bool, now: float
-    ) -> Iterator[Step]:
-        """`unseen` when the master does not see what runs on its `host`."""
-        waits = held.id in self._ledger.retired
-        text = self._waits_for(host, unseen, now) if waits else ""
-        for id_ in held.resource_ids:
-            status = Status.IN_PROGRESS if waits else Status.COMPLETE
-            yield Step(f"unreserve-{id_}", held.pod, (), status, text)
-
-    def _waits_for(self, host: str, unseen: bool, now: float) -> str:
-        began = now if self._began is None else self._began
-        heard = self._heard.get(host, began)
-        if now - heard < SILENT_SECONDS and not unseen:
-            if mounted := self._mounted_on(host):
-                return f"{mounted}. {after_unmount(host, forget_command(host))}"
-            if stuck := self._stuck_on(host, now):
-                return (
-                    f"{stuck} on {host} was killed, and does not end. Its writes may hang. Restart"
-                    f" that machine, or forget it with {forget_command(host)}"
-                )
-            return f"it waits until {host} offers it, which happens when nothing uses it any more"
-        since = datetime.fromtimestamp(heard, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
-        at_least = "" if host in self._heard else "at least "
-        silent = f"{host} has been silent since {at_least}{since}"
-        give_up = f"mark its agent gone in Mesos, or forget it with {forget_command(host)}"
-        if writers := self._writers_on(host):
-            return (
-                f"{silent}, and there {writers}. Bring it back, or make sure that the task has"
-                f" stopped (turn {host} off, or cut it off from the storage). Only then {give_up}"
-            )
-        return f"{silent}. Bring it back, {give_up}"
-
-    def _stuck_on(self, host: str, now: float) -> str:
-        """Return an instance whose tasks on the host do not end; empty without one."""
-        began = now if self._began is None else self._began
-        there = (r for r in self._ledger.retired.values() if r.reservation.hostname == host)
-        return min((r.pod for r in there if is_stuck(self._ledger, r, began, now)), default="")
-
-    def _mounted_on(self, host: str) -> str:
-        """Return the unmounts on the host that failed or are overdue; empty while others go on."""
-        found = [
-            left_mounted(self._ledger, left.former)
-            for left in self._ledger.retired.values()
-            if left.reservation.hostname == host and may_write(self._ledger, left.former)
-        ]
-        return "; ".join(sorted(filter(None, found))) if all(found) else ""
-
-    def _unreachable(self) -> set[str]:
-        """Return the hosts of which the master does not see what runs there."""
-        return {
-            left.reservation.hostname
-            for left in self._ledger.retired.values()
-            if any(task.uncertain for task in left.tasks)
-        }
-
-    def _last_step(self) -> Step:
+    def _forget_reservations(self, reservations: Sequence[Retired], now: float) -> None:
+        """Drop the records of the reservations, and list them for the uninstall's final report."""
         record = self._ledger.uninstalling
         assert record is not None
-        status, text = Status.PENDING, "it waits until all reservations are released"
-        if record.done:
-            status, text = Status.COMPLETE, _report(record)
-        elif record.deregistering:
-            status, text = Status.IN_PROGRESS, _report(record)
-        elif not self._ledger.retired:
-            text = "all reservations are released; checking offers for orphaned resources"
-        return Step("deregister", self._ledger.service.name, (), status, text)
+        forgotten = list(record.forgotten)
+        for retired in reservations:
+            volume_ids = tuple(volume.id for volume in retired.reservation.volumes)
+            forgotten.append(Forgotten(retired.pod, retired.reservation.hostname, volume_ids, now))
+        self._ledger.put_uninstalling(replace(record, forgotten=tuple(forgotten)))
+        for retired in reservations:
+            self._drop_records(retired)
 
 
-def _report(record: Uninstalling) -> str:
-    """Return what of the service is still on machines, in words."""
-    parts = []
-    for lost in record.forgotten:
-        if lost.hostname.startswith(replicated.STORAGE):
-            parts.append(f"forgotten in {lost.hostname}: volume {lost.volumes[0]} of {lost.pod}")
-            continue
-        volumes = f" with {', '.join(lost.volumes)}" if lost.volumes else ""
-        parts.append(f"forgotten on {lost.hostname}: the reservation of {lost.pod}{volumes}")
-    for item in record.left:
-        why = f"it belongs to {item.owner}" if item.owner else "no record explains it"
-        parts.append(f"left on {item.hostname}, because {why}: {item.kind} {item.id}")
-    return "; ".join(parts) or "nothing of the service is left on any known agent"
+def retired_on_host(ledger: Ledger, host: str) -> list[Retired]:
+    """Return the retired reservations on the host."""
+    return [retired for retired in ledger.retired.values() if retired.reservation.hostname == host]
+
+
+# -- messages -----------------------------------------------------------------------------------
+# An external volume (Docker or CSI) is *unfenced* if its storage does not shut out an old writer.
+# Mounting such a volume on a second host could destroy its data.
+
+
+def describe_writers_on_host(ledger: Ledger, host: str) -> str:
+    """Return which instances on the host may still write to unfenced volumes; "" if none may."""
+    descriptions = set()
+    for retired in retired_on_host(ledger, host):
+        for task in retired.tasks:
+            for volume in unfenced_volumes(ledger, retired.former, task):
+                descriptions.add(f"{retired.pod} may still write to the external volume {volume}")
+    return ", ".join(sorted(descriptions))
+
+
+def left_mounted(records: Records, pod: Pod) -> str | None:
+    """Return why an unfenced volume may still be mounted, although the instance has ended.
+
+    Return None unless all its tasks are dead, and the unmount has failed or is overdue.
+    """
+    tasks = [task for task in pod.tasks if unfenced_volumes(records, pod, task)]
+    mount_states = {task.mount for task in tasks}
+    if Mount.FAILED in mount_states:
+        mount_state = Mount.FAILED
+    elif Mount.OVERDUE in mount_states:
+        mount_state = Mount.OVERDUE
+    else:
+        return None
+    if pod.reservation is None or not all(task.dead for task in pod.tasks):
+        return None
+    volumes: set[str] = set()
+    for task in tasks:
+        volumes |= unfenced_volumes(records, pod, task)
+    writer = Writer(
+        pod.name,
+        pod.reservation.hostname,
+        tuple(sorted(volumes)),
+        tuple(task.id for task in tasks),
+        unreachable=True,
+        since=max(task.since for task in tasks),
+        mount=mount_state,
+    )
+    return writer.words("")  # with "", the sentence names the instance instead of saying "it"
+
+
+def after_unmount(host: str, command: str) -> str:
+    """Return the advice to make sure that no volume is mounted on the host before `command`."""
+    return (
+        f"Make sure that no such volume is mounted on {host} (unmount it, or turn the machine off)."
+        f" Only then type {command}"
+    )
+
+
+def forget_command(host: str) -> str:
+    """Return the command line with which an operator makes an uninstall forget the host."""
+    return f"`holdfast plan force-complete {DEPLOY} {UNRESERVE}{host}`"
+
+
+def describe_leftovers(record: Uninstalling) -> str:
+    """Return a message that lists what the uninstall leaves on machines and in Ceph."""
+    items = []
+    for forgotten in record.forgotten:
+        place = forgotten.hostname  # for a volume in Ceph, this names its storage class
+        if place.startswith(replicated.STORAGE):
+            items.append(f"forgotten in {place}: volume {forgotten.volumes[0]} of {forgotten.pod}")
+        else:
+            volumes = f" with {', '.join(forgotten.volumes)}" if forgotten.volumes else ""
+            items.append(f"forgotten on {place}: the reservation of {forgotten.pod}{volumes}")
+    for resource in record.left:
+        reason = f"it belongs to {resource.owner}" if resource.owner else "no record explains it"
+        items.append(
+            f"left on {resource.hostname}, because {reason}: {resource.kind} {resource.id}"
+        )
+    return "; ".join(items) or "nothing of the service is left on any known agent"

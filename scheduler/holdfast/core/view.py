@@ -1,4 +1,13 @@
-"""Snapshot of the core for the API, made after each step."""
+"""The `View`: an immutable snapshot of one service, which the API and notifications read.
+
+The core makes a new view after a step (`make_view.py`). Any thread may read a view, because nothing
+in it is changed afterwards. All times are seconds since the epoch.
+
+An *instance* is one pod, such as `db-0`. A *definition* is one version of svc.yml, stored under a
+*config id*. The *target* is the definition that the service should run. The *ledger* is the core's
+mutable copy of the records in ZooKeeper. Some functions accept either a ledger or a view, so the
+fields that these functions read have the same names in both classes.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -47,229 +56,346 @@ from holdfast.service.task_env import Domains
 from holdfast_executor.contract.volume_use import VolumeUse
 
 STALLED_SECONDS = 120.0
-"""After so long without a place, or without getting ready, something hinders an instance."""
+"""An instance is stalled if it has waited this long for an agent, or to become ready."""
 
-_FAULTS = (
+_UNRELIABLE_BACKUP_KINDS = (
     FindingKind.LATE,
     FindingKind.NO_REPOSITORY,
     FindingKind.TRIAL_FAILED,
     FindingKind.AT_RISK,
 )
+"""The kinds of findings which mean that an operator should not rely on a backup."""
 
 
 @dataclass(frozen=True, slots=True)
 class Upkeep:
-    """What is known of maintenance: closed hosts by name, what Mesos was answered by agent id, the
-    pod instances that count as `down`, each with whether it serves all the same, and those that
-    are `going` since Mesos was told they may, or tells nothing of them. `since` is when each was
-    first seen to be down. The `unready` run, but fail a readiness check that they had passed.
-    The executors of the `overdue` have missed their report, and were last heard of then.
-    Disruption checks have `refused` to let some stop. `deactivated` has agents by id, and since
-    when they are.
-    """
+    """The hosts that are in maintenance, and the instances that count as unavailable."""
 
     cordons: Mapping[str, Cordon] = field(default_factory=dict)
+    """The hosts that an operator has closed with `maintenance start`, by hostname."""
     answers: Mapping[str, Answered] = field(default_factory=dict)
+    """The last answer to an inverse offer of each agent, by agent id."""
     down: Mapping[str, bool] = field(default_factory=dict)
+    """The instances that count as down for `max-unavailable`. The value is True if the instance
+    serves again, but has not yet been ready for `min-ready-secs`."""
     going: Collection[str] = ()
+    """The instances that may go down at any time: the scheduler has accepted an inverse offer for
+    their agent, or Mesos reports nothing about their agent."""
     since: Mapping[str, float] = field(default_factory=dict)
+    """For each instance in `down`, when the core first found it down."""
     unready: Collection[str] = ()
+    """The running instances that fail a readiness check which they had passed before."""
     overdue: Mapping[str, float] = field(default_factory=dict)
+    """The instances whose executor has missed its periodic report, with the time of the last
+    contact."""
     refused: Mapping[str, Refused] = field(default_factory=dict)
+    """By instance, the pending stop that the service's own `disruption-check` has refused."""
     deactivated: Mapping[str, float] = field(default_factory=dict)
+    """The ids of the agents that are deactivated in Mesos, and since when."""
 
     def doubts(self, name: str) -> bool:
-        """Return whether an instance that runs by the records cannot be relied on to serve."""
+        """Return whether the instance may not serve, although the records say that it runs."""
         return name in self.unready or name in self.overdue
 
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """What Mesos has confirmed. The subscription began or ended when it `changed`.
-
-    `reconciling`: its tasks have yet to answer. `never_told`: the master has not yet told this
-    process of all tasks. It reports nothing about the `silent` instances. `unrecorded` are the ids
-    of running tasks that no record knows.
-    """
+    """How far the Mesos master has confirmed the recorded state of the tasks."""
 
     changed: float = 0.0
+    """When the subscription last began or ended."""
     reconciling: bool = False
+    """Whether the reconciliation after a subscription or an update is still running."""
     never_told: bool = False
+    """Whether this process has yet to complete its first implicit reconciliation. Until then,
+    tasks may be running that the records lack."""
     silent: Collection[str] = ()
+    """The instances on agents whose tasks get no answer to a reconciliation."""
     unrecorded: Collection[str] = ()
+    """The ids of the running tasks that no record knows."""
     awaits_master: bool = False
-    """As in `News`. Unlike `reconciling`, an update does not cause it."""
+    """Whether the master has yet to report what happened while there was no subscription. Unlike
+    `reconciling`, an update of the definition does not set this."""
 
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """The state of a service at one moment. Everything in it is immutable or never changed.
+    """The state of one service at one moment."""
 
-    `deployed` is the configuration the whole service was last deployed under, `updating` whether
-    there was one when the target was set; `files` are those operators stored, by name.
-    `notes` are remarks for operators that change nothing about how the service is. `held` says that
-    the ready-made definition of this release waits for an operator's order.
-    `present_settings` are those that the definition of a single service was read with, if known.
-    `verdicts` say what becomes of failed pod instances, `disaster` what is lost too much at once;
-    `signer` makes the certificates of tasks; `former_ids` are those the framework had before;
-    `away` are the agents out of reach, and since when; `settings` those of all launches.
-    `refused` says why a changed svc.yml is not the target, `failing` how instances fail with the
-    update under way, which stops for that. `backups` tell when each was last made, and
-    `findings` what is to be said of them. `used` is the use of volumes by
-    id, where it is known, `growth` what volumes are to grow to once an operator agrees, `sizes`
-    what was ordered for them. `starting` are the instances that have no place yet or are not
-    ready, each since when; `at` is the moment of all this. `policy` says which commands may run on
-    the scheduler's machine. `roles` has the leaders of endpoints, where they are known.
-    `clashes` has an alarm for each name that leads to nobody, because something else has it, too.
-    `runs` and `results` are those of backups. `repositories_checked` is when the scheduler last
-    looked at their repositories: 0 if not yet, None if it has none.
-    `shortage` is what cannot be delivered to tasks, since `short_since`. `begun` is when this
-    scheduler began to work with the definition. `moves` and `move_waits` are by instance,
-    `evacuations` by host. `home_region` is that of the master.
-    """
+    # -- the fields that every view must have ---------------------------------------------------
 
     service: ServiceSpec
+    """The target definition."""
     target_id: str
+    """The config id of the target."""
     configs: Mapping[str, ServiceSpec]
+    """The target, and each definition that a recorded task was launched with, by config id."""
     framework_id: str | None
+    """The framework's id in Mesos. None before the first subscription."""
     connected: bool
+    """Whether the framework is subscribed to the master."""
     suppressed: bool
+    """Whether the service has suppressed offers."""
     pods: Mapping[str, Pod]
+    """The record of each instance, by instance name."""
     retired: Mapping[str, Retired]
+    """The reservations that instances have left, by the id of their record. Their volumes are kept
+    until an operator destroys them."""
     intents: Mapping[str, DestroyIntent]
+    """The operators' permissions to destroy a volume, by volume id."""
     quarantined: Mapping[str, Quarantined]
+    """The resources that are reserved for the service but explained by no record, by id. They are
+    kept and not used."""
     orders: Mapping[str, PlanOverrides]
+    """What operators have paused, started or forced in each plan, by plan name."""
     counters: Mapping[str, int]
-    plans: Sequence[Plan] = ()
-    explanations: Mapping[str, Explanation] = field(default_factory=dict)
-    duplicates: Mapping[str, Duplicate] = field(default_factory=dict)
-    """The reservations that other hosts than the recorded ones offer, by their own ids."""
-    files: Mapping[str, str] = field(default_factory=dict)
-    deployed: str | None = None
-    updating: bool = False
-    uninstalling: Uninstalling | None = None
-    uninstall_blocked: Sequence[str] = ()
-    """For each host that the uninstall waits for in vain, why, and the way out."""
-    verdicts: Mapping[str, RecoveryDecision] = field(default_factory=dict)
-    disaster: str | None = None
-    paused: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    settings: LaunchSettings = field(default_factory=lambda: LaunchSettings("", "", 0, ""))
-    upkeep: Upkeep = field(default_factory=Upkeep)
-    signer: Signer | None = None
-    former_ids: tuple[str, ...] = ()
-    notes: Sequence[str] = ()
-    held: bool = False
-    present_settings: PresentSettings | None = None
-    revisions: Sequence[Revision] = ()
-    undone: Undone | None = None
-    """The old values that the last revision has brought back."""
-    away: Map[str, float] = field(default_factory=Map)
-    refused: Sequence[str] = ()
-    failing: Mapping[str, str] = field(default_factory=dict)
-    backups: Mapping[str, BackupRecord] = field(default_factory=dict)
-    used: Mapping[str, VolumeUse] = field(default_factory=dict)
-    evidence: Evidence = field(default_factory=Evidence)
-    growth: Sequence[ProposedGrowth] = ()
-    sizes: Mapping[str, OrderedSize] = field(default_factory=dict)
-    findings: Sequence[Finding] = ()
-    repositories_checked: float | None = None
-    link: Link = field(default_factory=Link)
-    shortage: Shortage = field(default_factory=Shortage)
-    short_since: float = 0.0
-    begun: float = 0.0
-    runs: Mapping[str, RunLog] = field(default_factory=dict)
-    results: AllResults = field(default_factory=dict)
-    restored: Mapping[str, RestoreResult] = field(default_factory=dict)
-    progress: Mapping[str, Report] = field(default_factory=dict)
-    """How far the tasks of backups and moves are, by task id."""
-    starting: Mapping[str, float] = field(default_factory=dict)
+    """The core's metrics, by name."""
+
+    # -- the snapshot, the scheduler and Mesos --------------------------------------------------
+
     at: float = 0.0
-    policy: Policy = DEFAULT_POLICY
-    roles: Mapping[str, RoleStatus] = field(default_factory=dict)
-    clashes: Mapping[str, str] = field(default_factory=dict)
-    moves: Mapping[str, Move] = field(default_factory=dict)
-    move_waits: Mapping[str, MoveWait] = field(default_factory=dict)
-    barred_moves: Collection[str] = ()
-    """The instances whose last move names a host that the policy forbids."""
-    doubted_moves: Collection[str] = ()
-    """The instances whose move may have switched, although the records do not say so."""
-    given_up: Collection[str] = ()
-    """The ids of the tasks and resources that were given up on purpose."""
-    evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
+    """When this snapshot was made."""
+    begun: float = 0.0
+    """When this scheduler began to work with the target."""
+    notes: Sequence[str] = ()
+    """Remarks for operators. They do not change the service's health."""
+    settings: LaunchSettings = field(default_factory=lambda: LaunchSettings("", "", 0, ""))
+    """The scheduler's settings for all launches, such as the executor's URL."""
+    link: Link = field(default_factory=Link)
+    """How far the master has confirmed the recorded state of the tasks."""
+    former_ids: tuple[str, ...] = ()
+    """The ids that the framework had before its current one."""
     home_region: str | None = None
+    """The region of the master's fault domain, if the master has one."""
     master_version: Version = ()
+    """The Mesos version of the master of the last subscription. Empty if it is not known."""
     agent_versions: Mapping[str, Version] = field(default_factory=dict)
-    """The versions of the agents that were asked, by their ids."""
-    replicas: Replicas = field(default_factory=Replicas)
-    adoption: Adoption | None = None
-    twins: Sequence[Twin] = ()
-    """The second copies that an old scheduler has of adopted instances."""
-    adoption_waits: str = ""
-    adoption_lost: Mapping[str, str] = field(default_factory=dict)
-    switchovers: Sequence[Switchover] = ()
+    """The Mesos version of each agent that the scheduler has asked, by agent id."""
+    away: Map[str, float] = field(default_factory=Map)
+    """The ids of the unreachable agents, and since when they are unreachable."""
+    files: Mapping[str, str] = field(default_factory=dict)
+    """The content of the small files that operators have stored, by file name."""
+
+    # -- the definition and its updates ---------------------------------------------------------
+
+    deployed: str | None = None
+    """The config id under which all instances were last deployed. None until the first
+    deployment is complete."""
+    updating: bool = False
+    """Whether the target is an update: the service had been deployed before the target was set."""
+    refused: Sequence[str] = ()
+    """Why a changed svc.yml was refused, and so is not the target."""
+    failing: Mapping[str, str] = field(default_factory=dict)
+    """The instances that the running update makes fail, and how. The update stops for them."""
+    held: bool = False
+    """Whether this Holdfast release ships a newer definition of this ready-made service, which is
+    applied only on an operator's command."""
+    present_settings: PresentSettings | None = None
+    """The variables that svc.yml was read with. None if they are not known, or if the framework
+    hosts many services."""
+    revisions: Sequence[Revision] = ()
+    """The history of the definition: its numbered changes."""
+    undone: Undone | None = None
+    """The values that the last revision has reset, because a scheduler started with an older file.
+    None if it has reset no value."""
+    uninstalling: Uninstalling | None = None
+    """The record of the uninstall. None if the service is not being uninstalled."""
+    uninstall_blocked: Sequence[str] = ()
+    """A message for each host or storage that blocks the uninstall: why, and what to do."""
+
+    # -- plans and instances --------------------------------------------------------------------
+
+    plans: Sequence[Plan] = ()
+    """All plans, with the status of their steps. They are derived when they are first read."""
+    explanations: Mapping[str, Explanation] = field(default_factory=dict)
+    """Why each waiting instance is not running yet, by instance."""
+    starting: Mapping[str, float] = field(default_factory=dict)
+    """The instances that have no agent yet or are not ready yet, and since when they wait."""
+    paused: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """The names of the tasks that an operator has paused, by instance."""
+    verdicts: Mapping[str, RecoveryDecision] = field(default_factory=dict)
+    """For each failed instance, whether it waits, is replaced or fails over, and when."""
+    disaster: str | None = None
+    """A description of what is lost, if so much is lost at once that automatic replacement is
+    stopped. Otherwise None."""
+    upkeep: Upkeep = field(default_factory=Upkeep)
+    """The hosts in maintenance, and the instances that count as unavailable."""
+    evidence: Evidence = field(default_factory=Evidence)
+    """What executors have reported about their volumes and their health and readiness checks."""
     triggers: Mapping[str, TriggerRecord] = field(default_factory=dict)
+    """The record of each plan that has `triggers` and so starts by itself, by plan name."""
     plan_waits: Mapping[str, str] = field(default_factory=dict)
-    """What the plans with `triggers` wait for that are due or under way."""
-    policy_in_force: PolicyInForce = WITHOUT_POLICY
-    policy_changed: float = 0.0
-    """The file of `--policy`, and when this scheduler last saw its rules change."""
-    drills: Sequence[DrillRun] = ()
-    """The runs that are kept, the oldest first. Only the last one can be under way."""
-    drill_site: DrillSite = NO_SITE
-    drill_wait: str = ""
-    """Why a drill that is due by the schedule does not begin."""
+    """What each such plan waits for while it is due or running, by plan name."""
     announced: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """With this, `activities` of `instances/activity.py` reads a view as it reads the ledger."""
+    """The running operations that have no record, such as a certificate renewal: a description by
+    operation and instance. `instances/activity.py` reads this field."""
+
+    # -- endpoints ------------------------------------------------------------------------------
+
+    roles: Mapping[str, RoleStatus] = field(default_factory=dict)
+    """Which instance leads each endpoint, such as a database's primary, as far as that is known."""
+    switchovers: Sequence[Switchover] = ()
+    """The latest planned changes of a leader, the oldest first."""
+    clashes: Mapping[str, str] = field(default_factory=dict)
+    """A warning for each DNS or backend name that leads to no task, because it is claimed twice."""
+
+    # -- volumes --------------------------------------------------------------------------------
+
+    used: Mapping[str, VolumeUse] = field(default_factory=dict)
+    """The last measured use of each volume, by volume id. Unmeasured volumes are absent."""
+    sizes: Mapping[str, OrderedSize] = field(default_factory=dict)
+    """The sizes that were set for volumes by a command or a growth rule, beyond svc.yml."""
+    growth: Sequence[ProposedGrowth] = ()
+    """The volumes that grow as soon as an operator agrees."""
+    replicas: Replicas = field(default_factory=Replicas)
+    """The replicated volumes, which are images in Ceph, and the state of their storage."""
+    duplicates: Mapping[str, Duplicate] = field(default_factory=dict)
+    """The recorded reservations that another host offers, such as a cloned machine. The key is
+    the id of the duplicate."""
+    given_up: Collection[str] = ()
+    """The ids of the tasks and reservations that were given up on purpose, and may still exist."""
+
+    # -- moves, which copy an instance's data to another agent and start the instance there -----
+
+    moves: Mapping[str, Move] = field(default_factory=dict)
+    """The last move of each instance, by instance."""
+    move_waits: Mapping[str, MoveWait] = field(default_factory=dict)
+    """What each waiting move waits for, by instance."""
+    barred_moves: Collection[str] = ()
+    """The instances whose last move names a host that the operator's policy forbids."""
+    doubted_moves: Collection[str] = ()
+    """The instances that may already use the target of their move, although the records do not
+    say so. The records may have been restored from an older copy."""
+    evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
+    """The hosts from which an operator moves all instances away, by hostname."""
+
+    # -- backups --------------------------------------------------------------------------------
+
+    backups: Mapping[str, BackupRecord] = field(default_factory=dict)
+    """When each backup of svc.yml was last made and tested, by the name of its plan."""
+    runs: Mapping[str, RunLog] = field(default_factory=dict)
+    """The last runs of each plan that makes or tests backups, by plan name."""
+    results: AllResults = field(default_factory=dict)
+    """The results of each instance in those runs, by (plan name, instance)."""
+    findings: Sequence[Finding] = ()
+    """The problems of backups and their repositories, and remarks on them."""
+    repositories_checked: float | None = None
+    """When the scheduler last checked the backup repositories. 0 if it has not checked them yet,
+    and None if it has no repository."""
+    restored: Mapping[str, RestoreResult] = field(default_factory=dict)
+    """How the last restore of each instance has ended, by instance."""
+    progress: Mapping[str, Report] = field(default_factory=dict)
+    """The latest progress of each task that backs up, restores or copies data, by task id."""
+
+    # -- secrets and policies -------------------------------------------------------------------
+
+    shortage: Shortage = field(default_factory=Shortage)
+    """The secrets, keys and certificates that the scheduler cannot deliver to tasks."""
+    short_since: float = 0.0
+    """When `shortage` last changed. 0 if this core has not received a change."""
+    signer: Signer | None = None
+    """The certificate authority that signs the tasks' TLS certificates, if any are needed."""
+    policy: Policy = DEFAULT_POLICY
+    """What a definition may do, such as which shell commands may run on the scheduler's machine."""
+    policy_in_force: PolicyInForce = WITHOUT_POLICY
+    """The operator's rules from the file of `--policy`, and any problem with that file."""
+    policy_changed: float = 0.0
+    """When this scheduler last saw the rules of that file change."""
+
+    # -- adoption, which takes over the instances of dcos-commons or Marathon in place ----------
+
+    adoption: Adoption | None = None
+    """The record of the adoption. None if there is no adoption."""
+    twins: Sequence[Twin] = ()
+    """The second copies that the old scheduler has made of adopted instances."""
+    adoption_waits: str = ""
+    """Why the adoption does not continue. "" if it does not wait."""
+    adoption_lost: Mapping[str, str] = field(default_factory=dict)
+    """For each instance whose agent lacks one of its volumes: which volume, and what to do."""
+
+    # -- drills, which cause a failure on purpose -----------------------------------------------
+
+    drills: Sequence[DrillRun] = ()
+    """The stored runs of drills, the oldest first. Only the last run can be in progress."""
+    drill_site: DrillSite = NO_SITE
+    """What the scheduler's process offers for drills, such as a standby scheduler."""
+    drill_wait: str = ""
+    """Why a scheduled drill that is due does not begin. "" if no drill waits."""
 
     @property
     def cordons(self) -> Mapping[str, Cordon]:
+        """The hosts that an operator has closed for maintenance, by hostname."""
         return self.upkeep.cordons
 
     @property
     def drill(self) -> DrillRun | None:
-        """The drill that is under way."""
-        return self.drills[-1] if self.drills and self.drills[-1].is_running else None
+        """The drill that is in progress, or None."""
+        if self.drills and self.drills[-1].is_running:
+            return self.drills[-1]
+        return None
 
     @property
     def guardrails(self) -> Guardrails:
+        """The rules of the operator's policy that apply to this service."""
         return Guardrails.of(self.service, self.policy_in_force.site)
 
     @property
+    def domains(self) -> Domains:
+        """The DNS domains of the tasks."""
+        return self.settings.domains
+
+    @property
     def backup_faults(self) -> dict[BackupOf, str]:
-        """The backups that nobody should rely on, with the reason."""
-        return {each.of: each.text for each in self.findings if each.kind in _FAULTS}
-
-    def missing_key(self, volume_id: str, encryption: Encryption) -> str:
-        """Return why the key of that volume is missing, or "". Before its first step, a scheduler
-        has not looked for any key."""
-        has_looked = self.short_since or self.at > self.begun
-        return self.shortage.keys.why_missing(volume_id, encryption) if has_looked else ""
-
-    def waiting_commands(self) -> list[str]:
-        """Return a message for each command that waits for the permission to run."""
-        return [] if self.uninstalling is not None else self.policy.waiting(self.service)
-
-    def stalled(self) -> dict[str, float]:
-        """Return the instances that have tried to start for too long, and for how many seconds."""
-        counts = {pod.type: pod.count for pod in self.service.pods}
-        lasting = {
-            name: self.at - since
-            for name, since in self.starting.items()
-            if self.at - since >= STALLED_SECONDS and name not in self.paused
+        """The backups that an operator should not rely on, each with the reason."""
+        return {
+            finding.of: finding.text
+            for finding in self.findings
+            if finding.kind in _UNRELIABLE_BACKUP_KINDS
         }
-        named = ((name, *type_and_index(name)) for name in lasting)
-        return {name: lasting[name] for name, type_, n in named if n < counts.get(type_, 0)}
 
     @property
     def use_history(self) -> dict[str, tuple[tuple[int, float], ...]]:
-        """The times and used MB of the last hours, by volume id. Each call unpacks all of them."""
-        return {id_: tuple(known.history.uses()) for id_, known in self.evidence.volumes.items()}
+        """The (time, used MB) samples of the last hours, by volume id.
 
-    @property
-    def domains(self) -> Domains:
-        """The DNS domains of tasks."""
-        return self.settings.domains
+        This is costly: each access unpacks the samples of all volumes.
+        """
+        return {
+            volume_id: tuple(volume.history.uses())
+            for volume_id, volume in self.evidence.volumes.items()
+        }
+
+    def missing_key(self, volume_id: str, encryption: Encryption) -> str | None:
+        """Return why the key of an encrypted volume is missing, or None if it is not missing.
+
+        Before its first step a scheduler has not searched for any key, so no key counts as missing.
+        """
+        has_searched_for_keys = self.short_since or self.at > self.begun
+        if not has_searched_for_keys:
+            return None
+        return self.shortage.keys.why_missing(volume_id, encryption) or None
+
+    def waiting_commands(self) -> list[str]:
+        """Return a message for each shell command of svc.yml that the scheduler may not run yet."""
+        if self.uninstalling is not None:
+            return []
+        return self.policy.waiting(self.service)
+
+    def stalled(self) -> dict[str, float]:
+        """Return the instances that have tried to start for too long, with the seconds so far.
+
+        Paused instances are left out, and so are instances that the target does not have any more.
+        """
+        count_by_type = {spec.type: spec.count for spec in self.service.pods}
+        seconds_by_instance = {}
+        for name, since in self.starting.items():
+            seconds = self.at - since
+            if seconds < STALLED_SECONDS or name in self.paused:
+                continue
+            pod_type, index = type_and_index(name)
+            if index < count_by_type.get(pod_type, 0):
+                seconds_by_instance[name] = seconds
+        return seconds_by_instance
 
     def launched_as(self, pod: Pod, task: Task) -> PodSpec:
-        """Return the pod as it was asked for when the task of that instance was launched."""
+        """Return the pod's specification from the definition that the task was launched with."""
         return self.configs.get(task.config_id, self.service).pod(pod.type)

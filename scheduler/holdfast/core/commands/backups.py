@@ -1,102 +1,170 @@
-"""Carries out the commands on the runs of backups and test restores."""
+"""Carries out the commands on backup plans, and `holdfast backup verify`.
+
+Each backup in svc.yml has two plans: `backup-NAME` makes the backup, and `verify-NAME` tests it by
+restoring it beside the live data. Both plans have one step for each pod instance. A *run* is one
+execution of such a plan, started by its schedule or by an operator.
+
+The commands only change the records of the runs, which a `RunBook` reads and writes for one plan.
+The code in `core/backups/` then launches and stops the tasks. `plan pause` and `plan stop` also
+suspend the schedule.
+"""
 
 from collections.abc import Mapping
 
-from holdfast.core import orders as od
 from holdfast.core.backups import run_orders
 from holdfast.core.backups.deletion import being_deleted
 from holdfast.core.backups.guardrails import forbidden_own
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.commands.no_effect import unchanged
+from holdfast.core.commands.no_effect import explain_no_effect
 from holdfast.core.errors import Conflict, Invalid, Outcome
+from holdfast.core.orders import (
+    ContinuePlan,
+    ForceCompletePlan,
+    InterruptPlan,
+    PlanCommand,
+    RestartPlan,
+    StartPlan,
+    StopPlan,
+    VerifyBackup,
+)
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Step
 from holdfast.core.records.runs import Suspension
 from holdfast.service.model import TRIAL, backup_task, trial_plan
 
 
-def command_runs(
+def carry_out_backup_plan_command(
     ledger: Ledger,
     plans: Mapping[str, Plan],
-    command: od.PlanCommand,
+    command: PlanCommand,
     step: Step | None,
     now: float,
 ) -> tuple[Outcome, str]:
-    """Carry out a command on the plan `backup-NAME` or `verify-NAME`. Raises CommandRefused."""
-    book, plan = RunBook(ledger, command.target), command.target
-    changed = True
+    """Carry out a command on the plan `backup-NAME` or `verify-NAME`, and return the reply.
+
+    `step` is the step that the command names; None means all instances. Raises CommandRefused.
+    """
+    plan_name = command.target
+    run_book = RunBook(ledger, plan_name)
+    has_changed = True
     match command:
-        case od.StartPlan() | od.RestartPlan():
-            why = book.why_forbidden(step.pod) if step else book.why_all_forbidden()
-            if why := why or book.why_erases([step.pod] if step else book.names()):
-                raise Conflict(f"{plan} was not started: {why}. Nothing was changed")
-            busy = any(known.running for known in book.recorded())
-            parameters = command.parameters if isinstance(command, od.StartPlan) else None
-            parameters = book.orders.parameters if parameters is None else parameters
-            only, backup_id = step.pod if step else "", parameters.get(TRIAL, "")
-            if backup_id and not only:
-                parameters, backup_id = {k: v for k, v in parameters.items() if k != TRIAL}, ""
-            run = run_orders.start_run(book, command.by, now, parameters, only, backup_id)
-            text = f"{plan} was started as run {run.number}"
-            if busy:
-                text += ". What is already under way ends first, and does not count for this run"
-        case od.StopPlan():
-            before = book.log, book.orders
-            ended = run_orders.stop_runs(book, now)
-            if not ended and before == (book.log, book.orders):
-                return Outcome.DONE, unchanged(plans[plan], command)
-            text = f"{plan} was stopped"
-            if ended:
-                text += f". {book.task} of {', '.join(ended)} is being stopped"
-        case od.InterruptPlan():
-            changed = run_orders.pause_runs(book)
-            text = f"{plan} was paused: it starts no new steps; running ones finish"
-        case od.ContinuePlan():
-            changed = run_orders.resume_runs(book, command.by, now)
-            text = f"{plan} was resumed"
-        case od.ForceCompletePlan():
-            if book.log.latest is None:
+        case StartPlan() | RestartPlan():
+            message = _start_run(run_book, command, step, now)
+        case StopPlan():
+            records_before = (run_book.log, run_book.orders)
+            stopped_instances = run_orders.stop_runs(run_book, now)
+            if not stopped_instances and records_before == (run_book.log, run_book.orders):
+                return Outcome.DONE, explain_no_effect(plans[plan_name], command)
+            message = f"{plan_name} was stopped"
+            if stopped_instances:
+                message += f". {run_book.task} of {', '.join(stopped_instances)} is being stopped"
+        case InterruptPlan():
+            has_changed = run_orders.pause_runs(run_book)
+            message = f"{plan_name} was paused: it starts no new steps; running ones finish"
+        case ContinuePlan():
+            has_changed = run_orders.resume_runs(run_book, command.by, now)
+            message = f"{plan_name} was resumed"
+        case ForceCompletePlan():
+            if run_book.log.latest is None:
                 raise Conflict(
-                    f"{plan} has no run whose steps could be skipped. Nothing was changed"
+                    f"{plan_name} has no run whose steps could be skipped. Nothing was changed"
                 )
-            changed = run_orders.skip(book, [step.pod] if step else book.names(), now)
-            text = (
-                f"{step.name if step else plan} was marked as complete; it is skipped in this run"
-            )
+            has_changed = run_orders.skip(run_book, [step.pod] if step else run_book.names(), now)
+            skipped = step.name if step else plan_name
+            message = f"{skipped} was marked as complete; it is skipped in this run"
         case _:
             raise Invalid(f"{command.verb} is not a command for plans")
-    if not changed:
-        return Outcome.UNCHANGED, unchanged(plans[plan], command)
-    if book.log.suspended is not None:
-        start = " or start a run" if book.log.suspended is Suspension.STOP else ""
-        text += f". Its schedule is suspended until you type `holdfast plan resume {plan}`{start}"
-    return Outcome.DONE, text
+
+    if not has_changed:
+        return Outcome.UNCHANGED, explain_no_effect(plans[plan_name], command)
+    return Outcome.DONE, message + _remark_on_suspension(plan_name, run_book.log.suspended)
 
 
-def verify_backup(ledger: Ledger, command: od.VerifyBackup, now: float) -> str:
-    """Have the instance restore one of its backups on trial. Raises CommandRefused."""
-    name, backup, snapshot = command.target, command.backup, command.snapshot
-    task, plan = backup_task(backup), trial_plan(backup)
-    if task not in ledger.service.backups or name not in RunBook(ledger, plan).names():
-        raise Conflict(
-            f"svc.yml has no backup {backup} of {name}, so no instance can test it. Nothing was"
-            " changed"
-        )
-    if why := RunBook(ledger, plan).why_forbidden(name):
-        raise Conflict(f"{name} cannot test a backup where it is: {why}. Nothing was changed")
-    if breach := forbidden_own(ledger.guardrails, snapshot, command.classes):
-        raise Conflict(f"{name} cannot test it: {breach}. Nothing was changed")
-    if why := being_deleted(ledger, [snapshot], now):
-        raise Conflict(f"Nothing was changed: {why}")
-    pod = ledger.pods.get(name)
-    known = pod.task(task) if pod is not None else None
-    if known is not None and known.live:
-        raise Conflict(
-            f"{name} is making or restoring a backup. Nothing was changed. Repeat the command when"
-            " that is complete",
-        )
-    run_orders.start_run(RunBook(ledger, plan), command.by, now, {TRIAL: snapshot}, name, snapshot)
+def _start_run(
+    run_book: RunBook, command: StartPlan | RestartPlan, step: Step | None, now: float
+) -> str:
+    """Start a new run for all instances, or only for the instance of `step`. Return a message."""
+    plan_name = command.target
+    # The operator's policy may forbid the backup. A backup that stops its server may erase files.
+    refusal = run_book.why_forbidden(step.pod) if step else run_book.why_all_forbidden()
+    if not refusal:
+        refusal = run_book.why_erases([step.pod] if step else run_book.names())
+    if refusal:
+        raise Conflict(f"{plan_name} was not started: {refusal}. Nothing was changed")
+
+    was_busy = any(results.running for results in run_book.recorded())
+    only_instance = step.pod if step else ""
+    if isinstance(command, StartPlan):
+        parameters = command.parameters
+    else:
+        parameters = run_book.orders.parameters  # a restart keeps those of the previous run
+    # One parameter can name the backup to test. It is dropped from a run of all instances.
+    backup_id = parameters.get(TRIAL, "")
+    if backup_id and not only_instance:
+        parameters = {name: value for name, value in parameters.items() if name != TRIAL}
+        backup_id = ""
+
+    run = run_orders.start_run(run_book, command.by, now, parameters, only_instance, backup_id)
+    message = f"{plan_name} was started as run {run.number}"
+    if was_busy:
+        message += ". What is already under way ends first, and does not count for this run"
+    return message
+
+
+def _remark_on_suspension(plan_name: str, suspension: Suspension | None) -> str:
+    """Return a sentence that says how to end the suspension of the schedule; "" without one."""
+    if suspension is None:
+        return ""
+    or_start = " or start a run" if suspension is Suspension.STOP else ""
     return (
-        f"{name} restores backup {snapshot} on trial, beside its data. `holdfast plan show {plan}`"
-        " shows the progress"
+        f". Its schedule is suspended until you type `holdfast plan resume {plan_name}`{or_start}"
     )
+
+
+def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:
+    """Start a run in which one instance restores one of its backups as a test.
+
+    Return the reply, or raise Conflict.
+    """
+    instance = command.target
+    backup_id = command.snapshot
+    plan_name = trial_plan(command.backup)
+    _require_verifiable(ledger, command, plan_name, now)
+    run_orders.start_run(
+        RunBook(ledger, plan_name), command.by, now, {TRIAL: backup_id}, instance, backup_id
+    )
+    return (
+        f"{instance} restores backup {backup_id} on trial, beside its data. `holdfast plan show"
+        f" {plan_name}` shows the progress"
+    )
+
+
+def _require_verifiable(ledger: Ledger, command: VerifyBackup, plan_name: str, now: float) -> None:
+    """Raise Conflict unless the instance may test this backup now."""
+    instance = command.target
+    backup_id = command.snapshot
+    task_name = backup_task(command.backup)
+    is_defined = task_name in ledger.service.backups
+    if not is_defined or instance not in RunBook(ledger, plan_name).names():
+        raise Conflict(
+            f"svc.yml has no backup {command.backup} of {instance}, so no instance can test it."
+            " Nothing was changed"
+        )
+
+    # The operator's policy may forbid the instance's location, or the backup's classes of data.
+    if reason := RunBook(ledger, plan_name).why_forbidden(instance):
+        raise Conflict(
+            f"{instance} cannot test a backup where it is: {reason}. Nothing was changed"
+        )
+    if breach := forbidden_own(ledger.guardrails, backup_id, command.classes):
+        raise Conflict(f"{instance} cannot test it: {breach}. Nothing was changed")
+
+    if deletion := being_deleted(ledger, [backup_id], now):
+        raise Conflict(f"Nothing was changed: {deletion}")
+    pod = ledger.pods.get(instance)
+    task = pod.task(task_name) if pod is not None else None
+    if task is not None and task.live:
+        raise Conflict(
+            f"{instance} is making or restoring a backup. Nothing was changed. Repeat the command"
+            " when that is complete",
+        )

@@ -1,51 +1,87 @@
-"""Handles the commands that name a duplicate: a reservation on another host than recorded."""
+"""Carries out `volumes destroy` and `volumes restore` when they name a duplicate.
+
+A *duplicate* is a recorded reservation that another host offers than the one in the record. That
+host may be a clone of the machine, or the same machine under a new name. Mesos cannot distinguish
+the two cases, so the scheduler does not use a duplicate until an operator decides:
+
+- `volumes destroy` removes the duplicate.
+- `volumes restore` makes the pod instance use the duplicate, on the new host.
+
+`handler.py` passes each command to this module first, before the usual code of the command.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from holdfast.core import orders as od
 from holdfast.core.effects import Decline
 from holdfast.core.offers.duplicates import Duplicates
 from holdfast.core.offers.held import HeldOffers
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.orders import Command, DestroyVolume, RestoreVolume
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.volumes.duplicate import Duplicate
 from holdfast.core.volumes.duplicate_orders import destroy_duplicate, use_duplicate
 
 
 @dataclass(frozen=True, slots=True)
 class DuplicateCommands:
-    """`volumes destroy` and `volumes restore` for duplicates. `sweep` asks for new offers."""
+    """The code of the two commands that can name a duplicate."""
 
     ledger: Ledger
+    """The service's records."""
     duplicates: Duplicates
-    offers: HeldOffers
-    unreachable: UnreachableAgents
-    out: Outbox
-    sweep: Callable[[float], None]
+    """The duplicates that offers have shown."""
+    held_offers: HeldOffers
+    """The offers that the core has neither accepted nor declined yet."""
+    unreachable_agents: UnreachableAgents
+    """Knows whether the recorded agent is unreachable."""
+    outbox: Outbox
+    """Collects the calls of the current step."""
+    request_all_offers: Callable[[float], None]
+    """Revives offers for a while. It takes the current time."""
 
-    def carry_out(self, command: od.Command, now: float) -> str | None:
-        """Return the answer, or None if the command is about no duplicate. Raises Conflict."""
+    def carry_out(self, command: Command, now: float) -> str | None:
+        """Carry out the command, and return the reply. Return None if it is not for a duplicate.
+
+        Raises Conflict.
+        """
         duplicate = self.duplicates.known.get(command.target)
         if duplicate is None:
             return None
-        if isinstance(command, od.DestroyVolume):
-            answer = destroy_duplicate(self.ledger, duplicate, command, now)
-        elif isinstance(command, od.RestoreVolume):
-            offer, away = self.duplicates.last_offer(duplicate.id), self.unreachable.away
-            before = self.ledger.pods.get(duplicate.pod)
-            answer = use_duplicate(self.ledger, duplicate, offer, command, away, now)
-            if before and before.wrong_volumes and duplicate.is_of(before.reservation):
-                assert before.reservation is not None
-                self.duplicates.note_wrong_data(before.reservation)
-            self.duplicates.follow_records(now)
-            self._decline_held_offers()
+        if isinstance(command, DestroyVolume):
+            message = destroy_duplicate(self.ledger, duplicate, command, now)
+        elif isinstance(command, RestoreVolume):
+            message = self._use(duplicate, command, now)
         else:
             return None
-        self.sweep(now)
-        return answer
+        self.request_all_offers(now)  # both commands need a new offer of the duplicate's host
+        return message
+
+    def _use(self, duplicate: Duplicate, command: RestoreVolume, now: float) -> str:
+        """Change the instance's record to the duplicate's host, and return the reply."""
+        last_offer = self.duplicates.last_offer(duplicate.id)
+        unreachable_since = self.unreachable_agents.away
+        previous_pod = self.ledger.pods.get(duplicate.pod)
+        message = use_duplicate(self.ledger, duplicate, last_offer, command, unreachable_since, now)
+
+        # From now on the previous host has the duplicate. If the executor found wrong data there,
+        # remember that, so that no advice calls that copy the original.
+        if previous_pod is not None and previous_pod.wrong_volumes:
+            previous_reservation = previous_pod.reservation
+            if duplicate.is_of(previous_reservation):
+                assert previous_reservation is not None
+                self.duplicates.note_wrong_data(previous_reservation)
+        self.duplicates.follow_records(now)  # drops this duplicate, which now matches the record
+        self._decline_held_offers()
+        return message
 
     def _decline_held_offers(self) -> None:
-        """These offers were screened for the host that was recorded until now."""
-        for event in self.offers.take_all():
-            self.out.send(Decline(tuple(offer.id for offer in event.offers), 0.0))
+        """Decline all held offers without a filter, so that Mesos offers the resources again.
+
+        Duplicates are hidden from an offer when it arrives. So these offers hide the reservation on
+        the new host, and may still show it on the previous host.
+        """
+        for event in self.held_offers.take_all():
+            offer_ids = tuple(offer.id for offer in event.offers)
+            self.outbox.send(Decline(offer_ids, refuse_seconds=0.0))

@@ -1,4 +1,9 @@
-"""Commands that operators run in the containers of tasks: only their record is made here."""
+"""Checks `holdfast pod exec`, which runs a program in the container of a task.
+
+The API runs the program itself, through the agent. Before that it sends the core a command, so that
+the core checks the task and stores an entry in the journal, the list of past commands. The core
+gets only the program's name, because the arguments may contain secrets.
+"""
 
 from holdfast.core.errors import Conflict
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
@@ -7,16 +12,17 @@ from holdfast.core.records.ledger import Ledger
 from holdfast_executor.contract.features import EXEC
 
 
-def admit_command(ledger: Ledger, command: ExecInPod) -> str:
-    """Say what runs where, for the journal. Raises CommandRefused.
+def admit_exec(ledger: Ledger, command: ExecInPod) -> str:
+    """Return the journal's message about which program runs where.
 
-    The arguments of the program may have secrets, and are not known here.
+    Raises Conflict if the task does not run, or if its executor is too old to support `pod exec`.
     """
-    name, short = command.target, command.task
-    pod = ledger.pods.get(name)
-    task = pod.task(short) if pod is not None else None
+    instance = command.target
+    pod = ledger.pods.get(instance)
+    task = pod.task(command.task) if pod is not None else None
     if pod is None or task is None or not task.live:
-        raise Conflict(f"{short} of {name} does not run")
-    if lacking := release_of(pod.executor).lacks([EXEC]):
-        raise Conflict(lacks_in_words(pod, lacking))
-    return f"{command.program} runs in {short} of {name}"
+        raise Conflict(f"{command.task} of {instance} does not run")
+    missing_features = release_of(pod.executor).lacks([EXEC])
+    if missing_features:
+        raise Conflict(lacks_in_words(pod, missing_features))
+    return f"{command.program} runs in {command.task} of {instance}"

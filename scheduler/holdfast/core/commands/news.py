@@ -1,30 +1,58 @@
-"""Keeps commands that stop an instance, or leave its data, from acting on old `News`."""
+"""Delays dangerous commands until the recorded task states are known to be current.
 
-from holdfast.core import orders as od
+Before `pod restart db-0` stops an instance, it checks in the records that enough other instances
+are running. The records may be outdated: status updates may wait unread, or the scheduler may be
+cut off from the master. If `db-1` has crashed meanwhile, the restart would cause an outage.
+
+So `handler.py` defers such a command until two things are true. No status update is known to be
+missing, and the master has answered an *echo* that was requested after the command arrived. An echo
+is the reconciliation of a made-up task; its answer proves that all earlier updates have arrived.
+If that takes too long, the command is refused.
+"""
+
 from holdfast.core.errors import Conflict
+from holdfast.core.orders import (
+    Command,
+    FailOverPod,
+    ForceCompletePlan,
+    PausePod,
+    Recover,
+    ReplacePod,
+    RestartPod,
+    RestorePod,
+    RestoreVolume,
+    SwitchOver,
+)
 from holdfast.core.tasks.news import News
 
 WAIT_SECONDS = 5.0
-"""Less than the API waits for an answer."""
+"""How long a command waits for current task states. The API waits longer for the reply."""
+
 LATE_SECONDS = 8.0
-"""After so long it is refused even if the news has come: nobody may wait for its answer."""
+"""A command that has waited this long is refused even if the states are current by then, as after a
+very slow step. The operator may no longer be waiting for the reply."""
 
 
-class NewsWait:
-    """Knows since when each such command waits."""
+class FreshnessWait:
+    """The timers of the commands that wait for current task states."""
 
-    def __init__(self, news: News) -> None:
-        self._news = news
-        self._arrived: dict[str, float] = {}
-        self._since: dict[str, float] = {}
+    def __init__(self, freshness: News) -> None:
+        self._freshness = freshness
+        """Knows whether status updates may be missing, and requests echoes."""
+        self._arrived_at: dict[str, float] = {}
+        """When each command was first checked here, by command id. Only later echoes count."""
+        self._waiting_since: dict[str, float] = {}
+        """When the current wait of each command began, by command id."""
 
-    def waits(self, command: od.Command, now: float) -> bool:
-        """Return whether the command is to be tried again. Raises Conflict when that was long."""
-        is_late = now - self._since.get(command.id, now) >= LATE_SECONDS
-        if not (is_late or self._lacks_news(command, now)):
-            self._since.pop(command.id, None)
+    def must_wait(self, command: Command, now: float) -> bool:
+        """Return whether the command must be deferred. Raise Conflict if it has waited too long."""
+        waited_seconds = now - self._waiting_since.get(command.id, now)
+        is_late = waited_seconds >= LATE_SECONDS
+        if not is_late and not self._lacks_current_states(command, now):
+            self._waiting_since.pop(command.id, None)
             return False
-        if now - self._since.setdefault(command.id, now) < WAIT_SECONDS:
+        self._waiting_since.setdefault(command.id, now)
+        if waited_seconds < WAIT_SECONDS:
             return True
         raise Conflict(
             "the scheduler has not heard all that Mesos has to tell, so it does not know which"
@@ -32,31 +60,42 @@ class NewsWait:
             " health` or the log says whether it is cut off from the master"
         )
 
-    def answered(self, command: od.Command) -> None:
-        self._arrived.pop(command.id, None)
-        self._since.pop(command.id, None)
+    def forget(self, command: Command) -> None:
+        """Drop the timers of a command that has got its reply."""
+        self._arrived_at.pop(command.id, None)
+        self._waiting_since.pop(command.id, None)
 
-    def _lacks_news(self, command: od.Command, now: float) -> bool:
-        is_guarded = _is_guarded(command)
-        if not (is_guarded or _refuses_by_itself(command)):
+    def _lacks_current_states(self, command: Command, now: float) -> bool:
+        """Return whether the command needs missing status updates, or an echo, before it runs."""
+        needs_current_states = _needs_current_states(command)
+        if not needs_current_states and not _needs_only_echo(command):
             return False
-        arrived = self._arrived.setdefault(command.id, now)
-        if self._news.is_missing(now):
-            return is_guarded
-        return not self._news.is_confirmed(now, since=arrived)
+        arrived_at = self._arrived_at.setdefault(command.id, now)
+        updates_may_be_missing = self._freshness.is_missing(now)
+        if updates_may_be_missing:
+            return needs_current_states
+        # If there is no such echo, this call requests one.
+        return not self._freshness.is_confirmed(now, since=arrived_at)
 
 
-def _refuses_by_itself(command: od.Command) -> bool:
-    """Return whether it has an answer of its own for missing news, and waits only for the echo."""
-    restores = isinstance(command, od.RestorePod) and not command.force
-    return restores or isinstance(command, od.SwitchOver)
-
-
-def _is_guarded(command: od.Command) -> bool:
-    """Return whether it is a command that depends on which instances serve."""
+def _needs_current_states(command: Command) -> bool:
+    """Return whether the command is safe only if it is known which instances are running."""
     match command:
-        case od.RestartPod() | od.PausePod() | od.FailOverPod():
+        case RestartPod() | PausePod() | FailOverPod():
             return not command.force
-        case od.ReplacePod():
+        case ReplacePod():
+            # `--force` is not enough: the operator must also accept the loss of the data.
             return not (command.force and command.target in command.empty)
-    return isinstance(command, od.Recover | od.RestoreVolume | od.ForceCompletePlan)
+        case Recover() | RestoreVolume() | ForceCompletePlan():
+            return True
+    return False
+
+
+def _needs_only_echo(command: Command) -> bool:
+    """Return whether the command waits here only for the echo.
+
+    Such a command checks for missing status updates in its own code, and has its own reply to that.
+    """
+    if isinstance(command, RestorePod):
+        return not command.force
+    return isinstance(command, SwitchOver)

@@ -1,19 +1,30 @@
-"""Answers commands on plans that would change nothing.
+"""Writes the reply to a command on a plan that would change nothing.
 
-What is as the operator asks already is a success, so that scripts can repeat a command. What cannot
-have the effect that the operator wants is refused.
+There are two cases. If the plan already is as the operator wants, as when a paused plan is paused
+again, the command succeeds. So scripts can repeat a command. If the command cannot have the wanted
+effect, as when a plan that never started is restarted, it is refused.
+
+The built-in plans are `deploy`, `recovery` and `decommission`. All other plans are *custom* plans,
+which count as paused (`interrupted`) while they are not running.
 """
 
 import shlex
 from collections.abc import Iterator
 
-from holdfast.core import orders as od
 from holdfast.core.errors import Conflict
+from holdfast.core.orders import (
+    ContinuePlan,
+    ForceCompletePlan,
+    PlanCommand,
+    RestartPlan,
+    StartPlan,
+    StopPlan,
+)
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
 from holdfast.core.records.plan import Plan, Status
 
 
-def must_have_steps(plan: Plan) -> None:
+def require_steps(plan: Plan) -> None:
     """Raise Conflict if a start of this custom plan would launch nothing."""
     if not plan.steps():
         raise Conflict(
@@ -22,57 +33,75 @@ def must_have_steps(plan: Plan) -> None:
         )
 
 
-def unchanged(plan: Plan, command: od.PlanCommand) -> str:
-    """Return the answer to a command that finds nothing to change. Raises Conflict."""
-    what = " ".join(filter(None, (plan.name, command.phase, command.step)))
+def describe_target(plan: Plan, command: PlanCommand) -> str:
+    """Return the names of the plan, the phase and the step, as far as the command has them."""
+    return " ".join(name for name in (plan.name, command.phase, command.step) if name)
+
+
+def explain_no_effect(plan: Plan, command: PlanCommand) -> str:
+    """Return the reply to a command that has changed nothing, or raise Conflict to refuse it."""
+    target = describe_target(plan, command)
+    is_built_in = plan.name in BUILT_IN
     match command:
-        case od.ContinuePlan() | od.StartPlan():
-            return ". ".join((_not_paused(plan, what), *_still_waiting(plan, command)))
-        case od.RestartPlan():
-            return _not_restarted(plan, what)
-        case od.ForceCompletePlan():
-            return f"{what} is complete already; nothing was changed"
-        case od.StopPlan() if plan.name not in BUILT_IN:
-            return f"{what} is not running; nothing was changed"
-    state = "paused already" if plan.name in BUILT_IN or command.phase else "not running"
-    return f"{what} is {state}; nothing was changed"
+        case ContinuePlan() | StartPlan():
+            return ". ".join((_explain_not_paused(plan, target), *_suggestions(plan, command)))
+        case RestartPlan():
+            return _explain_not_restarted(plan, target)
+        case ForceCompletePlan():
+            return f"{target} is complete already; nothing was changed"
+        case StopPlan() if not is_built_in:
+            return f"{target} is not running; nothing was changed"
+    # The command is `plan pause`, or `plan stop` on a built-in plan, which also only pauses.
+    state = "paused already" if is_built_in or command.phase else "not running"
+    return f"{target} is {state}; nothing was changed"
 
 
-def _not_paused(plan: Plan, what: str) -> str:
+def _explain_not_paused(plan: Plan, target: str) -> str:
+    """Return the reply to a resume of something that is not paused.
+
+    Raises Conflict if an update has stopped by itself because an instance fails. A resume cannot
+    make that update continue.
+    """
     if plan.stopped and plan.status is Status.DELAYED:
-        raise Conflict(f"Nothing was changed, because no operator paused {what}: {plan.stopped}")
+        raise Conflict(f"Nothing was changed, because no operator paused {target}: {plan.stopped}")
     if plan.status is Status.COMPLETE:
-        return f"{what} is complete and not paused; nothing was changed"
-    return f"{what} is not paused; nothing was changed"
+        return f"{target} is complete and not paused; nothing was changed"
+    return f"{target} is not paused; nothing was changed"
 
 
-def _still_waiting(plan: Plan, command: od.PlanCommand) -> Iterator[str]:
-    """Yield the commands that have the effect which this one lacks."""
+def _suggestions(plan: Plan, command: PlanCommand) -> Iterator[str]:
+    """Yield a sentence for each other command that would make the plan continue or run again."""
     if plan.interrupted:
-        yield f"But the whole plan waits: type {_typed('resume', plan.name)}"
+        yield f"But the whole plan waits: type {_command_line('resume', plan.name)}"
     for phase in plan.phases:
-        if phase.interrupted or any(step.held for step in phase.steps):
-            yield f"Its phase {phase.name} waits: type {_typed('resume', plan.name, phase.name)}"
-    if isinstance(command, od.StartPlan) and (plan.name, plan.status) == (DEPLOY, Status.COMPLETE):
-        yield f"To launch its tasks again, type {_typed('restart', DEPLOY)}"
+        has_waiting_canary = any(step.held for step in phase.steps)
+        if phase.interrupted or has_waiting_canary:
+            resume_phase = _command_line("resume", plan.name, phase.name)
+            yield f"Its phase {phase.name} waits: type {resume_phase}"
+    if isinstance(command, StartPlan) and plan.name == DEPLOY and plan.status is Status.COMPLETE:
+        yield f"To launch its tasks again, type {_command_line('restart', DEPLOY)}"
 
 
-def _not_restarted(plan: Plan, what: str) -> str:
+def _explain_not_restarted(plan: Plan, target: str) -> str:
+    """Return the reply to a restart that has found nothing to restart, or raise Conflict."""
     if plan.name == DECOMMISSION:
-        raise Conflict(f"{what} cannot be restarted: it only stops instances. Nothing was changed")
+        raise Conflict(
+            f"{target} cannot be restarted: it only stops instances. Nothing was changed"
+        )
     if plan.name not in BUILT_IN and plan.interrupted:
         raise Conflict(
-            f"{what} is not running, so there is nothing to restart. Nothing was changed. To start"
-            f" it, type {_typed('start', plan.name)}"
+            f"{target} is not running, so there is nothing to restart. Nothing was changed. To"
+            f" start it, type {_command_line('start', plan.name)}"
         )
     if plan.name == RECOVERY and plan.status is Status.COMPLETE:
         return (
             "no instance needs recovery; nothing was changed. To restart one, type `holdfast pod"
             " restart POD`"
         )
-    why = "`holdfast explain` says what it waits for"
-    return f"{what} has not started yet, so nothing was changed; {why}"
+    hint = "`holdfast explain` says what it waits for"
+    return f"{target} has not started yet, so nothing was changed; {hint}"
 
 
-def _typed(verb: str, *names: str) -> str:
+def _command_line(verb: str, *names: str) -> str:
+    """Return `holdfast plan VERB NAMES` in backticks, quoted for a shell."""
     return f"`{shlex.join(('holdfast', 'plan', verb, *names))}`"

@@ -1,8 +1,13 @@
-"""Pauses tasks, so that an operator can look at their data and sandbox.
+"""Pauses and resumes tasks, so that an operator can inspect their data and sandbox.
 
-A paused task is launched with a command that only sleeps, without its health check, and with a
-readiness check that fails, so that no plan goes past it. Which tasks are to be paused is stored for
-each pod instance, and outlives everything until they are resumed. As in dcos-commons.
+As in dcos-commons, a paused task is killed and launched again with a command that only sleeps. It
+has no health check, and its readiness check fails, so that no plan continues past it.
+
+Two things are stored. `ledger.paused` has, for each pod instance, the tasks that the operator wants
+paused. That entry stays until the tasks are resumed. `Task.paused` says whether the task's last
+launch was a paused one. While the two differ, the task is on its way to the other state.
+
+`instances.py` calls this module for `pod pause` and `pod resume`. The API calls it for the status.
 """
 
 from collections.abc import Collection, Iterable
@@ -16,133 +21,154 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 
-PAUSED, PAUSING, RESUMING = "PAUSED", "PAUSING", "RESUMING"
-"""How tasks and steps are shown (dcos-commons, GoalStateOverride)."""
+# The statuses that the API shows, as with dcos-commons' GoalStateOverride.
+PAUSED = "PAUSED"
+"""The task runs the command that only sleeps."""
+PAUSING = "PAUSING"
+"""The task should be paused, and its paused launch is not running yet."""
+RESUMING = "RESUMING"
+"""The task should run its own command, and its last launch is still a paused one."""
 
 
-def shown(task: Task | None, wanted: bool) -> str | None:
-    """Return where the task is on the way to being paused or resumed; None when it is neither."""
+def shown(task: Task | None, should_be_paused: bool) -> str | None:
+    """Return the task's pause status, or None if a pause does not concern the task.
+
+    `task` is None for a task that was never launched.
+    """
     if task is None:
-        return PAUSING if wanted else None
-    if wanted:
-        settled = task.paused and task.state is TaskState.RUNNING and task.stopping is None
-        return PAUSED if settled else PAUSING
+        return PAUSING if should_be_paused else None
+    if should_be_paused:
+        is_sleeping = task.paused and task.state is TaskState.RUNNING and task.stopping is None
+        return PAUSED if is_sleeping else PAUSING
     return RESUMING if task.paused else None
 
 
-def step_shown(pod: Pod | None, tasks: Iterable[str], paused: Collection[str]) -> str | None:
-    """Return the same for a step; None unless all of its tasks are to be paused."""
-    names = list(tasks)
-    if pod is None or not names or not set(names) <= set(paused):
+def step_shown(
+    pod: Pod | None, step_tasks: Iterable[str], paused_tasks: Collection[str]
+) -> str | None:
+    """Return the pause status of a plan's step, or None unless all its tasks should be paused."""
+    names = list(step_tasks)
+    if pod is None or not names or not set(names) <= set(paused_tasks):
         return None
-    each = {shown(pod.task(name), wanted=True) for name in names}
-    return PAUSED if each == {PAUSED} else PAUSING
+    statuses = {shown(pod.task(name), True) for name in names}
+    return PAUSED if statuses == {PAUSED} else PAUSING
 
 
 @dataclass(frozen=True, slots=True)
 class PauseChange:
-    """That tasks of a pod instance, by their short names, are to be paused or resumed.
+    """The change that one `pod pause` or `pod resume` asks for. Tasks have their short names."""
 
-    `tasks` are those the order is about, `paused` all that are to be paused then.
-    """
-
-    pod: str
-    pause: bool
-    tasks: tuple[str, ...]
-    paused: frozenset[str]
-    before: frozenset[str]
-
-    @property
-    def changed(self) -> frozenset[str]:
-        return self.before ^ self.paused
+    instance: str
+    """The name of the pod instance, such as `db-0`."""
+    is_pause: bool
+    """True for `pod pause`, and False for `pod resume`."""
+    requested_tasks: tuple[str, ...]
+    """The tasks that the command applies to. Some may already be in the requested state."""
+    paused_before: frozenset[str]
+    """All tasks of the instance that should be paused, before the command."""
+    paused_after: frozenset[str]
+    """All tasks of the instance that should be paused, after the command."""
 
     @property
-    def cause(self) -> Cause:
-        code = CauseCode.PAUSED if self.pause else CauseCode.RESUMED
-        return Cause(code, f"{self.verb} by the operator")
+    def changed_tasks(self) -> frozenset[str]:
+        """The tasks whose wanted state the command changes."""
+        return self.paused_before ^ self.paused_after
 
     @property
     def verb(self) -> str:
-        return "paused" if self.pause else "resumed"
+        """The verb for messages."""
+        return "paused" if self.is_pause else "resumed"
+
+    @property
+    def cause(self) -> Cause:
+        """The reason that is stored with the stop of each changed task."""
+        code = CauseCode.PAUSED if self.is_pause else CauseCode.RESUMED
+        return Cause(code, f"{self.verb} by the operator")
 
 
-def ordered_change(ledger: Ledger, command: PausePod | ResumePod) -> PauseChange:
-    """Return what the order comes to: all tasks of the pod instance when it names none.
+def requested_pause_change(ledger: Ledger, command: PausePod | ResumePod) -> PauseChange:
+    """Return the change that the command asks for. A command without tasks means all tasks.
 
-    Raises CommandRefused.
+    Raises NotFound for an unknown instance or task.
     """
-    name, given, pause = command.target, command.tasks, isinstance(command, PausePod)
-    known = _task_names(ledger, name)
-    chosen = [known_name for known_name in known if not given or known_name in _short(name, given)]
-    unknown = set(_short(name, given)) - set(known)
-    if unknown:
+    instance = command.target
+    all_tasks = _task_names(ledger, instance)
+    # An operator may type `server` or `db-0-server` for the task `server` of `db-0`.
+    named_tasks = {name.removeprefix(f"{instance}-") for name in command.tasks}
+    unknown_tasks = named_tasks - set(all_tasks)
+    if unknown_tasks:
         raise NotFound(
-            f"{name} has no task {', '.join(sorted(unknown))}; it has {', '.join(known)}."
-            " Nothing was changed",
+            f"{instance} has no task {', '.join(sorted(unknown_tasks))}; it has"
+            f" {', '.join(all_tasks)}. Nothing was changed",
         )
-    before = ledger.paused.get(name, frozenset())
-    after = before | set(chosen) if pause else before - set(chosen)
-    return PauseChange(name, pause, tuple(chosen), after, before)
+    requested_tasks = tuple(name for name in all_tasks if not named_tasks or name in named_tasks)
+
+    is_pause = isinstance(command, PausePod)
+    before = ledger.paused.get(instance, frozenset())
+    after = before | set(requested_tasks) if is_pause else before - set(requested_tasks)
+    return PauseChange(
+        instance, is_pause, requested_tasks, paused_before=before, paused_after=after
+    )
 
 
-def stopped_by(ledger: Ledger, change: PauseChange) -> tuple[str, ...]:
-    """Return what may run of the pod instance and is stopped: with an essential task, all others
-    too."""
-    pod = ledger.pods.get(change.pod)
+def _task_names(ledger: Ledger, instance: str) -> list[str]:
+    """Return the instance's tasks: those in svc.yml, and then any others that were launched."""
+    names: list[str] = []
+    if instance in ledger.instance_names():
+        names += [task.name for task in ledger.service.pod(type_of(instance)).tasks]
+    pod = ledger.pods.get(instance)
+    if pod is not None:
+        names += [task.name for task in pod.tasks]
+    if not names:
+        raise NotFound(f"there is no pod instance {instance}; nothing was changed")
+    return list(dict.fromkeys(names))
+
+
+def tasks_to_stop(ledger: Ledger, change: PauseChange) -> tuple[str, ...]:
+    """Return the tasks that may be running and that the change stops.
+
+    If an essential task stops, all other tasks of the instance stop with it.
+    """
+    pod = ledger.pods.get(change.instance)
     if pod is None or not pod.tasks:
         return ()
     essential = {task.name for task in ledger.spec_of(pod).tasks if task.essential}
-    alive = [task.name for task in pod.tasks if not task.dead]
-    direct = [name for name in alive if name in change.changed]
-    return tuple(alive if essential.intersection(direct) else direct)
+    running = [task.name for task in pod.tasks if not task.dead]
+    running_and_changed = [name for name in running if name in change.changed_tasks]
+    if essential.intersection(running_and_changed):
+        return tuple(running)
+    return tuple(running_and_changed)
 
 
-def carry_out(ledger: Ledger, change: PauseChange, down: Iterable[str]) -> str:
-    """Return the words for the operator warn of other instances that are `down`.
+def apply_pause_change(ledger: Ledger, change: PauseChange, down_peers: Iterable[str]) -> str:
+    """Store the change, mark its tasks for a restart, and return the reply.
 
-    Who orders again what was ordered before is told that there is nothing to change.
+    The reply to a pause warns of `down_peers`: other instances of the pod type that are down.
     """
-    name, pod = change.pod, ledger.pods.get(change.pod)
-    are = "is" if len(change.tasks) == 1 else "are"
-    if not change.changed:
-        state = "paused already" if change.pause else "not paused"
-        return f"{_full(change)} {are} {state}; nothing was changed"
-    ledger.put_paused(name, change.paused)
+    full_names = ", ".join(f"{change.instance}-{task}" for task in change.requested_tasks)
+    is_or_are = "is" if len(change.requested_tasks) == 1 else "are"
+    if not change.changed_tasks:
+        state = "paused already" if change.is_pause else "not paused"
+        return f"{full_names} {is_or_are} {state}; nothing was changed"
+
+    ledger.put_paused(change.instance, change.paused_after)
+    pod = ledger.pods.get(change.instance)
     if pod is not None:
-        tasks = (_relaunched(t, change.cause, t.name in change.changed) for t in pod.tasks)
-        ledger.put_pod(replace(pod, tasks=tuple(tasks)))
-    text = f"{_full(change)} {are} being {change.verb}, on the same volumes"
-    others = sorted(down)
-    if change.pause and others:
-        text += f". Note: {', '.join(others)} {'is' if len(others) == 1 else 'are'} down, too"
-    return text
+        tasks = tuple(_marked_for_restart(task, change) for task in pod.tasks)
+        ledger.put_pod(replace(pod, tasks=tasks))
+
+    message = f"{full_names} {is_or_are} being {change.verb}, on the same volumes"
+    peers = sorted(down_peers)
+    if change.is_pause and peers:
+        message += f". Note: {', '.join(peers)} {'is' if len(peers) == 1 else 'are'} down, too"
+    return message
 
 
-def _full(change: PauseChange) -> str:
-    return ", ".join(f"{change.pod}-{task}" for task in change.tasks)
+def _marked_for_restart(task: Task, change: PauseChange) -> Task:
+    """Return the task marked to be killed and launched without backoff, if the change affects it.
 
-
-def _task_names(ledger: Ledger, name: str) -> list[str]:
-    """Return the tasks of the instance: those asked for, and those that were launched."""
-    pod = ledger.pods.get(name)
-    launched = [task.name for task in pod.tasks] if pod else []
-    if name in ledger.instance_names():
-        launched = [t.name for t in ledger.service.pod(type_of(name)).tasks] + launched
-    if not launched:
-        raise NotFound(f"there is no pod instance {name}; nothing was changed")
-    return list(dict.fromkeys(launched))
-
-
-def _short(pod: str, given: Iterable[str]) -> list[str]:
-    """`server` and `hello-0-server` are both the task `server` of `hello-0`."""
-    return [name.removeprefix(f"{pod}-") for name in given]
-
-
-def _relaunched(task: Task, cause: Cause, changed: bool) -> Task:
-    """On its way to be launched anew, its failures forgiven. What has ended stays as it is.
-
-    One on an agent out of reach may come back with it, and is stopped then.
+    A dead task stays as it is. An unreachable task is marked, and is killed if its agent returns.
     """
-    if not changed or task.dead:
+    if task.name not in change.changed_tasks or task.dead:
         return task
-    return replace(task, stopping=cause, failures=0, not_before=0.0)
+    return replace(task, stopping=change.cause, failures=0, not_before=0.0)

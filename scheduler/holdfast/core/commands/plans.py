@@ -1,17 +1,38 @@
-"""Carries out operators' commands on plans."""
+"""Carries out `plan start`, `stop`, `pause`, `resume`, `restart` and `force-complete`.
+
+A plan has phases, a phase has steps, and a step launches some tasks of one pod instance. Plans are
+not stored: the core derives them from the records in the *ledger*. Only an operator's *overrides*
+are stored, such as "paused" or "this step counts as complete". So these commands change the
+overrides, and sometimes the records of tasks.
+
+The *built-in* plans `deploy`, `recovery` and `decommission` start by themselves. A *custom* plan of
+svc.yml is paused (`interrupted`) until an operator starts it, and each execution is a *run*.
+`backups.py` handles the plans of backups, and `triggers.py` wraps this module for custom plans that
+start by themselves.
+
+The functions for commands return the outcome and the message of the reply, or raise CommandRefused.
+"""
 
 import re
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from holdfast.core import orders as od
 from holdfast.core.backups.adoption import run_plans
-from holdfast.core.commands.backups import command_runs
-from holdfast.core.commands.no_effect import must_have_steps, unchanged
+from holdfast.core.commands.backups import carry_out_backup_plan_command
+from holdfast.core.commands.no_effect import describe_target, explain_no_effect, require_steps
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances.replace import stopped
+from holdfast.core.orders import (
+    ContinuePlan,
+    ForceCompletePlan,
+    InterruptPlan,
+    PlanCommand,
+    RestartPlan,
+    StartPlan,
+    StopPlan,
+)
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, step_name
-from holdfast.core.records import overrides as of_plans
+from holdfast.core.records import overrides as override_rules
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -24,122 +45,92 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.plan_parameters import refused_parameter
 
 PARAMETER = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+"""A valid name of a plan's parameter. The plan's tasks get parameters as environment variables."""
 
-STOPPED = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
+_STOP_CAUSE = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
+"""The reason that is stored with a task that `plan stop` kills."""
 
 
-def command_plan(
-    ledger: Ledger, plans: Mapping[str, Plan], command: od.PlanCommand, now: float
+@dataclass(frozen=True, slots=True)
+class _PlanRequest:
+    """A command on a plan, together with the objects that it names."""
+
+    command: PlanCommand
+    plan: Plan
+    phase: Phase | None
+    """The named phase. None if the command applies to the entire plan."""
+    step: Step | None
+    """The named step. None if the command applies to an entire plan or phase."""
+    overrides: PlanOverrides
+    """The plan's overrides before the command."""
+
+    @property
+    def description(self) -> str:
+        """The names of the plan, the phase and the step, for the reply."""
+        return describe_target(self.plan, self.command)
+
+    def no_effect_message(self) -> str:
+        """Return the reply for the case that the command changes nothing, or raise Conflict."""
+        return explain_no_effect(self.plan, self.command)
+
+
+def carry_out_plan_command(
+    ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, now: float
 ) -> tuple[Outcome, str]:
-    """Carry out a command on a plan, and return the answer. Raises CommandRefused."""
+    """Carry out a command on one of `plans`, which has the service's plans by name."""
     if command.target not in plans:
         raise NotFound(f"there is no plan {command.target}; the plans are {', '.join(plans)}")
-    if command.target in run_plans(ledger):
-        return _command_runs(ledger, plans, command, now)
+    backup_plans = run_plans(ledger)
+    if command.target in backup_plans:
+        return _backup_plan_command(ledger, plans, command, backup_plans[command.target], now)
+
     plan = plans[command.target]
-    phase, step = _element(plan, command)
-    custom = plan.name not in BUILT_IN
-    if custom and isinstance(command, od.StartPlan | od.RestartPlan):
-        must_have_steps(plan)
-    known = ledger.orders.get(plan.name, PlanOverrides(plan.name, interrupted=custom))
-    if plan.name == DEPLOY and known.about != ledger.target_id:
-        known = replace(known, about=ledger.target_id, forced=frozenset(), canaries={})
-    what = " ".join(filter(None, (plan.name, command.phase, command.step)))
-    outcome = Outcome.DONE
+    phase, step = _named_phase_and_step(plan, command)
+    is_built_in = plan.name in BUILT_IN
+    if not is_built_in and isinstance(command, StartPlan | RestartPlan):
+        require_steps(plan)
+    request = _PlanRequest(command, plan, phase, step, _current_overrides(ledger, plan))
     match command:
-        case od.ContinuePlan():
-            new, outcome = of_plans.proceed(known, phase)
-            text = f"{what} was resumed"
-        case od.InterruptPlan():
-            new, outcome = of_plans.interrupt(known, plan, phase)
-            text = f"{what} was paused: it starts no new steps; running ones finish"
-        case od.ForceCompletePlan():
-            new, outcome = of_plans.force_complete(known, plan, phase, step)
-            if outcome is Outcome.DONE and not _can_be_forced(plan, step):
-                raise Conflict(
-                    f"steps of {plan.name} cannot be marked as complete. To pause it, use"
-                    " `interrupt`",
-                )
-            text = f"{what} was marked as complete, whatever its tasks do"
-            if plan.name == DECOMMISSION and step is not None:
-                text += (
-                    f". {step.pod} is removed without this step, so the other instances may LACK"
-                    " its data. Its volumes are kept"
-                )
-        case od.StartPlan() | od.StopPlan() if not custom:
-            return _steer(ledger, known, plan, command)
-        case od.StartPlan():
-            remark = check_start(ledger.service, plan, command)
-            new = of_plans.start(known, plan, command.parameters, now)
-            _change_one_off(ledger, plan.name, _forgiven)
-            text = _started(plan, known, new) + remark
-        case od.StopPlan():
-            new = of_plans.stop(known)
-            ended = _change_one_off(ledger, plan.name, lambda task: stopped(task, STOPPED))
-            at_start = all(each.status is Status.PENDING for each in plan.steps())
-            if known.interrupted and at_start and not ended:
-                return Outcome.DONE, unchanged(plan, command)
-            text = f"{what} was stopped. The next start begins at its first step"
-            if ended:
-                text += f". {', '.join(ended)} {'is' if len(ended) == 1 else 'are'} being stopped"
-        case od.RestartPlan():
-            new, outcome, finished = _restart(ledger, known, plan, phase, step)
-            text = f"{what} was restarted: its tasks are launched again, in the plan's order"
-            if finished:
-                text += (
-                    f". {', '.join(finished)} finished before and will not run again on the"
-                    " existing data; to run one again, restart its step by name"
-                )
+        case ContinuePlan():
+            return _resume(ledger, request)
+        case InterruptPlan():
+            return _pause(ledger, request)
+        case ForceCompletePlan():
+            return _force_complete(ledger, request)
+        case StartPlan() | StopPlan() if is_built_in:
+            return _start_or_stop_built_in_plan(ledger, request)
+        case StartPlan():
+            return _start_custom_plan(ledger, plan, request.overrides, command, now)
+        case StopPlan():
+            return _stop_custom_plan(ledger, request)
+        case RestartPlan():
+            return _restart(ledger, request)
         case _:
             raise Invalid(f"{command.verb} is not a command for plans")
-    if outcome is Outcome.UNCHANGED:
-        return Outcome.UNCHANGED, unchanged(plan, command)
-    ledger.put_orders(new)
-    return Outcome.DONE, text
 
 
-def _command_runs(
-    ledger: Ledger, plans: Mapping[str, Plan], command: od.PlanCommand, now: float
+def _backup_plan_command(
+    ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, pod_type: str, now: float
 ) -> tuple[Outcome, str]:
-    """The plan of a backup has a step for each instance. Few commands need to read it."""
-    name, service = command.target, ledger.service
-    has_element = command.phase is not None or command.step is not None
-    step = _element(plans[name], command)[1] if has_element else None
-    is_empty = not service.pod(run_plans(ledger)[name]).count
-    if is_empty and isinstance(command, od.StartPlan | od.RestartPlan):
-        must_have_steps(plans[name])
-    if isinstance(command, od.StartPlan):
-        _check_parameters(service, command)
-        _need_parameters(service, command)
-    return command_runs(ledger, plans, command, step, now)
+    """Validate a command on a plan that backs up the instances of `pod_type`, and pass it on.
+
+    Such a plan has a step for each instance, and `plans` derives a plan when it is read. So the
+    plan is read only if the command needs it.
+    """
+    name = command.target
+    step = None
+    if command.phase is not None or command.step is not None:
+        _, step = _named_phase_and_step(plans[name], command)
+    has_no_instances = not ledger.service.pod(pod_type).count
+    if has_no_instances and isinstance(command, StartPlan | RestartPlan):
+        require_steps(plans[name])
+    if isinstance(command, StartPlan):
+        _check_parameters(ledger.service, command)
+    return carry_out_backup_plan_command(ledger, plans, command, step, now)
 
 
-def check_start(service: ServiceSpec, plan: Plan, command: od.StartPlan) -> str:
-    """Return what to add to the answer that a custom plan was started. Raises CommandRefused."""
-    must_have_steps(plan)
-    _check_parameters(service, command)
-    if not (empty := _need_parameters(service, command)):
-        return ""
-    return (
-        f", but nothing sets {', '.join(empty)}, which its commands use. If they need it, type"
-        f" `holdfast plan stop {plan.name}`. {_given(plan.name, empty)}"
-    )
-
-
-def _started(plan: Plan, known: PlanOverrides, new: PlanOverrides) -> str:
-    """Return what the start of a custom plan has done."""
-    if known.run == 0 and plan.status is Status.COMPLETE:
-        return f"all tasks of {plan.name} run already; nothing was changed"
-    if known.interrupted or new.run != known.run:
-        return f"{plan.name} was started"
-    if new.parameters != known.parameters:
-        return f"{plan.name} is running already. Only its next launches get these parameters"
-    if any(step.status is Status.DELAYED for step in plan.steps()):
-        return f"{plan.name} is running already. Its failed tasks are tried again at once"
-    return f"{plan.name} is running already; nothing was changed"
-
-
-def _element(plan: Plan, command: od.PlanCommand) -> tuple[Phase | None, Step | None]:
+def _named_phase_and_step(plan: Plan, command: PlanCommand) -> tuple[Phase | None, Step | None]:
+    """Return the phase and the step that the command names, each None if it names none."""
     if command.phase is None:
         if command.step is not None:
             raise Invalid("a step needs its phase, too")
@@ -157,155 +148,302 @@ def _element(plan: Plan, command: od.PlanCommand) -> tuple[Phase | None, Step | 
     raise NotFound(f"phase {phase.name} has no step {command.step}; its steps are {names}")
 
 
-def _can_be_forced(plan: Plan, step: Step | None) -> bool:
-    """Return whether somebody may say that it is done.
+def _current_overrides(ledger: Ledger, plan: Plan) -> PlanOverrides:
+    """Return the plan's stored overrides, or the default ones if none are stored."""
+    default = PlanOverrides(plan.name, interrupted=plan.name not in BUILT_IN)
+    overrides = ledger.orders.get(plan.name, default)
+    if plan.name == DEPLOY and overrides.about != ledger.target_id:
+        # Forced steps and released canaries are valid for one version of svc.yml only.
+        return replace(overrides, about=ledger.target_id, forced=frozenset(), canaries={})
+    return overrides
 
-    Of the plan `decommission` only what an instance that leaves should run before; whether it was
-    stopped is a matter of fact.
+
+# -- pause, resume and force-complete -----------------------------------------------------------
+
+
+def _resume(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+    """Resume the plan or the phase. In a canary phase, release the next canary."""
+    new_overrides, outcome = override_rules.proceed(request.overrides, request.phase)
+    if outcome is Outcome.UNCHANGED:
+        return Outcome.UNCHANGED, request.no_effect_message()
+    ledger.put_orders(new_overrides)
+    return Outcome.DONE, f"{request.description} was resumed"
+
+
+def _pause(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+    new_overrides, outcome = override_rules.interrupt(
+        request.overrides, request.plan, request.phase
+    )
+    if outcome is Outcome.UNCHANGED:
+        return Outcome.UNCHANGED, request.no_effect_message()
+    ledger.put_orders(new_overrides)
+    message = f"{request.description} was paused: it starts no new steps; running ones finish"
+    return Outcome.DONE, message
+
+
+def _force_complete(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+    """Mark the named steps as complete, whatever their tasks do."""
+    plan = request.plan
+    step = request.step
+    new_overrides, outcome = override_rules.force_complete(
+        request.overrides, plan, request.phase, step
+    )
+    if outcome is Outcome.UNCHANGED:
+        return Outcome.UNCHANGED, request.no_effect_message()
+    if not _can_be_forced(plan, step):
+        raise Conflict(
+            f"steps of {plan.name} cannot be marked as complete. To pause it, use `interrupt`"
+        )
+    ledger.put_orders(new_overrides)
+    message = f"{request.description} was marked as complete, whatever its tasks do"
+    if plan.name == DECOMMISSION and step is not None:
+        message += (
+            f". {step.pod} is removed without this step, so the other instances may LACK"
+            " its data. Its volumes are kept"
+        )
+    return Outcome.DONE, message
+
+
+def _can_be_forced(plan: Plan, step: Step | None) -> bool:
+    """Return whether an operator may mark the step as complete, or with None several steps.
+
+    In `decommission`, only a step that runs a last task before the instance leaves can be skipped.
+    Its other steps report facts, such as whether the instance has stopped.
     """
     if plan.name == DECOMMISSION:
+        # Only the steps that launch tasks have a name of the form `db-2:[task]`.
         return step is not None and step.name == step_name(step.pod, step.tasks)
     return plan.name != RECOVERY
 
 
-def _steer(
-    ledger: Ledger, known: PlanOverrides, plan: Plan, command: od.PlanCommand
-) -> tuple[Outcome, str]:
-    """Start or stop a plan that begins by itself: it goes on where it is, or is interrupted.
+# -- start and stop -----------------------------------------------------------------------------
 
-    Unlike in dcos-commons it is not taken back to its beginning, where a step that formats a volume
-    would do so once more.
+
+def _start_or_stop_built_in_plan(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+    """Resume a built-in plan for `plan start`, or pause it for `plan stop`.
+
+    Unlike in dcos-commons, the plan is not reset to its first step. Otherwise a step that formats a
+    volume would run again.
     """
-    if isinstance(command, od.StartPlan):
-        if command.parameters:
+    plan = request.plan
+    if isinstance(request.command, StartPlan):
+        if request.command.parameters:
             raise Invalid(f"{plan.name} takes no parameters. Nothing was changed")
-        new, outcome = of_plans.proceed(known, None)
-        text = f"{plan.name} was resumed; steps that are COMPLETE are not repeated"
+        new_overrides, outcome = override_rules.proceed(request.overrides, None)
+        message = f"{plan.name} was resumed; steps that are COMPLETE are not repeated"
     else:
-        new, outcome = of_plans.interrupt(known, plan, None)
-        text = f"{plan.name} was paused: it starts no new steps; running ones finish"
+        new_overrides, outcome = override_rules.interrupt(request.overrides, plan, None)
+        message = f"{plan.name} was paused: it starts no new steps; running ones finish"
     if outcome is Outcome.UNCHANGED:
-        return Outcome.DONE, unchanged(plan, command)
-    ledger.put_orders(new)
-    return Outcome.DONE, text
+        return Outcome.DONE, request.no_effect_message()
+    ledger.put_orders(new_overrides)
+    return Outcome.DONE, message
 
 
-def _given(plan: str, names: Collection[str]) -> str:
-    """Return how to start a plan with these parameters."""
-    given = " ".join(f"-p {name}=..." for name in names)
-    return f"To start it with them, type `holdfast plan start {plan} {given}`"
+def _start_custom_plan(
+    ledger: Ledger, plan: Plan, overrides: PlanOverrides, command: StartPlan, now: float
+) -> tuple[Outcome, str]:
+    """Begin a new run, or continue an unfinished run. Failed tasks are retried immediately."""
+    warning = check_start(ledger.service, plan, command)
+    new_overrides = override_rules.start(overrides, plan, command.parameters, now)
+    _change_one_off_tasks(ledger, plan.name, _without_backoff)
+    message = _describe_start(plan, overrides, new_overrides) + warning
+    ledger.put_orders(new_overrides)
+    return Outcome.DONE, message
 
 
-def _need_parameters(service: ServiceSpec, command: od.StartPlan) -> Collection[str]:
-    """Raise Invalid if its commands need more. Return those that they use, and that are empty."""
-    missing = missing_parameters(service, command.target, command.parameters)
+def _describe_start(plan: Plan, before: PlanOverrides, after: PlanOverrides) -> str:
+    """Return the reply that says what `plan start` has changed."""
+    if before.run == 0 and plan.status is Status.COMPLETE:
+        return f"all tasks of {plan.name} run already; nothing was changed"
+    if before.interrupted or after.run != before.run:
+        return f"{plan.name} was started"
+    if after.parameters != before.parameters:
+        return f"{plan.name} is running already. Only its next launches get these parameters"
+    if any(step.status is Status.DELAYED for step in plan.steps()):
+        return f"{plan.name} is running already. Its failed tasks are tried again at once"
+    return f"{plan.name} is running already; nothing was changed"
+
+
+def _stop_custom_plan(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+    """Kill the plan's one-off tasks, pause the plan, and reset it to its first step."""
+    plan = request.plan
+    new_overrides = override_rules.stop(request.overrides)
+    killed = _change_one_off_tasks(ledger, plan.name, lambda task: stopped(task, _STOP_CAUSE))
+    is_at_start = all(step.status is Status.PENDING for step in plan.steps())
+    if request.overrides.interrupted and is_at_start and not killed:
+        return Outcome.DONE, request.no_effect_message()
+    ledger.put_orders(new_overrides)
+    message = f"{request.description} was stopped. The next start begins at its first step"
+    if killed:
+        message += f". {', '.join(killed)} {'is' if len(killed) == 1 else 'are'} being stopped"
+    return Outcome.DONE, message
+
+
+def _change_one_off_tasks(
+    ledger: Ledger, plan_name: str, change: Callable[[Task], Task]
+) -> list[str]:
+    """Apply `change` to each task that the plan has launched and that ends by itself.
+
+    Return a description, such as "repair of db-0", for each of these tasks that may be running.
+    """
+    running = []
+    for pod in list(ledger.pods.values()):
+        changed_pod = pod
+        for task in pod.tasks:
+            launching_plan, _, _ = task.run.rpartition("/")  # the format is PLAN/NUMBER
+            if launching_plan != plan_name or not ledger.spec_of(pod).ends(task.name):
+                continue
+            changed_pod = changed_pod.with_task(change(task))
+            if not task.dead:
+                running.append(f"{task.name} of {pod.name}")
+        if changed_pod != pod:
+            ledger.put_pod(changed_pod)
+    return running
+
+
+def _without_backoff(task: Task) -> Task:
+    """Return the task with its failures reset, so that it is launched again immediately."""
+    return replace(task, failures=0, not_before=0.0)
+
+
+# -- the parameters of `plan start` -------------------------------------------------------------
+
+
+def check_start(service: ServiceSpec, plan: Plan, command: StartPlan) -> str:
+    """Check that a custom plan can start with these parameters, or raise CommandRefused.
+
+    Return a warning to append to the reply if the plan's shell commands use unset variables, or "".
+    """
+    require_steps(plan)
+    unset_variables = _check_parameters(service, command)
+    if not unset_variables:
+        return ""
+    return (
+        f", but nothing sets {', '.join(unset_variables)}, which its commands use. If they need it,"
+        f" type `holdfast plan stop {plan.name}`. {_how_to_start_with(plan.name, unset_variables)}"
+    )
+
+
+def _check_parameters(service: ServiceSpec, command: StartPlan) -> Collection[str]:
+    """Raise Invalid if a parameter is not allowed, or if a required one (`${NAME:?}`) is missing.
+
+    Return the other variables that the plan's shell commands use, and that nothing sets.
+    """
+    plan_name = command.target
+    for name in command.parameters:
+        if not PARAMETER.fullmatch(name):
+            raise Invalid(f"{name!r} is not a valid parameter name: use letters, digits and _")
+        refusal = refused_parameter(service, plan_name, name)
+        if refusal is not None:
+            raise Invalid(f"{refusal}. Nothing was changed")
+    missing = missing_parameters(service, plan_name, command.parameters)
     if missing.needed:
         raise Invalid(
-            f"{command.target} needs {', '.join(missing.needed)}: its commands end at once without."
-            f" Nothing was changed. {_given(command.target, missing.needed)}",
+            f"{plan_name} needs {', '.join(missing.needed)}: its commands end at once without."
+            f" Nothing was changed. {_how_to_start_with(plan_name, missing.needed)}",
         )
     return missing.empty
 
 
-def _check_parameters(service: ServiceSpec, command: od.StartPlan) -> None:
-    for name in command.parameters:
-        if not PARAMETER.fullmatch(name):
-            raise Invalid(f"{name!r} is not a valid parameter name: use letters, digits and _")
-        if (why := refused_parameter(service, command.target, name)) is not None:
-            raise Invalid(f"{why}. Nothing was changed")
+def _how_to_start_with(plan_name: str, parameter_names: Collection[str]) -> str:
+    """Return a sentence with the command line that starts the plan with these parameters."""
+    options = " ".join(f"-p {name}=..." for name in parameter_names)
+    return f"To start it with them, type `holdfast plan start {plan_name} {options}`"
 
 
-def _restart(
-    ledger: Ledger, known: PlanOverrides, plan: Plan, phase: Phase | None, step: Step | None
-) -> tuple[PlanOverrides, Outcome, list[str]]:
-    """Return the new overrides, the outcome, and the names of the tasks that do not run again.
+# -- restart ------------------------------------------------------------------------------------
 
-    A task that has finished would do its work over the data it left, such as format it. Only who
-    names its step can mean that.
-    """
-    chosen = [
-        a_step
-        for a_phase in plan.phases
-        if phase is None or a_phase.name == phase.name
-        for a_step in a_phase.steps
-        if step is None or a_step.name == step.name
-        if plan.name != RECOVERY or a_step.status is not Status.COMPLETE
-    ]
-    if plan.name == DECOMMISSION or all(s.status is Status.PENDING for s in chosen):
-        return known, Outcome.UNCHANGED, []
-    kept: dict[str, None] = {}
-    for a_step in chosen:
+
+def _restart(ledger: Ledger, request: _PlanRequest) -> tuple[Outcome, str]:
+    """Make the named steps launch their tasks again. In `recovery`, only end their backoff."""
+    plan = request.plan
+    steps = _steps_to_restart(request)
+    if plan.name == DECOMMISSION or all(step.status is Status.PENDING for step in steps):
+        return Outcome.UNCHANGED, request.no_effect_message()
+
+    # A finished task of `deploy` may have formatted the volume, and would do that again. So it
+    # runs again only if the operator names its step.
+    skips_finished_tasks = plan.name == DEPLOY and request.step is None
+    skipped_tasks: dict[str, None] = {}  # an ordered set
+    for step in steps:
         if plan.name == RECOVERY:
-            _forgive(ledger, a_step)
+            _end_backoff(ledger, step.pod)
             continue
-        finished = _finished(ledger, a_step) if plan.name == DEPLOY and step is None else ()
-        kept.update(dict.fromkeys(finished))
-        names = [name for name in a_step.tasks if name not in finished]
-        _launch_anew(ledger, a_step.pod, names, deploys=plan.name == DEPLOY)
-    new = of_plans.restart(known, phase, step)
-    if plan.name not in BUILT_IN and phase is None:
-        new = replace(new, run=new.run + 1)
-    return new, Outcome.DONE, list(kept)
+        finished = _finished_on_present_data(ledger, step) if skips_finished_tasks else ()
+        skipped_tasks.update(dict.fromkeys(finished))
+        task_names = [name for name in step.tasks if name not in finished]
+        _mark_for_relaunch(ledger, step.pod, task_names, is_deploy_plan=plan.name == DEPLOY)
+
+    new_overrides = override_rules.restart(request.overrides, request.phase, request.step)
+    if plan.name not in BUILT_IN and request.phase is None:
+        new_overrides = replace(new_overrides, run=new_overrides.run + 1)
+    ledger.put_orders(new_overrides)
+
+    message = (
+        f"{request.description} was restarted: its tasks are launched again, in the plan's order"
+    )
+    if skipped_tasks:
+        message += (
+            f". {', '.join(skipped_tasks)} finished before and will not run again on the"
+            " existing data; to run one again, restart its step by name"
+        )
+    return Outcome.DONE, message
 
 
-def _finished(ledger: Ledger, step: Step) -> set[str]:
-    """Return the tasks of the step whose finished work is among the data of the instance."""
+def _steps_to_restart(request: _PlanRequest) -> list[Step]:
+    """Return the steps that the command names. Completed recoveries are left out."""
+    steps = []
+    for phase in request.plan.phases:
+        if request.phase is not None and phase.name != request.phase.name:
+            continue
+        for step in phase.steps:
+            if request.step is not None and step.name != request.step.name:
+                continue
+            if request.plan.name == RECOVERY and step.status is Status.COMPLETE:
+                continue
+            steps.append(step)
+    return steps
+
+
+def _finished_on_present_data(ledger: Ledger, step: Step) -> set[str]:
+    """Return the step's tasks that have finished, and whose work is in the instance's volumes."""
     pod = ledger.pods.get(step.pod)
     if pod is None or not ledger.service.pod(pod.type).keeps_data:
         return set()
-    ended = {task.name for task in pod.tasks if task.state is TaskState.FINISHED}
-    return {*pod.spared, *(ended & ledger.configs.finished(pod).keys())} & set(step.tasks)
+    in_state_finished = {task.name for task in pod.tasks if task.state is TaskState.FINISHED}
+    reached_their_goal = ledger.configs.finished(pod).keys()
+    # Some tasks count as done without a launch of their own, as after a replacement.
+    counted_as_done = pod.spared
+    return {*counted_as_done, *(in_state_finished & reached_their_goal)} & set(step.tasks)
 
 
-def _change_one_off(ledger: Ledger, plan: str, change: Callable[[Task], Task]) -> list[str]:
-    """Change the tasks that a run of the plan launched and that end by themselves.
+def _end_backoff(ledger: Ledger, instance: str) -> None:
+    """Reset the failures of all tasks of the instance, so that they are launched immediately."""
+    pod = ledger.pods[instance]
+    ledger.put_pod(replace(pod, tasks=tuple(map(_without_backoff, pod.tasks))))
 
-    Return the names of those that may be running.
+
+def _mark_for_relaunch(
+    ledger: Ledger, instance: str, task_names: Collection[str], is_deploy_plan: bool
+) -> None:
+    """Mark the tasks as not having reached their goal, so that their step launches them again.
+
+    Only the plan `deploy` also marks the instance as not deployed. If another plan did that, an
+    instance that is being replaced would start like a new one, without the steps of `replace`.
     """
-    running = []
-    for pod in list(ledger.pods.values()):
-        concerned = [
-            task
-            for task in pod.tasks
-            if task.run.rpartition("/")[0] == plan and ledger.spec_of(pod).ends(task.name)
-        ]
-        changed = pod
-        for task in concerned:
-            changed = changed.with_task(change(task))
-        if changed != pod:
-            ledger.put_pod(changed)
-        running += [f"{task.name} of {pod.name}" for task in concerned if not task.dead]
-    return running
-
-
-def _forgiven(task: Task) -> Task:
-    """Return the task, which is tried again without a pause."""
-    return replace(task, failures=0, not_before=0.0)
-
-
-def _forgive(ledger: Ledger, step: Step) -> None:
-    """Have the step's tasks tried again without a pause."""
-    pod = ledger.pods[step.pod]
-    ledger.put_pod(replace(pod, tasks=tuple(map(_forgiven, pod.tasks))))
-
-
-def _launch_anew(ledger: Ledger, name: str, names: Collection[str], deploys: bool) -> None:
-    """Mark tasks of an instance: they have their goal before them again, and no failures behind.
-
-    Only a plan that `deploys` takes back that the instance is deployed: one that is being replaced
-    would otherwise be made anew without the steps of `replace`.
-    """
-    pod = ledger.pods.get(name)
+    pod = ledger.pods.get(instance)
     if pod is None:
         return
-    tasks = tuple(
-        replace(task, run=RESTART, reached=None, failures=0, not_before=0.0)
-        if task.name in names
-        else task
-        for task in pod.tasks
-    )
-    new = replace(pod, tasks=tasks)
-    if deploys:
-        spared = {name: done for name, done in pod.spared.items() if name not in names}
-        new = replace(new, deployed=None, spared=spared)
-    ledger.put_pod(new)
+    tasks = []
+    for task in pod.tasks:
+        if task.name in task_names:
+            task = replace(task, run=RESTART, reached=None, failures=0, not_before=0.0)
+        tasks.append(task)
+    changed_pod = replace(pod, tasks=tuple(tasks))
+    if is_deploy_plan:
+        still_counted_as_done = {
+            name: config_id for name, config_id in pod.spared.items() if name not in task_names
+        }
+        changed_pod = replace(changed_pod, deployed=None, spared=still_counted_as_done)
+    ledger.put_pod(changed_pod)

@@ -1,17 +1,25 @@
-"""Stores small files for operators, and checks that this scheduler still owns the records."""
+"""Carries out `state store-file` and `state refresh`, two commands that dcos-commons also has.
+
+Both change the *ledger*, the service's records in memory. The engine writes the changed records to
+ZooKeeper after the step, before the operator gets the reply.
+"""
 
 from holdfast.core.errors import Conflict, Invalid
 from holdfast.core.records.ledger import Ledger
 
 FILE_BYTES = 1024
-"""The most a file may have (dcos-commons, StateQueries): this is for marks, not for data."""
+"""The largest size of a stored file, as in dcos-commons' StateQueries. The files are meant for
+small markers, not for data."""
 
 FILES = 100
-"""How many there may be, so that they cannot fill ZooKeeper."""
+"""The largest number of stored files of one service, so that they cannot fill ZooKeeper."""
 
 
 def store_file(ledger: Ledger, name: str, content: str) -> str:
-    """Keep a file of the service, in place of the one of that name. Raises CommandRefused."""
+    """Store an operator's file, in place of any file of that name. Return the reply.
+
+    Raises CommandRefused if the file is too large, or if there are too many files.
+    """
     size = len(content.encode())
     if size > FILE_BYTES:
         raise Invalid(f"{name} has {size} bytes; at most {FILE_BYTES} are allowed")
@@ -21,10 +29,11 @@ def store_file(ledger: Ledger, name: str, content: str) -> str:
     return f"{name} was stored, {size} bytes"
 
 
-def confirm_records(ledger: Ledger) -> str:
-    """Write a record anew, which succeeds only while this scheduler is the one that may write.
+def confirm_write_access(ledger: Ledger) -> str:
+    """Carry out `state refresh`: write one record again, unchanged. Return the reply.
 
-    There is nothing else to refresh: what is in memory is what was stored.
+    There is no cache to refresh, because only the leading scheduler writes the records, and it has
+    them all in memory. The write succeeds only while this scheduler still leads.
     """
     ledger.touch()
     return "Received cmd: refresh. This scheduler alone writes the records, and has them all"

@@ -1,14 +1,34 @@
 """Carries out operators' commands on plans that start by themselves.
 
-As with backups, `pause` suspends the triggers until `resume`, and `stop` until `resume` or `start`.
+A custom plan of svc.yml may have *triggers*: a schedule, more instances, or a changed input. Each
+execution of the plan is a *run*. Such a plan has two records in the *ledger*, and this module keeps
+them consistent:
+
+- Its *overrides* say whether it is paused, and which steps are done. `plans.py` changes them, as
+  for any other plan.
+- Its trigger record has the latest run, and says whether the triggers are suspended.
+
+As with backups, `plan pause` suspends the triggers until `plan resume`. `plan stop` suspends them
+until `plan resume` or `plan start`.
+
+A run *counts* for the triggers only if it has all steps and no parameters. For example, a repair of
+one instance does not replace the scheduled repair of all instances.
 """
 
 from collections.abc import Mapping
 from dataclasses import replace
 
-from holdfast.core import orders as od
-from holdfast.core.commands.plans import check_start, command_plan
+from holdfast.core.commands.plans import carry_out_plan_command, check_start
 from holdfast.core.errors import Conflict, Outcome
+from holdfast.core.orders import (
+    ContinuePlan,
+    ForceCompletePlan,
+    InterruptPlan,
+    PlanCommand,
+    RestartPlan,
+    StartPlan,
+    StopPlan,
+)
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Status
@@ -17,126 +37,179 @@ from holdfast.core.records.triggers import PlanRun, RunState, Trigger
 from holdfast.core.triggers import runs
 
 
-def command_triggered(
-    ledger: Ledger, plans: Mapping[str, Plan], command: od.PlanCommand, now: float
+def carry_out_triggered_plan_command(
+    ledger: Ledger, plans: Mapping[str, Plan], command: PlanCommand, now: float
 ) -> tuple[Outcome, str]:
-    """Carry out a command on such a plan, and return the answer. Raises CommandRefused."""
+    """Carry out a command on a plan with triggers. Return the outcome and the message of the reply.
+
+    `plans` has the service's plans by name. Raises CommandRefused.
+    """
     name = command.target
     plan = plans[name]
-    if ledger.triggers[name].open is not None and plan.status is Status.COMPLETE:
-        # Its last task has ended in this very step.
-        steps = frozenset((phase.name, step.name) for phase in plan.phases for step in phase.steps)
-        ledger.put_orders(replace(ledger.orders[name], done=steps))
-        runs.complete_run(ledger, name, now)
+    _close_run_if_complete(ledger, plan, name, now)
+    outcome = Outcome.DONE
     match command:
-        case od.StartPlan():
-            outcome, text = Outcome.DONE, _start(ledger, plans, plan, command, now)
-        case od.StopPlan():
-            outcome, text = Outcome.DONE, _stop(ledger, plans, command, now)
-        case od.InterruptPlan(phase=None):
-            outcome, text = _pause(ledger, name, now)
-        case od.ContinuePlan(phase=None):
-            outcome, text = _resume(ledger, plans, command, now)
-        case od.RestartPlan():
-            outcome, text = _restart(ledger, plans, command, now)
-        case od.ForceCompletePlan() if ledger.triggers[name].open is None:
+        case StartPlan():
+            message = _start(ledger, plans, plan, command, now)
+        case StopPlan():
+            message = _stop(ledger, plans, command, now)
+        case InterruptPlan(phase=None):
+            outcome, message = _pause(ledger, name, now)
+        case ContinuePlan(phase=None):
+            outcome, message = _resume(ledger, plans, command, now)
+        case RestartPlan():
+            outcome, message = _restart(ledger, plans, command, now)
+        case ForceCompletePlan() if _active_run(ledger, name) is None:
             raise Conflict(f"{name} has no run whose steps could be skipped. Nothing was changed")
         case _:
-            outcome, text = command_plan(ledger, plans, command, now)
-    if (suspended := ledger.triggers[name].suspended) is not None:
-        start = " or start a run" if suspended is Suspension.STOP else ""
-        text += f". It does not start by itself until you type `holdfast plan resume {name}`{start}"
-    return outcome, text
+            outcome, message = carry_out_plan_command(ledger, plans, command, now)
+
+    suspension = ledger.triggers[name].suspended
+    if suspension is not None:
+        or_start = " or start a run" if suspension is Suspension.STOP else ""
+        message += (
+            f". It does not start by itself until you type `holdfast plan resume {name}`{or_start}"
+        )
+    return outcome, message
 
 
-def _suspend(ledger: Ledger, name: str, how: Suspension | None, now: float) -> None:
-    record = ledger.triggers[name]
-    since = (record.suspended_at or now) if how is not None else 0.0
-    ledger.put_triggers(replace(record, suspended=how, suspended_at=since))
+def _close_run_if_complete(ledger: Ledger, plan: Plan, name: str, now: float) -> None:
+    """End the active run if all its steps are complete.
 
-
-def _has_started(ledger: Ledger, name: str) -> None:
-    if (record := ledger.triggers[name]).suspended is Suspension.STOP:
-        ledger.put_triggers(replace(record, suspended=None, suspended_at=0.0))
-
-
-def _is_deployed(plans: Mapping[str, Plan]) -> bool:
-    return all(step.status is Status.COMPLETE for step in plans[DEPLOY].steps())
+    The run's last task may have ended in this very step of the core. Commands come before the code
+    that usually ends the run, and must not see the run as active.
+    """
+    if _active_run(ledger, name) is None or plan.status is not Status.COMPLETE:
+        return
+    all_steps = frozenset((phase.name, step.name) for phase in plan.phases for step in phase.steps)
+    ledger.put_orders(replace(ledger.orders[name], done=all_steps))
+    runs.complete_run(ledger, name, now)
 
 
 def _start(
-    ledger: Ledger, plans: Mapping[str, Plan], plan: Plan, command: od.StartPlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], plan: Plan, command: StartPlan, now: float
 ) -> str:
-    name, run = plan.name, ledger.triggers[plan.name].open
+    """Begin a run, or make the active run an operator's run. Return the reply's message.
+
+    An automatic run waits during updates and failures. An operator's run does not wait.
+    """
+    name = plan.name
+    run = _active_run(ledger, name)
     if run is None:
-        remark = check_start(ledger.service, plan, command)
+        warning = check_start(ledger.service, plan, command)
         run = runs.begin_run(
             ledger, name, Trigger.OPERATOR, command.parameters, _is_deployed(plans), now
         )
-        text = f"{name} was started as run {run.number}{remark}"
+        message = f"{name} was started as run {run.number}{warning}"
     else:
-        _, text = command_plan(ledger, plans, command, now)
+        _, message = carry_out_plan_command(ledger, plans, command, now)
         if run.trigger is not Trigger.OPERATOR:
-            text = f"{name} goes on with run {run.number}, also during updates and failures"
-        run = replace(run, trigger=Trigger.OPERATOR, whole=run.whole and not command.parameters)
+            message = f"{name} goes on with run {run.number}, also during updates and failures"
+        still_counts = run.whole and not command.parameters
+        run = replace(run, trigger=Trigger.OPERATOR, whole=still_counts)
         ledger.put_triggers(replace(ledger.triggers[name], run=run))
-    _has_started(ledger, name)
-    return text if run.whole else f"{text}. This run does not count for its triggers"
+    _end_suspension_by_stop(ledger, name)
+    if not run.whole:
+        message = f"{message}. This run does not count for its triggers"
+    return message
 
 
-def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: od.StopPlan, now: float) -> str:
-    name, text = command.target, f"{command.target} is not running"
-    if (run := ledger.triggers[name].open) is not None:
-        # A run that was paused before its first step is stopped, too.
-        ledger.put_orders(replace(ledger.orders[name], interrupted=False))
-        _, text = command_plan(ledger, plans, command, now)
-        stopped = replace(run, state=RunState.STOPPED, ended=now)
-        ledger.put_triggers(replace(ledger.triggers[name], run=stopped))
-    _suspend(ledger, name, ledger.triggers[name].suspended or Suspension.STOP, now)
-    return text
+def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: StopPlan, now: float) -> str:
+    """End the active run, if any, and suspend the triggers. Return the reply's message."""
+    name = command.target
+    run = _active_run(ledger, name)
+    if run is None:
+        message = f"{name} is not running"
+    else:
+        # Otherwise a run that was paused before its first step would count as not running.
+        _set_paused(ledger, name, False)
+        _, message = carry_out_plan_command(ledger, plans, command, now)
+        stopped_run = replace(run, state=RunState.STOPPED, ended=now)
+        ledger.put_triggers(replace(ledger.triggers[name], run=stopped_run))
+    # A suspension by `plan pause` stays, because `plan start` must not end it.
+    _suspend_triggers(ledger, name, ledger.triggers[name].suspended or Suspension.STOP, now)
+    return message
 
 
 def _pause(ledger: Ledger, name: str, now: float) -> tuple[Outcome, str]:
-    record = ledger.triggers[name]
-    goes_on = record.open is not None and not ledger.orders[name].interrupted
-    if record.suspended is Suspension.PAUSE and not goes_on:
+    """Suspend the triggers, and pause the active run, if any."""
+    is_running = _active_run(ledger, name) is not None and not ledger.orders[name].interrupted
+    if ledger.triggers[name].suspended is Suspension.PAUSE and not is_running:
         return Outcome.UNCHANGED, f"{name} is paused already; nothing was changed"
-    _suspend(ledger, name, Suspension.PAUSE, now)
-    if not goes_on:
+    _suspend_triggers(ledger, name, Suspension.PAUSE, now)
+    if not is_running:
         return Outcome.DONE, f"{name} was paused"
-    ledger.put_orders(replace(ledger.orders[name], interrupted=True))
+    _set_paused(ledger, name, True)
     return Outcome.DONE, f"{name} was paused: it starts no new steps; running ones finish"
 
 
 def _resume(
-    ledger: Ledger, plans: Mapping[str, Plan], command: od.ContinuePlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: ContinuePlan, now: float
 ) -> tuple[Outcome, str]:
-    name, record = command.target, ledger.triggers[command.target]
-    if record.suspended is None and record.open is not None:
-        return command_plan(ledger, plans, command, now)
-    if record.suspended is None:
-        start = f"To run it now, type `holdfast plan start {name}`"
-        return Outcome.UNCHANGED, f"{name} is not paused; nothing was changed. {start}"
-    _suspend(ledger, name, None, now)
-    if record.open is not None:
-        ledger.put_orders(replace(ledger.orders[name], interrupted=False))
+    """End the suspension of the triggers, and resume the active run, if any."""
+    name = command.target
+    has_active_run = _active_run(ledger, name) is not None
+    if ledger.triggers[name].suspended is None:
+        if has_active_run:
+            return carry_out_plan_command(ledger, plans, command, now)
+        hint = f"To run it now, type `holdfast plan start {name}`"
+        return Outcome.UNCHANGED, f"{name} is not paused; nothing was changed. {hint}"
+    _end_suspension(ledger, name)
+    if has_active_run:
+        _set_paused(ledger, name, False)
     return Outcome.DONE, f"{name} was resumed, and starts by itself again"
 
 
 def _restart(
-    ledger: Ledger, plans: Mapping[str, Plan], command: od.RestartPlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: RestartPlan, now: float
 ) -> tuple[Outcome, str]:
+    """Restart the plan, a phase or a step, and record the run that this begins."""
     name = command.target
-    outcome, text = command_plan(ledger, plans, command, now)
+    outcome, message = carry_out_plan_command(ledger, plans, command, now)
     if outcome is not Outcome.DONE:
-        return outcome, text
-    record, orders = ledger.triggers[name], ledger.orders[name]
+        return outcome, message
+    overrides = ledger.orders[name]
     if command.phase is None:
-        ledger.put_orders(replace(orders, started=now))
+        # A restart of the entire plan is a new run.
+        ledger.put_orders(replace(overrides, started=now))
         runs.note_run(ledger, name, Trigger.OPERATOR, _is_deployed(plans), now)
-        _has_started(ledger, name)
-    elif record.open is None:
-        ledger.put_orders(replace(orders, interrupted=False, started=now))
-        part = PlanRun(orders.run, Trigger.OPERATOR, now, whole=False)
-        ledger.put_triggers(replace(record, run=part))
-    return outcome, text
+        _end_suspension_by_stop(ledger, name)
+    elif _active_run(ledger, name) is None:
+        # Only a part runs again, so this run does not count for the triggers.
+        ledger.put_orders(replace(overrides, interrupted=False, started=now))
+        partial_run = PlanRun(overrides.run, Trigger.OPERATOR, now, whole=False)
+        ledger.put_triggers(replace(ledger.triggers[name], run=partial_run))
+    return outcome, message
+
+
+def _active_run(ledger: Ledger, name: str) -> PlanRun | None:
+    """Return the plan's run that has begun and not ended, which may be paused. None without one."""
+    return ledger.triggers[name].open
+
+
+def _is_deployed(plans: Mapping[str, Plan]) -> bool:
+    """Return whether all instances run the service's current definition."""
+    return all(step.status is Status.COMPLETE for step in plans[DEPLOY].steps())
+
+
+def _set_paused(ledger: Ledger, name: str, is_paused: bool) -> None:
+    """Store in the plan's overrides whether the plan may start new steps."""
+    ledger.put_orders(replace(ledger.orders[name], interrupted=is_paused))
+
+
+def _suspend_triggers(ledger: Ledger, name: str, suspension: Suspension, now: float) -> None:
+    """Keep the triggers from starting runs. An earlier suspension keeps its start time."""
+    record = ledger.triggers[name]
+    suspended_at = record.suspended_at or now
+    ledger.put_triggers(replace(record, suspended=suspension, suspended_at=suspended_at))
+
+
+def _end_suspension(ledger: Ledger, name: str) -> None:
+    """Let the triggers start runs again."""
+    ledger.put_triggers(replace(ledger.triggers[name], suspended=None, suspended_at=0.0))
+
+
+def _end_suspension_by_stop(ledger: Ledger, name: str) -> None:
+    """End the suspension if `plan stop` has caused it. A suspension by `plan pause` stays."""
+    if ledger.triggers[name].suspended is Suspension.STOP:
+        _end_suspension(ledger, name)

@@ -1,4 +1,12 @@
-"""Takes an operator's confirmation that unreachable tasks no longer write to external volumes."""
+"""Requires and stores an operator's confirmation that unreachable tasks have stopped.
+
+An external (Docker or CSI) volume can be mounted on any host. If its task is unreachable, the task
+may still run and write to the volume; such a task is a *writer*. A new task on another host would
+be a second writer, and could destroy the data. So the pod instance does not start again until Mesos
+reports the end of the old task, or an operator confirms it.
+
+`instances.py` calls this module for `pod restart`, `pod replace` and `recover`.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -9,29 +17,40 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import Writer, hosts_of, what_to_do
 
 
-def refuse_unconfirmed(
-    ledger: Ledger, name: str, writers: Sequence[Writer], named: Collection[str]
+def require_confirmation(
+    ledger: Ledger, instance: str, writers: Sequence[Writer], confirmed_instances: Collection[str]
 ) -> None:
-    """Refuse to replace an instance beside these writers, unless it is named."""
-    if writers and name not in named:
+    """Refuse to replace an instance that has writers, unless the operator has confirmed their end.
+
+    `confirmed_instances` are the instances that the command names as stopped. Raises Conflict.
+    """
+    if writers and instance not in confirmed_instances:
         raise Conflict(
-            f"{name} was not replaced: {what_to_do(ledger, name, writers)} (over HTTP:"
-            f" ?stopped={name}). Nothing was changed",
+            f"{instance} was not replaced: {what_to_do(ledger, instance, writers)} (over HTTP:"
+            f" ?stopped={instance}). Nothing was changed",
         )
 
 
-def confirm_stopped(ledger: Ledger, name: str, writers: Sequence[Writer]) -> str:
-    """Store that these writers have stopped, and return the answer."""
+def confirm_stopped(ledger: Ledger, instance: str, writers: Sequence[Writer]) -> str:
+    """Store in the tasks' records that these writers have stopped, and return the reply."""
     for writer in writers:
         if writer.retired is None:
-            ledger.put_pod(_confirmed(ledger.pods[writer.pod], writer))
+            ledger.put_pod(_with_tasks_confirmed(ledger.pods[writer.pod], writer))
         else:
-            left = ledger.retired[writer.retired]
-            ledger.put_retired(replace(left, former=_confirmed(left.former, writer)))
+            # The instance has left that agent. Its old record is kept as a *retired* reservation.
+            retired = ledger.retired[writer.retired]
+            old_pod = _with_tasks_confirmed(retired.former, writer)
+            ledger.put_retired(replace(retired, former=old_pod))
     hosts = hosts_of(writers)
-    return f"{name} no longer waits for the tasks on {hosts}: you confirmed that they have stopped"
+    return (
+        f"{instance} no longer waits for the tasks on {hosts}: you confirmed that they have stopped"
+    )
 
 
-def _confirmed(pod: Pod, writer: Writer) -> Pod:
-    tasks = (replace(t, confirmed_stopped=True) if t.id in writer.tasks else t for t in pod.tasks)
-    return replace(pod, tasks=tuple(tasks))
+def _with_tasks_confirmed(pod: Pod, writer: Writer) -> Pod:
+    """Return the pod's record with the writer's tasks marked as stopped."""
+    tasks = tuple(
+        replace(task, confirmed_stopped=True) if task.id in writer.tasks else task
+        for task in pod.tasks
+    )
+    return replace(pod, tasks=tasks)

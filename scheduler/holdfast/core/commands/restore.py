@@ -1,0 +1,135 @@
+"""Carries out `holdfast restore`, and `holdfast backup times`.
+
+A restore stops a pod instance, such as `db-0`, and starts it with the data of a backup. Instances
+that have copies of each other's data are restored together.
+
+Nothing stops until the restore is likely to work: the backup is first checked on an agent, and the
+*gate*, which decides whether an instance may be stopped on purpose, must agree. These checks take
+time. So the command is deferred, and runs again from its start in each step of the core. It is
+refused at its deadline `until`, because a restore must not begin after the operator has left.
+"""
+
+from collections.abc import Callable
+
+from holdfast.core.backups.changed_secrets import secret_notes
+from holdfast.core.backups.restore import restore_all, restore_pod
+from holdfast.core.backups.restore_order import UNCHECKED_TIME, Restore, RestoreOrders, Waits
+from holdfast.core.commands.stop_checks import StopChecks
+from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Gate, Rule
+from holdfast.core.errors import CannotRestore, CommandDeferred, Conflict, NotYet
+from holdfast.core.orders import AskRestoreTimes, RestorePod
+from holdfast.core.records.ledger import Ledger
+
+
+class RestoreCommands:
+    """The code of the commands that restore a backup, or ask about a restore."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        restore_checks: RestoreOrders,
+        stop_checks: StopChecks,
+        gate: Gate,
+        new_id: Callable[[], str],
+        request_all_offers: Callable[[float], None],
+    ) -> None:
+        self._ledger = ledger
+        """The service's records."""
+        self._restore_checks = restore_checks
+        """Chooses the backups for a command, and checks that they can be restored."""
+        self._stop_checks = stop_checks
+        """Asks the gate whether an instance may stop."""
+        self._gate = gate
+        self._new_id = new_id
+        self._request_all_offers = request_all_offers
+        """Revives offers for a while, so that the core sees the resources that it must release."""
+
+    def restore_backup(self, command: RestorePod, now: float) -> str:
+        """Restore one instance, or all instances of a pod type, and return the reply.
+
+        Raises CommandRefused, or CommandDeferred while a check is still running.
+        """
+        # The previous attempt may have protected the backups from deletion. Start without that.
+        self._restore_checks.release(command)
+        try:
+            restore = self._restore_checks.chosen(command, now)
+            remarks = self._check_restore(command, restore, now)
+            if now >= command.until:
+                raise Waits("the scheduler has not decided in time")
+        except CannotRestore as refusal:
+            raise Conflict(f"Nothing was changed: {refusal}.") from None
+        except Waits as pending:
+            # Protect the backups until the next attempt, or until the operator repeats the command.
+            self._restore_checks.hold(command, restore, now)
+            if now < command.until:
+                raise CommandDeferred from None
+            text = f"Nothing was changed, and the restore will not begin by itself: {pending}."
+            raise NotYet(f"{text} Repeat the command.", str(pending)) from None
+
+        message = self._begin_restore(command, restore, now)
+        return ". ".join((message, *restore.choice.notes, *remarks, *self._warnings(restore)))
+
+    def restore_times(self, command: AskRestoreTimes, now: float) -> str:
+        """Return to which points in time the backup can be restored.
+
+        Raises CommandRefused, or CommandDeferred while the check on the agent is still running.
+        """
+        try:
+            return self._restore_checks.times(command, now)
+        except Waits as pending:
+            if now < command.until:
+                raise CommandDeferred from None
+            raise NotYet(f"No answer yet: {pending}. Repeat the command.", str(pending)) from None
+
+    def _check_restore(self, command: RestorePod, restore: Restore, now: float) -> list[str]:
+        """Check that the restore may begin, and return remarks for the reply.
+
+        Raises CommandRefused, or the exception for a check that has no result yet.
+        """
+        action = Action.RESTORE_ALL if restore.together else Action.RESTORE
+        if not command.force and not self._stop_checks.are_task_states_current(now):
+            raise Waits("Mesos has not reported the state of all tasks yet")
+
+        # An instance that is being restored already serves no clients, so stopping it is harmless.
+        pods = self._ledger.pods
+        repeats_a_restore = all(name in pods and pods[name].source for name in restore.names)
+        skipped_rules = FORCE_SKIPS if command.force or repeats_a_restore else frozenset()
+
+        # The service's own disruption check comes last, after the slow check of the backup.
+        for name in restore.names:
+            self._stop_checks.require_stop_allowed(action, name, now, {*skipped_rules, Rule.CHECK})
+        if command.force:
+            return [UNCHECKED_TIME] if restore.choice.time else []
+        remarks = self._restore_checks.look(command, restore, now)
+        first_name = restore.names[0]
+        try:
+            self._stop_checks.require_stop_allowed(action, first_name, now, skipped_rules)
+        except CommandDeferred:
+            raise Waits(f"the disruption check of {first_name} has not answered") from None
+        return remarks
+
+    def _begin_restore(self, command: RestorePod, restore: Restore, now: float) -> str:
+        """Change the records so that the instances restart from their backups. Return a message."""
+        ledger = self._ledger
+        self._restore_checks.accept(command, restore, now)
+        if restore.together:
+            message = restore_all(ledger, command.all, restore.sources, self._new_id, now)
+        else:
+            ((name, backup_source),) = restore.sources.items()
+            message = restore_pod(ledger, ledger.pods[name], backup_source, self._new_id, now)
+            self._gate.checks.done(name)  # earlier answers of the disruption check no longer count
+            message += self._stop_checks.remark_on_writers(name)
+        self._request_all_offers(now)
+        return message
+
+    def _warnings(self, restore: Restore) -> list[str]:
+        """Return sentences on secrets that changed since the backups, and on paused instances."""
+        ledger = self._ledger
+        backups = restore.choice.backups.values()
+        warnings = list(secret_notes(ledger.service, backups, self._gate.shortage))
+        for name in restore.names:
+            if name in ledger.paused:
+                warnings.append(
+                    f"{name} is paused, and does not serve until `holdfast pod resume {name}`"
+                )
+        return warnings

@@ -1,0 +1,270 @@
+"""Passes each event to the components of the core that it concerns.
+
+`Core.step` calls `EventHandlers.on_event` for every event except operators' commands, before it
+decides anything. The handlers update the components in `parts.py`, and the *ledger*: the service's
+records in memory. Calls and log lines go into the *outbox*, which the core returns after the step.
+
+Several handlers request offers from all agents. An idle service suppresses offers, so it would
+otherwise never see the reservations or the free resources that the event has made relevant.
+"""
+
+from dataclasses import replace
+
+from holdfast.core import events as ev
+from holdfast.core.effects import Accept, Decline, Reconcile, Revive, Suppress, launched_tasks
+from holdfast.core.offers.batch import OfferBatch
+from holdfast.core.offers.versioned_keys import keys_too_new
+from holdfast.core.orders import DefineService
+from holdfast.core.parts import CoreParts, MesosSession
+from holdfast.core.records.policy import PolicyInForce
+from holdfast.core.shortage import Shortage
+from holdfast.core.tasks.reports import note_checks, note_stamps, note_status, note_volumes
+from holdfast.core.tasks.status import operation_acknowledged
+from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
+from holdfast.mesos.messages import Offer, TaskState, TaskStatus
+from holdfast.mesos.parse import parse_version
+
+
+class EventHandlers:
+    """The event handlers of one core. They have no state of their own."""
+
+    def __init__(self, parts: CoreParts, session: MesosSession) -> None:
+        self._parts = parts
+        self._session = session
+        self._ledger = parts.ledger
+
+    def on_event(self, event: ev.Event, now: float) -> None:
+        """Apply one event. `events.py` explains each event."""
+        parts = self._parts
+        match event:
+            # Messages of the Mesos master, and failed calls to it.
+            case ev.Subscribed():
+                self._on_subscribed(event, now)
+            case ev.Disconnected(reason):
+                self._on_disconnected(reason, now)
+            case ev.OffersReceived(offers, held_since):
+                self._on_offers(offers, held_since, now)
+            case ev.OfferRescinded(offer_id):
+                parts.offers.drop([offer_id])
+            case ev.InverseOffersReceived(offers):
+                parts.inverse_offers.asked(offers, now)
+            case ev.InverseOfferRescinded(offer_id):
+                parts.inverse_offers.rescinded(offer_id)
+            case ev.StatusReceived(status):
+                self._on_status_update(status, now)
+            case ev.OperationStatusReceived(status):
+                parts.outbox.send(*operation_acknowledged(status))
+            case ev.AgentFailed():
+                self._on_agent_or_executor_failed(event, now)
+            case ev.CallFailed():
+                self._on_call_failed(event, now)
+
+            # Responses to the core's requests.
+            case ev.AgentInspected():
+                parts.agent_inspections.answered(event, now)
+            case ev.RelabelAnswered():
+                parts.relabelling.answered(event)
+            case ev.Surveyed():
+                parts.adoption_runner.answered(event)
+            case ev.QuotasTold():
+                parts.quotas.told(event)
+            case ev.FetchErrorRead():
+                parts.tasks.fetch_failed(event)
+            case ev.DisruptionAnswered():
+                parts.gate.checks.answered(event, now)
+            case ev.SwitchoverEnded():
+                parts.gate.leaders.switchovers.ended(event, now)
+            case ev.StorageAnswered():
+                parts.storage.answered(event, now)
+
+            # Reports of executors.
+            case ev.ProgressReported(task_id, progress):
+                parts.progress_reports.note(task_id, progress, now)
+            case ev.VolumesMeasured():
+                note_volumes(self._ledger, event, now)
+                # A stamp is an id and a counter in a volume. It reveals a wrong or older directory.
+                parts.outbox.send(*note_stamps(self._ledger, event, now))
+            case ev.ChecksReported(checks_by_task):
+                note_checks(self._ledger, checks_by_task, now)
+
+            # Changes that the scheduler's process has noticed by itself.
+            case ev.ShortageChanged(shortage):
+                self._on_shortage_changed(shortage, now)
+            case ev.AgentsDeactivated(deactivated_since):
+                parts.coordinator.set_deactivated(deactivated_since)
+            case ev.AgentsJoined(agents_by_resource_id):
+                # A duplicate is a reservation of the service on another host than the recorded one.
+                if parts.duplicates.is_any_among(agents_by_resource_id):
+                    parts.offer_demand.sweep(now)
+            case ev.RepositoriesChecked():
+                parts.outbox.send(*parts.repository_problems.take(event, now))
+                parts.schedule.take(event.seen)
+            case ev.PolicyRead(policy):
+                self._on_policy_read(policy, now)
+            case ev.Backlog(since, until):
+                parts.freshness.was_behind(since, until, now)
+                parts.readiness.was_behind(since, until)
+            case ev.Tick():
+                pass
+
+            case DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
+                raise AssertionError("a core decides for one definition, not for the framework")
+
+    def _on_subscribed(self, event: ev.Subscribed, now: float) -> None:
+        """Drop all state of the previous subscription, and begin to reconcile."""
+        parts = self._parts
+        ledger = self._ledger
+        session = self._session
+        session.connected = True
+        session.reconciling = True
+        session.subscribed_at = now
+        session.connection_changed_at = now
+        session.home_region = event.master.region
+        parts.freshness.subscribed()
+        parts.readiness.subscribed(now)
+        ledger.observed.evidence = ledger.observed.evidence.subscribed(now)
+
+        parts.offers.clear()
+        parts.inverse_offers.disconnected()
+        parts.failed_calls.clear()
+        parts.evaluator.unexpected.releases.clear()
+        parts.duplicates.clear()
+
+        master_version = parse_version(event.master.version)
+        ledger.observed.master_version = master_version
+        parts.offer_demand.subscribed(parts.offer_demand.suppressed)
+        ledger.framework = ledger.framework.renewed(event.framework_id)
+        parts.tasks.subscribed(now)
+        parts.offer_demand.sweep(now)
+        parts.uninstall.on_subscribed(now)
+        parts.outbox.log(f"subscribed to {event.master.url} as {event.framework_id}; reconciling")
+        for problem in keys_too_new(ledger.service, master_version):
+            parts.outbox.log(f"svc.yml: {problem}", warning=True)
+
+    def _on_disconnected(self, reason: str, now: float) -> None:
+        """Drop the offers and everything else that is valid only during a subscription."""
+        parts = self._parts
+        observed = self._ledger.observed
+        session = self._session
+        if session.connected:
+            session.connection_changed_at = now
+        session.connected = False
+        session.subscribed_at = None
+        parts.tasks.disconnected()
+        parts.freshness.disconnected()
+        if observed.unrecorded.asks:
+            # The first implicit reconciliation was not complete, and its answers may be lost.
+            observed.unrecorded.ask_anew()
+        observed.evidence = observed.evidence.disconnected()
+        parts.offers.clear()
+        parts.inverse_offers.disconnected()
+        parts.failed_calls.clear()
+        parts.uninstall.on_disconnected()
+        if not parts.uninstall.done:  # after an uninstall the master closes the stream on request
+            parts.outbox.log(f"disconnected from Mesos: {reason}; tasks keep running")
+
+    def _on_offers(self, offers: tuple[Offer, ...], held_since: float | None, now: float) -> None:
+        """Hold the offers, until the core matches them later in this step or in another one."""
+        parts = self._parts
+        parts.outbox.count("offers.received", len(offers))
+        # Offers that have waited in the scheduler may lack resources that became free meanwhile.
+        arrival_times = (now, parts.freshness.backlog_since, held_since)
+        earliest_arrival = min(time for time in arrival_times if time is not None)
+        # Hide reservations that the records place on another host, so that nothing starts on them.
+        batch = parts.duplicates.screen(OfferBatch.of(offers), now)
+        parts.offers.add(batch, earliest_arrival)
+        parts.unreachable.offered(batch, now)
+        parts.inverse_offers.seen(offers, now)
+
+    def _on_status_update(self, status: TaskStatus, now: float) -> None:
+        """Record the task's state, and what the update implies about its checks and its agent."""
+        parts = self._parts
+        # The master's "I do not know this task" is not trusted while the launch may still arrive.
+        is_trusted = parts.tasks.heard(status, now)
+        if is_trusted:
+            note_status(self._ledger, status, now)
+            parts.unreachable.heard(status, now)
+            parts.uninstall.on_status_update(status, now)
+
+    def _on_agent_or_executor_failed(self, event: ev.AgentFailed, now: float) -> None:
+        """Handle Mesos' FAILURE event. It is only a hint, so the affected tasks are reconciled."""
+        parts = self._parts
+        agent_id = event.agent_id
+        is_agent_lost = event.executor_id is None
+        if is_agent_lost:
+            parts.unreachable.failed(agent_id, now)
+            parts.agent_inspections.forget(agent_id)
+            parts.duplicates.agent_lost(agent_id)
+        parts.unmounts.executor_exited(event)
+        parts.evaluator.unexpected.executor_exited(event.executor_id)
+        parts.uninstall.on_agent_failed(agent_id)
+        if is_agent_lost:
+            # This includes stopped instances: only an answer shows that their agent is marked gone.
+            task_ids = unsettled_on(self._ledger, agent_id)
+        else:
+            task_ids = live_tasks_on(self._ledger, agent_id)
+        parts.tasks.ask(task_ids, now)
+
+    def _on_call_failed(self, event: ev.CallFailed, now: float) -> None:
+        """Undo or repeat a call to the master that has failed.
+
+        The tasks of a launch that was never sent count as DROPPED. A launch that was sent may have
+        arrived, or may still arrive. Its offers are declined first, so that it cannot take effect
+        later, and then its tasks are reconciled.
+        """
+        parts = self._parts
+        call = event.call
+        parts.outbox.count("calls.failed")
+        parts.outbox.log(f"{type(call).__name__.upper()} failed: {event.reason}")
+
+        possibly_launched_ids: tuple[str, ...] = ()
+        if event.sent:
+            possibly_launched_ids = tuple(launched_tasks(call))
+        else:
+            for task_id in launched_tasks(call):
+                message = f"the launch was not sent: {event.reason}"
+                self._on_status_update(TaskStatus(task_id, TaskState.DROPPED, message=message), now)
+
+        if isinstance(call, Accept):
+            # The UNRESERVE and DESTROY operations of the call may be sent again.
+            parts.evaluator.unexpected.releases.clear()
+        if isinstance(call, Accept | Decline):
+            parts.failed_calls.failed(call, possibly_launched_ids, now)
+        parts.inverse_offers.failed(call)
+        if isinstance(call, Reconcile):
+            self._on_reconcile_failed(call, now)
+        if isinstance(call, Suppress | Revive):
+            # The call may or may not have arrived. Send the current demand again.
+            parts.offer_demand.subscribed(suppressed=False)
+
+    def _on_reconcile_failed(self, call: Reconcile, now: float) -> None:
+        """Reconcile again. Restart the search for unrecorded tasks if it depends on the call."""
+        reconciler = self._parts.reconciler
+        unrecorded = self._ledger.observed.unrecorded
+        reconciler.unsent()
+        is_implicit = not call.tasks
+        if is_implicit and unrecorded.asks:
+            unrecorded.ask_anew()
+            reconciler.repeat_round(now)
+
+    def _on_shortage_changed(self, shortage: Shortage, now: float) -> None:
+        """Record which secrets, keys and certificates the scheduler cannot deliver to tasks."""
+        parts = self._parts
+        self._ledger.keys = shortage.keys
+        # The event lacks the runtimes. They are fixed when the core is created.
+        runtimes = parts.gate.shortage.runtimes
+        service_shortage = shortage.of_service(self._ledger.service.name)
+        parts.coordinator.set_shortage(replace(service_shortage, runtimes=runtimes))
+        self._session.shortage_changed_at = now
+        parts.evaluator.launcher.signer = shortage.signer
+
+    def _on_policy_read(self, policy: PolicyInForce, now: float) -> None:
+        """Use the operator's new policy. If its rules differ, a waiting instance may fit now."""
+        ledger = self._ledger
+        previous_policy = ledger.policy
+        ledger.policy = policy
+        if previous_policy.site != policy.site:
+            ledger.observed.policy_changed = now
+            for name in ledger.instance_names():
+                ledger.changes.look_again(name)
+            self._parts.offer_demand.sweep(now)
