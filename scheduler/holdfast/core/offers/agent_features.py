@@ -1,4 +1,12 @@
-"""Remembers what agents support, and asks each agent once, when it first matters."""
+"""Checks whether an agent is set up for the features that a pod uses, such as images or seccomp.
+
+An offer does not show the agent's isolators or its version of Mesos. So the scheduler asks the
+agent itself when the answer first matters. It refuses the agent's offers until the answer arrives.
+A pod that needs no special feature causes no question.
+
+An agent must satisfy two kinds of requirement. An `AgentNeed` is a setting of the agent, such as an
+isolator. A `VersionedKey` is a key of svc.yml that needs a recent version of Mesos.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -18,114 +26,127 @@ from holdfast.mesos.messages import AgentFeatures
 from holdfast.mesos.versions import Component, Version
 from holdfast.service.model import PodSpec, SeccompSpec
 
-RULE = "agent"
+REFUSAL_RULE = "agent"
+"""The rule in all refusals of this module."""
 
 AGAIN_SECONDS = 60.0
-"""An agent that did not answer, or could not do what was needed, is asked again after that time:
-an agent may come back with other settings under its former id."""
+"""The age at which a failed or insufficient answer is requested again. An agent can restart with
+other settings and keep its id."""
 
-PATIENCE_SECONDS = 60.0
-"""An answer that has not come after so long is not waited for any more."""
+ANSWER_TIMEOUT_SECONDS = 60.0
+"""How long the scheduler waits for an answer before it repeats the question."""
 
 MOST_AGENTS = 10_000
-"""What is known of so many agents is kept; the one that was asked first is forgotten first."""
+"""How many agents are remembered. The agent that was asked first is forgotten first."""
 
 
 @dataclass(frozen=True, slots=True)
-class Need:
-    """Something of svc.yml that an agent must be set up for, and how to do that."""
+class AgentNeed:
+    """A feature of svc.yml for which an agent must be set up."""
 
-    what: str
+    feature_name: str
+    """The name of the feature in messages, such as "seccomp"."""
     advice: str
+    """How an operator sets the agent up, such as "start it with --isolation=...,linux/seccomp"."""
     met: Callable[[AgentFeatures], bool]
+    """Returns whether an agent with these settings supports the feature."""
 
 
 @dataclass(frozen=True, slots=True)
 class AgentRefusal(Refusal):
-    """In its `sentence`, `{host}` stands for the name of the agent."""
+    """The refusal of an agent that lacks a feature, or whose features are not known yet."""
 
     sentence: str
+    """The reason as a complete clause, in which `{host}` stands for the agent's hostname."""
 
-    def about(self, host: str) -> str:
+    def sentence_for(self, host: str) -> str:
         return self.sentence.replace("{host}", host, 1)
 
 
-_FORMER_NAMES = {
+_ISOLATOR_ALIASES = {
     "process": ("posix/cpu", "posix/mem"),
     "cgroups": ("cgroups/cpu", "cgroups/mem"),
     "posix/disk": ("disk/du",),
 }
+"""The old names that `--isolation` still accepts, each with the isolators that it stands for."""
 
 
 @lru_cache(maxsize=64)
 def isolators_of(flag: frozenset[str]) -> frozenset[str]:
-    """Return the isolators that an agent on Linux uses, given the names in its `--isolation`.
+    """Return the isolators that an agent on Linux uses, given the names in its `--isolation` flag.
 
-    Source: `MesosContainerizer::create` in src/slave/containerizer/mesos/containerizer.cpp.
+    Mesos adds isolators by itself. The rules here follow `MesosContainerizer::create` in
+    src/slave/containerizer/mesos/containerizer.cpp.
     """
-    used = {name for typed in flag for name in _FORMER_NAMES.get(typed, (typed,))}
-    if not any(name.startswith("filesystem/") for name in used):
-        used.add("filesystem/posix")
-    if not any(name.startswith("network/") for name in used - {"network/ports"}):
-        used.add("network/cni")
-    if "filesystem/linux" in used:
-        used |= {"volume/image", "volume/host_path", "volume/sandbox_path"}
-    return frozenset({*used, "environment_secret"})
+    isolators: set[str] = set()
+    for name in flag:
+        isolators.update(_ISOLATOR_ALIASES.get(name, (name,)))
+    if not any(name.startswith("filesystem/") for name in isolators):
+        isolators.add("filesystem/posix")
+    if not any(name.startswith("network/") for name in isolators - {"network/ports"}):
+        isolators.add("network/cni")
+    if "filesystem/linux" in isolators:
+        isolators |= {"volume/image", "volume/host_path", "volume/sandbox_path"}
+    return frozenset({*isolators, "environment_secret"})
 
 
-def _uses(agent: AgentFeatures, *names: str) -> bool:
-    return isolators_of(agent.isolation).issuperset(names)
+def _has_isolators(agent: AgentFeatures, *isolators: str) -> bool:
+    return isolators_of(agent.isolation).issuperset(isolators)
 
 
-def _isolators(what: str, *names: str, further: str = "") -> Need:
-    flag = f"--isolation=...,{','.join(names)}{further}"
-    return Need(what, f"start it with {flag}", lambda agent: _uses(agent, *names))
+def _isolator_need(feature_name: str, *isolators: str, more_advice: str = "") -> AgentNeed:
+    """Return the need of a feature for which only the agent's isolators are checked."""
+    flag = f"--isolation=...,{','.join(isolators)}{more_advice}"
+    return AgentNeed(
+        feature_name, f"start it with {flag}", lambda agent: _has_isolators(agent, *isolators)
+    )
 
 
-_IMAGE = Need(
+# The need of each feature. `_iterate_needs` says which keys of svc.yml lead to which need.
+_IMAGE = AgentNeed(
     "image",
     "start it with --image_providers=docker --isolation=...,filesystem/linux,docker/runtime",
     lambda agent: (
         "docker" in agent.image_providers
-        and _uses(agent, "filesystem/linux", "docker/runtime", "volume/sandbox_path")
+        and _has_isolators(agent, "filesystem/linux", "docker/runtime", "volume/sandbox_path")
     ),
 )
-_RLIMITS = _isolators("rlimits of tasks with an image", "posix/rlimits")
-_NETWORKS = Need(
+_RLIMITS = _isolator_need("rlimits of tasks with an image", "posix/rlimits")
+_NETWORKS = AgentNeed(
     "networks",
     "start it with --network_cni_config_dir=... --network_cni_plugins_dir=..., and without a"
     " network isolator other than network/cni and network/ports",
-    lambda agent: _uses(agent, "network/cni") and agent.has_cni,
+    lambda agent: _has_isolators(agent, "network/cni") and agent.has_cni,
 )
-_HOST_VOLUMES = _isolators("host-volumes", "filesystem/linux")
-_EXTERNAL_VOLUMES = _isolators(
+_HOST_VOLUMES = _isolator_need("host-volumes", "filesystem/linux")
+_EXTERNAL_VOLUMES = _isolator_need(
     "external-volumes",
     "filesystem/linux",
     "docker/volume",
-    further=" and dvdcli in its PATH",
+    more_advice=" and dvdcli in its PATH",
 )
-_CSI_VOLUMES = _isolators(
+_CSI_VOLUMES = _isolator_need(
     "external-volumes of type CSI",
     "filesystem/linux",
     "volume/csi",
-    further=" --csi_plugin_config_dir=...",
+    more_advice=" --csi_plugin_config_dir=...",
 )
-REPLICATED_VOLUMES = _isolators(
+REPLICATED_VOLUMES = _isolator_need(
     "replicated volumes",
     "filesystem/linux",
     "docker/volume",
-    further=" after `holdfast storage install`",
+    more_advice=" after `holdfast storage install`",
 )
-_SECCOMP = _isolators("seccomp", "linux/seccomp")
-_IPC = _isolators("ipc-mode and shm-size", "filesystem/linux", "namespaces/ipc")
+_SECCOMP = _isolator_need("seccomp", "linux/seccomp")
+_IPC = _isolator_need("ipc-mode and shm-size", "filesystem/linux", "namespaces/ipc")
 
 
-def needs(pod: PodSpec) -> tuple[Need, ...]:
-    """Return what an agent must be set up for, for instances of `pod` to run there as asked."""
-    return tuple(_needs(pod))
+def needs(pod: PodSpec) -> tuple[AgentNeed, ...]:
+    """Return the features for which an agent must be set up in order to run the pod."""
+    return tuple(_iterate_needs(pod))
 
 
-def _needs(pod: PodSpec) -> Iterator[Need]:
+def _iterate_needs(pod: PodSpec) -> Iterator[AgentNeed]:
     if pod.image is not None:
         yield _IMAGE
         if pod.rlimits:
@@ -147,152 +168,194 @@ def _needs(pod: PodSpec) -> Iterator[Need]:
 
 
 def cannot(
-    wanted: tuple[Need, ...],
+    pod_needs: tuple[AgentNeed, ...],
     agent: AgentFeatures,
     keys: Iterable[VersionedKey] = (),
     master: Version = (),
 ) -> Refusal | None:
-    """Return the `keys` that Mesos is too old for, and the needs that the agent is not set up for.
+    """Return a refusal that lists the keys for which Mesos is too old, and the unmet needs.
 
-    Return None if the agent can do all.
+    Return None if the agent supports all of them. An empty `master` is an unknown version.
     """
-    lacking = [
-        f"{key.name} (it {key.needs(found)})"
-        for key in keys
-        if (found := key.feature.too_old(master, agent.version))
-    ]
-    lacking += [f"{need.what} ({need.advice})" for need in wanted if not need.met(agent)]
-    detail = f"cannot: {'; '.join(lacking)}"
-    return AgentRefusal(RULE, detail, "agent {host} " + detail) if lacking else None
+    unsupported = []
+    for key in keys:
+        if old_versions := key.feature.too_old(master, agent.version):
+            unsupported.append(f"{key.name} (it {key.needs(old_versions)})")
+    for need in pod_needs:
+        if not need.met(agent):
+            unsupported.append(f"{need.feature_name} ({need.advice})")
+    if not unsupported:
+        return None
+    detail = f"cannot: {'; '.join(unsupported)}"
+    return AgentRefusal(REFUSAL_RULE, detail, "agent {host} " + detail)
 
 
-def _unknown(before: str, after: str) -> Refusal:
-    """Return the refusal of an agent that has not answered, from the words around its name."""
-    return AgentRefusal(RULE, f"{before} the agent {after}", f"{before} agent {{host}} {after}")
+def _no_answer_refusal(before: str, after: str) -> Refusal:
+    """Return the refusal of an agent without an answer, from the texts around the agent's name."""
+    detail = f"{before} the agent {after}"
+    return AgentRefusal(REFUSAL_RULE, detail, f"{before} agent {{host}} {after}")
+
+
+_ANSWER_PENDING = _no_answer_refusal("the scheduler is asking", "what it supports")
+"""The refusal of an agent while the question is open."""
 
 
 @dataclass(frozen=True, slots=True)
-class Inspection:
-    """What an agent told at `at`, or why it is not known; both empty while it is being asked."""
+class _Inspection:
+    """The state of the question to one agent: open, answered or failed."""
 
     at: float
+    """When the open question was sent, or when its result arrived."""
     features: AgentFeatures | None = None
-    reason: str = ""
+    """The answer. None while the question is open, and after a failure."""
+    failure: str = ""
+    """Why the question failed. Empty while the question is open, and after an answer."""
 
 
 class Inspections:
-    """Remembers the answers of agents by their ids. Nothing of it is stored."""
+    """The questions to agents about their features, and the answers. They are only in memory."""
 
     def __init__(self, ledger: Ledger, out: Outbox) -> None:
-        self._ledger, self._out = ledger, out
+        self._ledger = ledger
+        """The records of the service."""
+        self._outbox = out
+        """Collects the questions, which are sent later."""
         self.answers = 0
+        """How many answers and failures have arrived. Each one is a reason to revive offers."""
         self.versions: Map[str, Version] = Map()
-        """The versions that agents have last reported, by their ids."""
-        self._features = {key.feature for key in versioned_keys(*ledger.service.pods)}
-        self._known: dict[str, Inspection] = {}
-        self._last: tuple[PodSpec | None, tuple[Need, ...], tuple[VersionedKey, ...]] = None, (), ()
-        """What was last asked for: it is asked of many agents, and for many instances."""
+        """The version of Mesos that each agent reported last, by agent id."""
+        self._versioned_features = {key.feature for key in versioned_keys(*ledger.service.pods)}
+        """The features of Mesos that the service uses, and that an old version lacks."""
+        self._by_agent: dict[str, _Inspection] = {}
+        """The latest question to each agent, by agent id."""
+        self._cached_spec: PodSpec | None = None
+        """The pod that was checked last. One pod is checked for many agents and many instances."""
+        self._cached_needs: tuple[AgentNeed, ...] = ()
+        """The needs of `_cached_spec`."""
+        self._cached_keys: tuple[VersionedKey, ...] = ()
+        """The versioned keys of `_cached_spec`."""
 
     def refusal(
         self, spec: PodSpec, pool: AgentPool, now: float, pod: Pod | None = None
     ) -> Refusal | None:
-        """Return why the pod cannot run on the agent, as far as is known; None when it can.
+        """Return why the pod cannot run on the agent that makes the offers `pool`, or None.
 
-        An agent that nothing is known of is refused for the moment, and will be asked. `pod` is the
-        record of the instance, if it has one: it may have run without a key that Mesos ignores.
+        This also asks the agent if necessary, and refuses the agent until it has answered. `pod` is
+        the record of the instance, if it has one. An instance that has already run with a key that
+        an old Mesos ignores may continue to run so.
         """
-        if self._last[0] is not spec:
-            self._last = spec, needs(spec), versioned_keys(spec)
-        _, wanted, keys = self._last
-        if not wanted and not keys:
+        if self._cached_spec is not spec:
+            self._cached_needs = needs(spec)
+            self._cached_keys = versioned_keys(spec)
+            self._cached_spec = spec
+        if not self._cached_needs and not self._cached_keys:
             return None
-        known = self._known.get(pool.agent_id)
-        if known is None:
-            return self._ask(pool, now)
-        if known.features is None:
-            if not known.reason:
-                patient = now - known.at <= PATIENCE_SECONDS
-                return _ASKING if patient else self._ask(pool, now)
-            if now - known.at > AGAIN_SECONDS:
-                self._ask(pool, now)
-            return _unknown("it is not known what", f"supports: {known.reason}")
-        master, agent = self._ledger.observed.master_version, known.features.version
-        too_new = [key for key in keys if key.feature.too_old(master, agent)]
+        inspection = self._by_agent.get(pool.agent_id)
+        if inspection is None:
+            self._ask(pool, now)
+            return _ANSWER_PENDING
+        if inspection.features is None:
+            return self._refusal_without_answer(inspection, pool, now)
+
+        master, agent = self._ledger.observed.master_version, inspection.features.version
+        too_new = [key for key in self._cached_keys if key.feature.too_old(master, agent)]
         records = self._records_of(pod) if too_new else []
-        required = [
+        required_keys = [
             key
             for key in too_new
             if not may_run_without(key, records, self._ledger.configs, pool, master, agent)
         ]
-        lacking = cannot(wanted, known.features, required, master)
-        if lacking and now - known.at > AGAIN_SECONDS:
+        refusal = cannot(self._cached_needs, inspection.features, required_keys, master)
+        if refusal and now - inspection.at > AGAIN_SECONDS:
             self._ask(pool, now)
-        return lacking
+        return refusal
+
+    def _refusal_without_answer(
+        self, inspection: _Inspection, pool: AgentPool, now: float
+    ) -> Refusal:
+        """Return the refusal for an open or failed question, and repeat the question when due."""
+        age = now - inspection.at
+        if not inspection.failure:
+            if age > ANSWER_TIMEOUT_SECONDS:
+                self._ask(pool, now)
+            return _ANSWER_PENDING
+        if age > AGAIN_SECONDS:
+            self._ask(pool, now)
+        return _no_answer_refusal("it is not known what", f"supports: {inspection.failure}")
 
     def _records_of(self, pod: Pod | None) -> list[Pod]:
-        """Return the record of an instance, and those of its retired volumes."""
+        """Return the instance's record, and its earlier records that are kept with old volumes."""
         if pod is None:
             return []
-        retired = self._ledger.index.left_by(pod.name)
-        return [pod, *(self._ledger.retired[id_].former for id_ in retired)]
+        retired_ids = self._ledger.index.left_by(pod.name)
+        return [pod, *(self._ledger.retired[id_].former for id_ in retired_ids)]
 
     def may_make_exception_for(self, name: str) -> bool:
-        """Return whether an agent may accept this instance although it refuses a new one."""
-        has_retired_volumes = bool(self._ledger.index.left_by(name))
-        return bool(self._features) and (has_retired_volumes or self._is_master_too_old())
+        """Return whether an agent might accept the instance `name` while it refuses new instances.
+
+        The caller then must not reuse the refusals that other instances of the pod got.
+        """
+        if not self._versioned_features:
+            return False
+        has_old_volumes = bool(self._ledger.index.left_by(name))
+        return has_old_volumes or self._is_master_too_old()
 
     def _is_master_too_old(self) -> bool:
-        """Return whether the service has a key that is newer than the master."""
+        """Return whether the service uses a key that the master's version lacks."""
         master = self._ledger.observed.master_version
-        return any(feature.is_newer_than(master) for feature in self._features)
+        return any(feature.is_newer_than(master) for feature in self._versioned_features)
 
     def ask_for_versions(self, pools: Iterable[AgentPool], now: float) -> None:
-        """Ask the agents on which instances may run without a key, so that a condition can warn.
+        """Ask the agents with instances for their versions, if Mesos may be ignoring a key there.
 
-        An agent that was too old is asked again after a while, because it may have been upgraded.
+        Operators get a warning for such an agent. An agent that was too old is asked again after
+        RETRY_SECONDS, because it may have been upgraded.
         """
-        agents_may_ignore = any(Component.AGENT in each.ignored_by for each in self._features)
+        features = self._versioned_features
+        agents_may_ignore = any(Component.AGENT in feature.ignored_by for feature in features)
         if not agents_may_ignore and not self._is_master_too_old():
             return
         for pool in pools:
             if not self._ledger.index.on_agent(pool.agent_id):
                 continue
-            known, version = self._known.get(pool.agent_id), self.versions.get(pool.agent_id, ())
-            is_recent = known is not None and now - known.at <= AGAIN_SECONDS
-            is_too_old = any(feature.is_newer_than(version) for feature in self._features)
-            if not is_recent and (is_too_old or not version):
+            inspection = self._by_agent.get(pool.agent_id)
+            if inspection is not None and now - inspection.at <= AGAIN_SECONDS:
+                continue
+            version = self.versions.get(pool.agent_id, ())
+            if not version or any(feature.is_newer_than(version) for feature in features):
                 self._ask(pool, now)
 
     def features(self, agent_id: str) -> AgentFeatures | None:
-        """Return what the agent has answered, if anything."""
-        known = self._known.get(agent_id)
-        return known.features if known else None
+        """Return the agent's answer to the latest question, or None if there is no answer."""
+        inspection = self._by_agent.get(agent_id)
+        return inspection.features if inspection else None
 
-    def asked_at(self, agent_id: str) -> float | None:
-        """Return when the agent was asked, if its answer is still to come."""
-        known = self._known.get(agent_id)
-        return known.at if known and known.features is None and not known.reason else None
+    def pending_since(self, agent_id: str) -> float | None:
+        """Return when the open question to the agent was sent, or None if none is open."""
+        inspection = self._by_agent.get(agent_id)
+        if inspection is None or inspection.features is not None or inspection.failure:
+            return None
+        return inspection.at
 
     def answered(self, event: AgentInspected, now: float) -> None:
-        """Take the answer of an agent that was asked."""
-        if event.agent_id in self._known:
-            self.answers += 1
-            self._known[event.agent_id] = Inspection(now, event.features, event.reason)
-            if event.features is not None:
-                self.versions = self.versions.set(event.agent_id, event.features.version)
+        """Record the result of a question. Ignore it if the agent was forgotten meanwhile."""
+        if event.agent_id not in self._by_agent:
+            return
+        self.answers += 1
+        self._by_agent[event.agent_id] = _Inspection(now, event.features, event.reason)
+        if event.features is not None:
+            self.versions = self.versions.set(event.agent_id, event.features.version)
 
     def forget(self, agent_id: str) -> None:
-        """The agent is gone; if it comes back it may have other settings."""
-        self._known.pop(agent_id, None)
+        """Forget the agent's answer. A lost agent may return with other settings."""
+        self._by_agent.pop(agent_id, None)
         if agent_id in self.versions:
             self.versions = self.versions.delete(agent_id)
 
-    def _ask(self, pool: AgentPool, now: float) -> Refusal:
-        while len(self._known) >= MOST_AGENTS:
-            self.forget(next(iter(self._known)))
-        self._known[pool.agent_id] = Inspection(now)
-        self._out.send(InspectAgent(pool.agent_id, pool.agent_url))
-        return _ASKING
-
-
-_ASKING = _unknown("the scheduler is asking", "what it supports")
+    def _ask(self, pool: AgentPool, now: float) -> None:
+        """Send the question to the agent, and discard its previous answer."""
+        while len(self._by_agent) >= MOST_AGENTS:
+            oldest_id = next(iter(self._by_agent))
+            self.forget(oldest_id)
+        self._by_agent[pool.agent_id] = _Inspection(now)
+        self._outbox.send(InspectAgent(pool.agent_id, pool.agent_url))

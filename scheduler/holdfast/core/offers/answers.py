@@ -1,4 +1,12 @@
-"""Builds the ACCEPT and DECLINE calls, and chooses the `refuse_seconds` of their filters."""
+"""Builds the ACCEPT and DECLINE calls, and chooses the `refuse_seconds` of their filters.
+
+A filter keeps Mesos from offering the agent's unused resources to the service again for that time.
+A long filter spares the allocator, but would delay a pod instance that needs the agent. So the
+filter is as short as the service's need for that agent requires. A new need causes a REVIVE, which
+removes all filters (see `revive.py`).
+
+A *pool* is the combined offers of one agent to one role.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -23,18 +31,21 @@ class NeededAgents:
     """The agents whose offers the service needs again."""
 
     all_soon: bool = False
-    """Whether an instance has not had its turn. Any agent may suit that instance."""
+    """Whether the evaluation ended before all instances were placed. Any agent may suit them."""
     awaited_ids: set[str] = field(default_factory=set)
-    """The agents on which an instance will start on its reservation."""
+    """The ids of the agents whose next offer is awaited, as for a start on a reservation there."""
     awaited_hosts: set[str] = field(default_factory=set)
-    """The hostnames to which restored instances want to return."""
+    """The hostnames to which instances want to return after a restore from a backup."""
     searching: bool = False
-    """Whether an instance has found no agent."""
+    """Whether an instance without a reservation has found no agent."""
     growing_ids: set[str] = field(default_factory=set)
-    """The agents on which a running instance waits for free resources."""
+    """The ids of the agents on which a running instance waits for free resources to grow."""
 
     def add_waiting(self, ledger: Ledger, names: Iterable[str]) -> None:
-        """Add the agents that these instances need. They had their turn, and did not start."""
+        """Add the agents that these instances need, which did not start on the current offers.
+
+        The `ledger` holds the service's records.
+        """
         for name in names:
             pod = ledger.pods.get(name)
             if pod is not None and pod.reservation is not None:

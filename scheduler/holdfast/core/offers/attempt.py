@@ -1,4 +1,9 @@
-"""The arguments of a stage: the offers of this step, and the attempt to start one pod instance."""
+"""Defines the arguments of a stage: the shared state of a step, and the attempt of one instance.
+
+A pod instance that waits to start is taken through a list of *stages* (see `stages.py`). Each stage
+is a function that checks one concern, or that places the instance. A *step* is one pass of the
+core, and tries many instances on the same offers.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -20,48 +25,58 @@ from holdfast.core.records.pods import Pod, Reservation
 
 @dataclass(slots=True)
 class Matching:
-    """What the attempts of one step share: the records, the offers and the evaluator's parts."""
+    """The state that all attempts of one step share: the records, the offers and the helpers."""
 
     ledger: Ledger
+    """The records of the service."""
     new_id: Callable[[], str]
+    """Returns a new unique id for a reservation, a volume or a record."""
     inspections: Inspections
+    """Knows which features each agent supports."""
     headroom: Headroom
+    """Tracks the instances that need more resources on their agent."""
     resizing: Resizing
+    """Grows and shrinks volumes."""
     bare_volumes: BareVolumes
-    new_places: NewPlaces
+    """Detects reservations of which only the volumes still exist."""
+    agent_search: NewPlaces
+    """Chooses the agent for a new reservation."""
     owner: Owner
     """The roles and labels for new reservations."""
     agents: OfferedAgents
-    """What earlier attempts have left of the offers."""
+    """The offers, without the resources that earlier attempts have taken."""
     region: str | None
     """The region in which an instance stays, unless a constraint names another region."""
     result: Evaluation
     """Collects the refusals and the log lines."""
     now: float
+    """The time of the step, in seconds since the epoch."""
 
 
 @dataclass(slots=True)
-class Reserved:
+class ExistingReservation:
     """The reservation that a pod instance has already, and the offer that contains it."""
 
     pod: Pod
+    """The record of the instance."""
     reservation: Reservation
+    """The reservation in that record."""
     offer: AgentPool | None
     """The offers of the agent that offers any part of the reservation. None if no agent does."""
 
 
 @dataclass(slots=True)
 class Attempt:
-    """One attempt to start a pod instance. A stage leaves here what later stages need."""
+    """One attempt to start a pod instance. Stages store results here for later stages."""
 
     wanted: Requirement
-    """What to start. A stage may replace it with a smaller requirement."""
-    reserved: Reserved | None = None
+    """The instance and its tasks to start. A stage may substitute a version with less resources."""
+    reserved: ExistingReservation | None = None
     """Set by `find_reservation`. None if the instance has no reservation, or has given it up."""
     cannot_grow: bool = False
     """Whether the agent lacks the free space for the volumes that `wanted` asks for."""
     grows_later: bool = False
-    """Whether `wanted` leaves out a size that an operator ordered, for lack of free space."""
+    """Whether `wanted` leaves out a size from `holdfast volumes grow`, for lack of free space."""
 
 
 Stage = Callable[[Matching, Attempt], Outcome | None]

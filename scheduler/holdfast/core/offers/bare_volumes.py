@@ -1,6 +1,11 @@
-"""Detects reservations of which only the volumes are left.
+"""Detects a reservation of which only the volumes still exist, so that its instance can start.
 
-This happens when the records are older than a replacement that unreserved the other resources.
+A stopped pod instance normally waits until its agent offers its complete reservation again. But the
+scheduler's records can be outdated, for example after ZooKeeper was restored from a backup. If the
+instance was replaced after that backup, its cpus, memory and ports are unreserved, and only its
+volumes remain. The instance would then wait for ever.
+
+So if an agent offers only the volumes for BARE_SECONDS, the launch reserves the rest again.
 """
 
 from holdfast.core.placement.evaluate import has_volumes, missing_parts
@@ -16,27 +21,33 @@ class BareVolumes:
     """The timers of the instances whose agents offer only their volumes. Nothing is stored."""
 
     def __init__(self) -> None:
-        self._since: dict[str, float] = {}
-        """By instance: when an offer first had its volumes without the rest."""
+        self._bare_since: dict[str, float] = {}
+        """When an offer first had the volumes without the rest, by the name of the instance."""
 
     def still_reserved(
         self, pod: Pod, reservation: Reservation, offer: AgentPool, now: float
     ) -> Reservation:
-        """Return the reservation, or only its volumes if the rest has been missing for too long."""
-        is_vacant = reservation.volumes and all(task.dead for task in pod.tasks)
-        seen = offer.seen(reservation) if is_vacant else None
-        if (
-            seen is None
-            or not missing_parts(reservation, seen)
-            or not has_volumes(reservation, seen)
-        ):
-            self._since.pop(pod.name, None)
+        """Return the reservation whose parts the launch must wait for, and update the timer.
+
+        After BARE_SECONDS, the result is a copy in which only the volumes are known to exist.
+        """
+        if not _is_bare(pod, reservation, offer):
+            self._bare_since.pop(pod.name, None)
             return reservation
-        since = self._since.setdefault(pod.name, now)
-        if min(now, offer.made_after) - since < BARE_SECONDS:
+        since = self._bare_since.setdefault(pod.name, now)
+        observed_at = min(now, offer.made_after)  # an offer that has waited shows an earlier state
+        if observed_at - since < BARE_SECONDS:
             return reservation
         return reservation.bare(frozenset(volume.id for volume in reservation.volumes))
 
     def forget(self, name: str) -> None:
         """Reset the timer of the instance."""
-        self._since.pop(name, None)
+        self._bare_since.pop(name, None)
+
+
+def _is_bare(pod: Pod, reservation: Reservation, offer: AgentPool) -> bool:
+    """Return whether all tasks have ended, and the offer has all volumes but lacks another part."""
+    if not reservation.volumes or not all(task.dead for task in pod.tasks):
+        return False
+    offered = offer.seen(reservation)
+    return bool(missing_parts(reservation, offered)) and has_volumes(reservation, offered)

@@ -1,4 +1,12 @@
-"""Leaves out agents whose disks cannot encrypt. Only a launch finds that out: Mesos does not."""
+"""Handles agents whose disks cannot encrypt a volume: leaves them, and avoids them for a while.
+
+An offer does not show whether a disk can encrypt. The executor finds that out during the launch,
+before it starts a task, and fails the launch. The pod instance then has no data on that agent. So
+it gives up its reservation and takes another agent, and other instances of its type avoid the
+agent.
+
+The `ledger` holds the service's records. The list of avoided agents is only in memory.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -14,43 +22,54 @@ from holdfast.core.records.writers import may_write
 from holdfast.service.model import PodSpec
 
 AGAIN_SECONDS = 300.0
-"""After so long such an agent is tried again: nothing tells when its disk was changed."""
+"""How long an agent is avoided. No event shows that its disk was fixed, so it is tried again."""
 
 
 def leave_out(ledger: Ledger, agent_id: str, pod_type: str, why: str, now: float) -> None:
-    """Place no new instance of that type on the agent for a while."""
+    """Place no new encrypted instance of the pod type on the agent for AVOID_SECONDS."""
     ledger.observed.cannot_encrypt[agent_id, pod_type] = now + AGAIN_SECONDS, why
 
 
 def left_out(ledger: Ledger, spec: PodSpec, pool: AgentPool, now: float) -> Refusal | None:
-    """Return why the agent gets no new encrypted volume of the pod; None if it may."""
-    until, why = ledger.observed.cannot_encrypt.get((pool.agent_id, spec.type), (0.0, ""))
-    if now >= until or not any(volume.encryption for volume in spec.volumes):
+    """Return a refusal if the pod has an encrypted volume, and the offering agent is avoided."""
+    avoided_until, why = ledger.observed.cannot_encrypt.get((pool.agent_id, spec.type), (0.0, ""))
+    if now >= avoided_until or not any(volume.encryption for volume in spec.volumes):
         return None
     return Refusal("encryption", f"{why}. The agent is tried again every few minutes")
 
 
 def must_leave(pod: Pod) -> bool:
-    """Return whether its launch was refused there before anything ran, and has ended."""
+    """Return whether the instance's launch has failed and ended because a disk cannot encrypt."""
     return cannot_encrypt(pod) and all(task.dead for task in pod.tasks)
 
 
-def leave_agent(ledger: Ledger, new_id: Callable[[], str], pod: Pod, now: float) -> str:
-    """Give up the place that it must leave, and say so; "" while the container of that launch may
-    still have an external volume.
+def leave_agent(ledger: Ledger, new_id: Callable[[], str], pod: Pod, now: float) -> str | None:
+    """Give up the instance's reservation, avoid its agent, and return a line for the log.
 
-    Its volumes are empty, and go. A whole disk came with what is on it, and is kept. So are
-    all after an earlier launch, unless the executor has seen that each is empty.
+    Return None and change nothing while the failed container may still mount an external volume.
+
+    The volumes are destroyed if they are known to be empty. A MOUNT disk is kept, because it may
+    have come with files on it. After an earlier launch on this reservation all volumes are kept,
+    unless the executor has found each of them empty.
     """
-    held = pod.reservation
     if may_write(ledger, pod):
-        return ""
-    assert held is not None
+        return None
+    reservation = pod.reservation
+    assert reservation is not None
+    why = _latest_failure_text(pod)
+    leave_out(ledger, reservation.agent_id, pod.type, why, now)
+    found_empty = refused_volumes(pod)
+    if len(found_empty) == len(reservation.volumes):
+        # `used` says that an earlier launch may have written data, and would keep the volumes.
+        pod = replace(pod, reservation=replace(reservation, used=False))
+    cause = f"agent {reservation.hostname} cannot encrypt it: {why}"
+    retired = give_up(ledger, new_id, pod, cause, now)
+    discard(ledger, retired, now)  # marks the empty volumes for DESTROY
+    return f"{pod.name} leaves {reservation.hostname}, where nothing of it has run: {why}"
+
+
+def _latest_failure_text(pod: Pod) -> str:
     failures = [task.failed for task in pod.tasks if task.failed is not None]
-    why = max(failures, key=lambda each: each.at).text if failures else "its disk cannot encrypt"
-    leave_out(ledger, held.agent_id, pod.type, why, now)
-    if len(refused_volumes(pod)) == len(held.volumes):
-        pod = replace(pod, reservation=replace(held, used=False))
-    left = give_up(ledger, new_id, pod, f"agent {held.hostname} cannot encrypt it: {why}", now)
-    discard(ledger, left, now)
-    return f"{pod.name} leaves {held.hostname}, where nothing of it has run: {why}"
+    if not failures:
+        return "its disk cannot encrypt"
+    return max(failures, key=lambda failure: failure.at).text

@@ -1,8 +1,17 @@
-"""Takes out of the offers what the records have on another host: the recorded host wins.
+"""Hides reserved resources that a host offers although the records have them on another host.
 
-Every offer passes `screen` before any other part of the core sees it. So nothing can be started,
-resized, copied, relabelled or destroyed on a cloned machine, and its offers prove nothing about the
-original. Duplicates are not stored: after a takeover the offers show them again.
+If a machine is cloned with its disk, two agents offer the same reservations and volumes. The same
+happens if a machine returns with a new agent id and a new name or address. A reservation on another
+host than the recorded one is a *duplicate*. The recorded host always wins.
+
+Every offer passes `remove_from_offers` before any other part of the scheduler sees it.
+So nothing is started, resized, copied, relabelled or destroyed on a clone by accident, and the
+clone's offers prove nothing about the original. A duplicate is destroyed only if an operator names
+it, which stores a *destroy intent*. The duplicates themselves are only in memory, and a new
+scheduler finds them again in the offers.
+
+Terms: the *ledger* holds the service's records. A *retired* reservation is one that its pod
+instance has left. A *quarantined* volume is reserved for the service, but is in no record.
 """
 
 import hashlib
@@ -13,11 +22,11 @@ from typing import NamedTuple
 from holdfast.core.offers.batch import OfferBatch
 from holdfast.core.offers.releases import Releases
 from holdfast.core.offers.unexpected_resources import (
-    GONE_SECONDS,
-    LOOK_SECONDS,
-    UNSEEN_SECONDS,
+    LONG_ABSENCE_SECONDS,
+    RECHECK_SECONDS,
+    SHORT_ABSENCE_SECONDS,
     UnexpectedResources,
-    as_quarantined,
+    quarantine_entry,
 )
 from holdfast.core.placement.difference import Json
 from holdfast.core.placement.owner import POD, RESOURCE_ID
@@ -35,33 +44,41 @@ from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Offer, Resource
 
-LAPSE_SECONDS = 120.0
-"""An order to destroy a duplicate is dropped when no agent has offered it for this long."""
+INTENT_EXPIRY_SECONDS = 120.0
+"""A destroy intent is dropped when its duplicate has been unknown for this long."""
+
+_ID_HASH_DIGITS = 12
+"""The number of hexadecimal digits in the id of a duplicate."""
 
 
-class _Record(NamedTuple):
-    """What the records, or the quarantine, know about an offered resource."""
+class _Original(NamedTuple):
+    """The entry of the records, or of the quarantine, to which an offered resource belongs."""
 
     key: str
-    """The id of the reservation, or of the quarantined volume."""
+    """The resource id of the reservation, or the persistence id of the quarantined volume."""
     pod: str
+    """The name of the pod instance."""
     host: Host
+    """The host on which the resource should be."""
     reservation: Reservation | None = None
+    """The complete reservation. None for a quarantined volume."""
 
 
 @dataclass(slots=True)
-class _Offered:
-    """What the agent of a duplicate has offered."""
+class _Sightings:
+    """The offers in which one duplicate has appeared."""
 
-    offer: Offer
-    """Its last offer with a part of the duplicate."""
+    last_offer: Offer
+    """The latest offer with a part of the duplicate."""
     sample: Resource
-    """A part of the duplicate, by which its record is found."""
-    withheld: dict[str, list[Resource]] = field(default_factory=dict)
-    """The parts that were taken out of unanswered offers, by offer id."""
+    """One part of the duplicate, by which the original is looked up again."""
+    hidden: dict[str, list[Resource]] = field(default_factory=dict)
+    """The parts that were removed from offers that are not answered yet, by offer id."""
     parts: dict[str, Quarantined] = field(default_factory=dict)
-    """All parts that it has offered, by the names that they have without a record."""
+    """All parts that were ever offered, as entries of the quarantine, by the entries' ids."""
     missing_since: float | None = None
+    """When the agent's offers first lacked the duplicate, or when its destruction was sent. None
+    while the duplicate is offered."""
 
 
 class Duplicates:
@@ -70,125 +87,166 @@ class Duplicates:
     def __init__(self, ledger: Ledger, unexpected: UnexpectedResources) -> None:
         self._ledger = ledger
         self._quarantined: Mapping[str, Quarantined] = unexpected.quarantined
-        self._releases: Releases = unexpected.releases
-        self._messages: list[str] = []
+        """The current quarantine, by id. A quarantined volume can have a duplicate too."""
+        self._release_guard: Releases = unexpected.releases
+        """Prevents a second UNRESERVE or DESTROY of a resource, which would crash the agent."""
+        self._log_lines: list[str] = []
+        """The warnings that `take_messages` has not returned yet."""
         self.known: dict[str, Duplicate] = {}
-        self._offered: dict[str, _Offered] = {}
-        self._orders_without_duplicate: dict[str, float] = {}
+        """The duplicates, by their ids."""
+        self._sightings: dict[str, _Sightings] = {}
+        """The offers of each duplicate, by its id."""
+        self._unmatched_intents: dict[str, float] = {}
+        """Since when each destroy intent has named an unknown duplicate, by the duplicate's id."""
         self._with_wrong_data: set[str] = set()
+        """The ids of the duplicates whose volumes are known to have wrong or outdated data."""
 
-    def note_wrong_data(self, held: Reservation) -> None:
-        """An instance leaves this host, whose duplicate must not be advised as the original."""
-        self._with_wrong_data.add(_duplicate_id(held.resource_id, held.agent_id))
+    def note_wrong_data(self, reservation: Reservation) -> None:
+        """Record that an instance leaves this reservation because its volumes have the wrong data.
+
+        The reservation will appear as a duplicate. Operators must not be advised to return to it.
+        """
+        self._with_wrong_data.add(_duplicate_id(reservation.resource_id, reservation.agent_id))
 
     def screen(self, batch: OfferBatch, now: float) -> OfferBatch:
-        """Return the offers without the resources that belong on other hosts."""
+        """Return the offers without the resources that belong on other hosts, and record these."""
         changed: dict[str, Offer] = {}
         for offer in batch.reserved.values():
-            own = []
+            kept = []
             for resource in offer.resources:
-                record = self._record_of(resource) if resource.role == offer.role else None
-                if record is None or is_same_host(record.host, offer):
-                    own.append(resource)
+                is_reserved = resource.role == offer.role
+                original = self._record_of(resource) if is_reserved else None
+                if original is None or is_same_host(original.host, offer):
+                    kept.append(resource)
                 else:
-                    self._withhold(record, offer, resource, now)
-            if len(own) < len(offer.resources):
-                changed[offer.id] = replace(offer, resources=tuple(own))
+                    self._record_part(original, offer, resource, now)
+            if len(kept) < len(offer.resources):
+                changed[offer.id] = replace(offer, resources=tuple(kept))
         if not changed:
             return batch
         return OfferBatch([changed.get(offer.id, offer) for offer in batch])
 
-    def _record_of(self, resource: Resource) -> _Record | None:
+    def _record_of(self, resource: Resource) -> _Original | None:
+        """Return the entry that has the resource, or None if the service does not know it."""
         ledger, index = self._ledger, self._ledger.index
         resource_id = resource.labels.get(RESOURCE_ID, "")
         volume_id = resource.persistence_id or ""
-        # Marathon's volumes lack our labels until they are adopted.
-        if name := index.holders.get(resource_id) or index.volumes.get(volume_id):
-            held = ledger.pods[name].reservation
-        elif name := index.targets.get(resource_id):
-            held = ledger.moves[name].target
-        elif resource_id in index.left:
-            left = ledger.retired[index.left[resource_id]]
-            name, held = left.pod, left.reservation
-        elif (item := self._quarantined.get(volume_id)) is not None and item.owner is None:
-            return _Record(item.id, item.labels.get(POD, "an unknown instance"), Host.of(item))
+        # A volume that is being taken over from Marathon lacks our labels, so its id counts too.
+        name = index.holders.get(resource_id) or index.volumes.get(volume_id)
+        if name:  # the current reservation of an instance
+            reservation = ledger.pods[name].reservation
+        elif name := index.targets.get(resource_id):  # the target of an instance's move
+            reservation = ledger.moves[name].target
+        elif resource_id in index.left:  # a retired reservation
+            retired = ledger.retired[index.left[resource_id]]
+            name = retired.pod
+            reservation = retired.reservation
         else:
-            return None
-        assert held is not None
-        return _Record(held.resource_id, name, Host.of(held), held)
+            return self._quarantined_original(volume_id)
+        assert reservation is not None
+        return _Original(reservation.resource_id, name, Host.of(reservation), reservation)
 
-    def _withhold(self, record: _Record, offer: Offer, resource: Resource, now: float) -> None:
-        id_ = _duplicate_id(record.key, offer.agent_id)
-        duplicate = self.known.get(id_)
+    def _quarantined_original(self, volume_id: str) -> _Original | None:
+        volume = self._quarantined.get(volume_id)
+        if volume is None or volume.owner is not None:  # only a foreign volume has an `owner`
+            return None
+        return _Original(volume.id, volume.labels.get(POD, "an unknown instance"), Host.of(volume))
+
+    def _record_part(
+        self, original: _Original, offer: Offer, resource: Resource, now: float
+    ) -> None:
+        """Add an offered resource to its duplicate, which is created with its first resource."""
+        duplicate_id = _duplicate_id(original.key, offer.agent_id)
+        duplicate = self.known.get(duplicate_id)
         if duplicate is None:
-            host = Host.of(offer)
-            duplicate = Duplicate(
-                id_, record.pod, host, record.host, offer.role, frozenset(), {}, now
+            duplicate = self._empty_duplicate(duplicate_id, original, offer, now)
+            self._sightings[duplicate_id] = _Sightings(offer, resource)
+            self._log_lines.append(
+                f"{duplicate.where} offers a reservation of {original.pod} that is recorded on"
+                f" {duplicate.recorded_where}. It is kept as {duplicate_id}, and is not used"
             )
-            duplicate = replace(duplicate, had_wrong_data=id_ in self._with_wrong_data)
-            self._offered[id_] = _Offered(offer, resource)
-            self._messages.append(
-                f"{duplicate.where} offers a reservation of {record.pod} that is recorded on"
-                f" {duplicate.recorded_where}. It is kept as {id_}, and is not used"
-            )
-        volumes, resource_id = dict(duplicate.volumes), resource.labels.get(RESOURCE_ID, "")
-        if resource.persistence_id:
-            volumes[resource.persistence_id] = resource
-            if record.reservation is not None:
-                is_recorded = resource_id in record.reservation.resource_ids
-                duplicate = replace(duplicate, has_other_ids=not is_recorded)
-        resource_ids = duplicate.resource_ids | {resource_id}
-        self.known[id_] = replace(duplicate, volumes=volumes, resource_ids=resource_ids)
-        offered = self._offered[id_]
-        offered.offer, offered.missing_since = offer, None
-        part = as_quarantined(offer, resource, None, duplicate.since)
-        offered.parts[part.id] = part
-        offered.withheld.setdefault(offer.id, []).append(resource)
+        self.known[duplicate_id] = _with_part(duplicate, resource, original)
+        sightings = self._sightings[duplicate_id]
+        sightings.last_offer = offer
+        sightings.missing_since = None
+        part = quarantine_entry(offer, resource, None, duplicate.since)
+        sightings.parts[part.id] = part
+        sightings.hidden.setdefault(offer.id, []).append(resource)
+
+    def _empty_duplicate(
+        self, duplicate_id: str, original: _Original, offer: Offer, now: float
+    ) -> Duplicate:
+        return Duplicate(
+            id=duplicate_id,
+            pod=original.pod,
+            host=Host.of(offer),
+            recorded=original.host,
+            role=offer.role,
+            resource_ids=frozenset(),
+            volumes={},
+            since=now,
+            had_wrong_data=duplicate_id in self._with_wrong_data,
+        )
 
     def take_messages(self) -> list[str]:
-        """Return what is to be logged since the last call."""
-        messages, self._messages = self._messages, []
-        return messages
+        """Return the warnings for the log that have arisen since the last call."""
+        lines = self._log_lines
+        self._log_lines = []
+        return lines
 
     def advice(self) -> dict[str, str]:
-        """Return, by pod instance, how to use its volumes that another host offers."""
+        """Return, by instance, how an operator can use its volumes on the duplicate's host."""
         return advice_on_duplicates(self.known.values(), self._ledger.pods, self._ledger.intents)
 
-    def last_offer(self, id_: str) -> Offer:
-        """Return the last offer of the agent that has this duplicate."""
-        return self._offered[id_].offer
+    def last_offer(self, duplicate_id: str) -> Offer:
+        """Return the latest offer that contained a part of the duplicate."""
+        return self._sightings[duplicate_id].last_offer
 
-    def clean(self, pool: AgentPool, decisions: list[str], now: float) -> list[Json]:
-        """Return the operations that destroy the duplicates on this agent that an operator has
-        named. Forget those that the agent no longer has."""
+    def cleanup_operations(self, pool: AgentPool, log_lines: list[str], now: float) -> list[Json]:
+        """Return the operations that destroy this agent's duplicates that have a destroy intent.
+
+        `pool` has the agent's offers that are about to be answered. A duplicate that has been
+        missing from the offers for long enough is forgotten.
+        """
         result: list[Json] = []
-        for id_, duplicate in list(self.known.items()):
+        for duplicate_id, duplicate in list(self.known.items()):
             if (duplicate.host.agent_id, duplicate.role) != pool.key:
                 continue
-            offered = self._offered[id_]
-            withheld, offered.withheld = offered.withheld, {}
-            parts = [each for offer_id in pool.offer_ids for each in withheld.get(offer_id, ())]
-            if parts and id_ in self._ledger.intents:
-                result += self._destroy(duplicate, parts, decisions, now)
-            elif parts:
-                continue
-            elif offered.missing_since is None:
-                offered.missing_since = now
-            elif min(now, pool.made_after) - offered.missing_since >= self._patience(id_):
-                self._forget(id_)
-                if id_ in self._ledger.intents:
-                    self._ledger.drop_intent(id_)
+            sightings = self._sightings[duplicate_id]
+            parts: list[Resource] = []
+            for offer_id in pool.offer_ids:
+                parts += sightings.hidden.get(offer_id, ())
+            sightings.hidden = {}
+            if not parts:
+                self._record_absence(duplicate_id, pool, now)
+            elif duplicate_id in self._ledger.intents:
+                result += self._destroy(duplicate, parts, log_lines, now)
         return result
 
+    def _record_absence(self, duplicate_id: str, pool: AgentPool, now: float) -> None:
+        """Start the duplicate's timer, or forget the duplicate and its intent when that is due."""
+        sightings = self._sightings[duplicate_id]
+        if sightings.missing_since is None:
+            sightings.missing_since = now
+            return
+        observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
+        if observed_at - sightings.missing_since >= self._required_absence(duplicate_id):
+            self._forget(duplicate_id)
+            if duplicate_id in self._ledger.intents:
+                self._ledger.drop_intent(duplicate_id)
+
     def _destroy(
-        self, duplicate: Duplicate, parts: Collection[Resource], decisions: list[str], now: float
+        self, duplicate: Duplicate, parts: Collection[Resource], log_lines: list[str], now: float
     ) -> list[Json]:
-        destroy, unreserve = [], []
+        """Return the DESTROY and UNRESERVE operations for the offered parts of the duplicate."""
+        agent_id = duplicate.host.agent_id
+        destroy: list[Json] = []
+        unreserve: list[Json] = []
         for part in parts:
-            record = self._record_of(part)
-            whole = record.reservation if record is not None else None
-            key = part.labels.get(RESOURCE_ID, "")
-            if not self._releases.may_release(duplicate.host.agent_id, key, part, whole, now):
+            original = self._record_of(part)
+            reservation = original.reservation if original is not None else None
+            resource_id = part.labels.get(RESOURCE_ID, "")
+            if not self._release_guard.try_release(agent_id, resource_id, part, reservation, now):
                 continue
             if part.persistence_id:
                 destroy.append(part.raw)
@@ -197,94 +255,124 @@ class Duplicates:
                 unreserve.append(part.raw)
         if not unreserve:
             return []
-        self._offered[duplicate.id].missing_since = now
-        decisions.append(
+        self._sightings[duplicate.id].missing_since = now
+        log_lines.append(
             f"destroying the duplicate of {duplicate.what} on {duplicate.where}, as ordered by the"
             " operator"
         )
         return operations.accepting(destroy=destroy, unreserve=unreserve)
 
-    def _patience(self, id_: str) -> float:
-        """Return how long a duplicate must be missing from the offers to count as gone."""
-        return GONE_SECONDS if id_ in self._ledger.intents else UNSEEN_SECONDS
+    def _required_absence(self, duplicate_id: str) -> float:
+        """Return for how many seconds the offers must lack a duplicate before it counts as gone."""
+        is_being_destroyed = duplicate_id in self._ledger.intents
+        return SHORT_ABSENCE_SECONDS if is_being_destroyed else LONG_ABSENCE_SECONDS
 
     def needs(self, now: float) -> Iterator[str]:
-        """Yield a key for each duplicate whose absence an offer has to confirm now."""
-        for id_, offered in self._offered.items():
-            if offered.missing_since is None:
+        """Yield a reason to revive offers for each duplicate whose absence is due for a check."""
+        for duplicate_id, sightings in self._sightings.items():
+            if sightings.missing_since is None:
                 continue
-            due = offered.missing_since + self._patience(id_)
-            if due <= now < due + LOOK_SECONDS:
-                yield f"whether {id_} is gone since {offered.missing_since}"
+            due = sightings.missing_since + self._required_absence(duplicate_id)
+            if due <= now < due + RECHECK_SECONDS:
+                yield f"whether {duplicate_id} is gone since {sightings.missing_since}"
 
     def follow_records(self, now: float) -> bool:
-        """Forget the duplicates whose record has gone, or has moved to their host.
+        """Forget the duplicates whose original has left the records, or is now on their own host.
 
-        Return whether there were any: their agents must then offer them again.
+        Return whether any was forgotten. The caller then revives offers, because those resources
+        must be offered again to be used or quarantined.
         """
-        count = len(self.known)
-        # An uninstall drops all records, and reports the duplicates at its end.
-        for id_ in list(self.known) if self._ledger.uninstalling is None else ():
-            duplicate, record = self.known[id_], self._record_of(self._offered[id_].sample)
-            if record is None or is_same_host(record.host, duplicate.host):
-                self._forget(id_)
-            elif record.host != duplicate.recorded:
-                self.known[id_] = replace(duplicate, recorded=record.host)
-        self._drop_lapsed_orders(now)
-        return len(self.known) < count
+        count_before = len(self.known)
+        # An uninstall drops all records, but must still report the duplicates at its end.
+        if self._ledger.uninstalling is None:
+            for duplicate_id, duplicate in list(self.known.items()):
+                original = self._record_of(self._sightings[duplicate_id].sample)
+                if original is None or is_same_host(original.host, duplicate.host):
+                    self._forget(duplicate_id)
+                elif original.host != duplicate.recorded:
+                    self.known[duplicate_id] = replace(duplicate, recorded=original.host)
+        self._drop_expired_intents(now)
+        return len(self.known) < count_before
 
-    def _drop_lapsed_orders(self, now: float) -> None:
-        """Nothing shows that such an order is done if the scheduler or the agent has failed."""
-        waiting = {
-            id_: self._orders_without_duplicate.get(id_, now)
+    def _drop_expired_intents(self, now: float) -> None:
+        """Drop the destroy intents for duplicates that no agent has offered for a while.
+
+        If the scheduler restarts or the agent fails after the DESTROY, no event completes them.
+        """
+        self._unmatched_intents = {
+            id_: self._unmatched_intents.get(id_, now)
             for id_ in self._ledger.intents
             if id_.startswith(ID_PREFIX) and id_ not in self.known
         }
-        self._orders_without_duplicate = waiting
-        for id_, since in waiting.items():
-            if now - since >= LAPSE_SECONDS:
-                self._ledger.drop_intent(id_)
-                self._messages.append(
-                    f"no agent offers {id_} any more, so the order to destroy it has ended"
+        for duplicate_id, since in self._unmatched_intents.items():
+            if now - since >= INTENT_EXPIRY_SECONDS:
+                self._ledger.drop_intent(duplicate_id)
+                self._log_lines.append(
+                    f"no agent offers {duplicate_id} any more, so the order to destroy it has ended"
                 )
 
     def is_any_among(self, reserved: Mapping[str, Collection[str]]) -> bool:
         """Return whether an agent other than the recorded one has a reservation of the service.
 
-        `reserved` has, by resource id, the ids of the agents that have the resource.
+        `reserved` describes agents that have just joined the cluster. It has, by resource id, the
+        ids of the agents that have the resource.
         """
         ledger, index = self._ledger, self._ledger.index
         names = {index.holders[id_] for id_ in index.holders.keys() & reserved.keys()}
-        retired = {index.left[id_] for id_ in index.left.keys() & reserved.keys()}
-        held = [ledger.pods[name].reservation for name in names]
-        held += [ledger.retired[id_].reservation for id_ in retired]
-        return any(
-            agent_id != each.agent_id
-            for each in held
-            if each is not None
-            for resource_id in each.resource_ids
-            for agent_id in reserved.get(resource_id, ())
-        )
+        retired_ids = {index.left[id_] for id_ in index.left.keys() & reserved.keys()}
+        reservations = [ledger.pods[name].reservation for name in names]
+        reservations += [ledger.retired[id_].reservation for id_ in retired_ids]
+        for reservation in reservations:
+            if reservation is None:
+                continue
+            for resource_id in reservation.resource_ids:
+                agent_ids = reserved.get(resource_id, ())
+                if any(agent_id != reservation.agent_id for agent_id in agent_ids):
+                    return True
+        return False
 
     def agent_lost(self, agent_id: str) -> None:
         """Forget the duplicates of an agent that Mesos has removed."""
-        for id_ in [id_ for id_, each in self.known.items() if each.host.agent_id == agent_id]:
-            self._forget(id_)
+        for duplicate_id, duplicate in list(self.known.items()):
+            if duplicate.host.agent_id == agent_id:
+                self._forget(duplicate_id)
 
     def clear(self) -> None:
         """Forget all duplicates. Agents may have gone while the scheduler was not subscribed."""
         self.known.clear()
-        self._offered.clear()
+        self._sightings.clear()
 
-    def _forget(self, id_: str) -> None:
-        del self.known[id_]
-        del self._offered[id_]
+    def _forget(self, duplicate_id: str) -> None:
+        del self.known[duplicate_id]
+        del self._sightings[duplicate_id]
 
     def as_quarantined(self) -> dict[str, Quarantined]:
-        """Return the parts of the duplicates as they are listed once their records are gone."""
-        return {name: part for each in self._offered.values() for name, part in each.parts.items()}
+        """Return the parts of all duplicates as entries of the quarantine, by the entries' ids.
+
+        An uninstall lists them in this form, because it has dropped the records.
+        """
+        entries: dict[str, Quarantined] = {}
+        for sightings in self._sightings.values():
+            entries |= sightings.parts
+        return entries
 
 
-def _duplicate_id(key: str, agent_id: str) -> str:
-    """A machine that is cloned again has a new agent id, so an earlier order does not name it."""
-    return ID_PREFIX + hashlib.sha256(f"{key} {agent_id}".encode()).hexdigest()[:12]
+def _with_part(duplicate: Duplicate, resource: Resource, original: _Original) -> Duplicate:
+    """Return the duplicate with one more offered resource."""
+    resource_id = resource.labels.get(RESOURCE_ID, "")
+    volumes = dict(duplicate.volumes)
+    if resource.persistence_id:
+        volumes[resource.persistence_id] = resource
+        if original.reservation is not None:
+            has_recorded_id = resource_id in original.reservation.resource_ids
+            duplicate = replace(duplicate, has_other_ids=not has_recorded_id)
+    return replace(duplicate, volumes=volumes, resource_ids=duplicate.resource_ids | {resource_id})
+
+
+def _duplicate_id(original_key: str, agent_id: str) -> str:
+    """Return the id by which operators name the duplicate of an original on this agent.
+
+    A second clone has another agent id. So an intent for the first clone never destroys the second.
+    """
+    digest = hashlib.sha256(f"{original_key} {agent_id}".encode()).hexdigest()
+    return ID_PREFIX + digest[:_ID_HASH_DIGITS]

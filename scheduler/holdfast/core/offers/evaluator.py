@@ -1,7 +1,15 @@
-"""Evaluates offers against requirements: launches pod instances, cleans up, declines the rest.
+"""Evaluates offers for one service: launches pod instances, cleans up, and declines the rest.
 
-`OfferEvaluator.use` has the order in which offers are used. `stages.py` lists the stages of each
-pod instance.
+A pod instance, such as `db-0`, is one executor with its tasks and volumes. A `Requirement` is an
+instance that waits to start. The core calls `OfferEvaluator.use_offers` once in each *step* (one
+pass over its events) in which it holds offers. That method has the order in which offers are used,
+and `stages.py` lists the checks for each instance.
+
+Status updates and commands wait while a step runs, so a step does only a limited amount of work.
+If instances remain, the unused offers are kept for the next step. All steps that use one set of
+offers form a *round*.
+
+A *pool* is the combined offers of one agent to one role. The *ledger* holds the service's records.
 """
 
 from collections import defaultdict
@@ -18,16 +26,17 @@ from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.answers import NeededAgents, answer_offers
 from holdfast.core.offers.attempt import Attempt, Matching
 from holdfast.core.offers.bare_volumes import BareVolumes
+from holdfast.core.offers.contradictions import contradicted_tasks
 from holdfast.core.offers.duplicates import Duplicates
 from holdfast.core.offers.evaluation import Evaluation
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.offers.held import NOTHING_BESIDE, Beside
+from holdfast.core.offers.held import NO_CONTEXT, OfferContext
 from holdfast.core.offers.new_places import NewPlaces
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.outcomes import Launch, Operations
 from holdfast.core.offers.resizing import Resizing
 from holdfast.core.offers.stages import run_stages
-from holdfast.core.offers.turns import Round, Turns
+from holdfast.core.offers.turns import OfferRound, RoundPlanner
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.pacing import SLICE
 from holdfast.core.placement.difference import Json
@@ -38,23 +47,31 @@ from holdfast.core.volumes.grow import follow_sizes
 from holdfast.mesos.messages import Offer
 
 MOST_WORK = 120
-"""The work after which a step ends, because status updates and commands wait for its end.
+"""The units of work after which a step with many agents ends. A launched instance is one unit, and
+so is each of its tasks."""
 
-One unit of work is a launched instance, a task, BYTES_AS_ONE of task data, or TRIES_AS_ONE tries.
-A try is an attempt to start an instance, or a check of one agent for an instance.
-"""
-BYTES_AS_ONE = 25_000
-TRIES_AS_ONE = 10
+BYTES_PER_UNIT = 25_000
+"""The bytes of `TaskInfo.data` that count as one unit of work."""
+
+TRIES_PER_UNIT = 10
+"""The tries that count as one unit of work. A try is an attempt to start an instance, or a check of
+one agent for an instance."""
 
 MOST_LAUNCHES = 200
-MOST_TRIES = 3_000
-"""The limits of a step with few agents. They are higher, because an agent that a step has used
-makes its next offer only a second later."""
+"""The most launches in a step with few agents. Such a step may do more work, because an agent that
+it has used makes its next offer only a second later."""
 
-Others = Callable[[Owner, OfferedAgents, str | None, float], Iterable[tuple[PoolKey, list[Json]]]]
-"""Uses what the instances left of the offers, in a region. Yields agents with their operations."""
+MAX_TRIES = 3_000
+"""The most tries in any step."""
+
+MoveLauncher = Callable[
+    [Owner, OfferedAgents, str | None, float], Iterable[tuple[PoolKey, list[Json]]]
+]
+"""A function that uses the remaining offers for moves, which copy an instance's data to another
+agent. It also gets the service's region and the time. It yields pools with their operations."""
 
 OperationsByAgent = defaultdict[PoolKey, list[Json]]
+"""The operations for the ACCEPT of each pool."""
 
 
 class OfferEvaluator:
@@ -70,20 +87,31 @@ class OfferEvaluator:
     ) -> None:
         self._ledger = ledger
         self._settings = settings
+        """The settings of all launches, such as the resources of the executor."""
         self._new_id = new_id
+        """Returns a new unique id."""
         self._inspections = inspections
+        """Knows which features each agent supports."""
         self._headroom = headroom
-        self._round: Round | None = None
+        """Tracks the running instances that wait for more resources on their agent."""
+        self._round: OfferRound | None = None
         """The round whose remaining offers the next step uses."""
-        self._turns = Turns(ledger)
+        self._round_planner = RoundPlanner(ledger)
+        """Chooses the instances that a round tries."""
         self._resizing = Resizing(ledger, headroom)
+        """Grows and shrinks volumes."""
         self._bare_volumes = BareVolumes()
-        self._new_places = NewPlaces(ledger, new_id, inspections)
+        """Detects reservations of which only the volumes still exist."""
+        self._agent_search = NewPlaces(ledger, new_id, inspections)
+        """Chooses the agent for a new reservation."""
         self.other_work = 0
-        """How many events and instances this step has handled. Each is half a unit of work."""
+        """How many events and instances the step has already handled. The core sets this."""
         self.unexpected = UnexpectedResources(ledger)
+        """Cleans up the reservations and volumes that no instance uses."""
         self.duplicates = Duplicates(ledger, self.unexpected)
+        """Tracks the copies of the service's reservations that cloned machines offer."""
         self.launcher = Launcher(ledger, settings, new_id)
+        """Records a launch in the ledger, and builds its operations."""
 
     def use(
         self,
@@ -92,13 +120,14 @@ class OfferEvaluator:
         home_region: str | None,
         now: float,
         closing: Iterable[str] = (),
-        others: Others | None = None,
+        others: MoveLauncher | None = None,
         *,
-        beside: Beside = NOTHING_BESIDE,
+        beside: OfferContext = NO_CONTEXT,
     ) -> Evaluation:
         """Use the offers for the wanted pod instances, in order, up to the limits of one step.
 
-        `closing` has the ids of agents whose offers are needed again soon.
+        `home_region` is the master's region. The agents in `awaited_agent_ids` get a short filter,
+        because their offers are needed again soon. `context` describes the other held offers.
         """
         result = Evaluation()
         operations: OperationsByAgent = defaultdict(list)
@@ -106,33 +135,35 @@ class OfferEvaluator:
         # 1. Group the offers by agent, and compare them with the records.
         round_ = self._continue_round(offers) or self._begin_round(offers, len(wanted), beside, now)
         if wanted:
-            seen = chain(round_.pools.values(), pools(beside.unexplained).values())
-            result.unrecorded = self.unexpected.unrecorded(seen)
-        self._new_places.spreading.offered(round_.pools.values())
-        agents = OfferedAgents(round_.pools, self._ledger.index, round_.most)
-        contradicted = self.unexpected.contradicted(round_.pools.values())
+            # A volume that the records lack blocks its instance, whichever held offer has it.
+            other_pools = pools(beside.with_unrecorded_volume)
+            all_pools = chain(round_.pools.values(), other_pools.values())
+            result.unrecorded = self.unexpected.unrecorded(all_pools)
+        self._agent_search.spreading.on_offers(round_.pools.values())
+        agents = OfferedAgents(round_.pools, self._ledger.index, round_.instance_limit)
+        tasks_to_reconcile = contradicted_tasks(self._ledger, round_.pools.values())
 
         # 2. Take each instance through the stages.
         matching = self.matching(agents, home_region, result, now)
         is_unfinished = self._start_instances(matching, wanted, round_, operations)
 
-        # 3. Let moves use what the instances have left.
+        # 3. Let moves use the resources that the instances have not taken.
         if others is not None and not is_unfinished:
-            for key, of_move in others(self._owner(), agents, matching.region, now):
-                agents.taken(key)
-                operations[key] += of_move
+            for key, move_operations in others(self._owner(), agents, matching.region, now):
+                agents.on_resources_taken(key)
+                operations[key] += move_operations
 
-        # 4. Keep unused offers for the instances that have not had their turn.
+        # 4. Keep unused offers for the instances that were not tried yet.
         answered = self._keep_unused_offers(round_, agents, operations, is_unfinished)
         result.answered = frozenset(id_ for pool in answered.values() for id_ in pool.offer_ids)
         self._inspections.ask_for_versions(answered.values(), now)
 
         # 5. Clean up reservations and volumes that no instance needs.
         for key, pool in answered.items():
-            result.ask += contradicted.get(key, ())
+            result.ask += tasks_to_reconcile.get(key, ())
             if cleanup := self.unexpected.clean(pool, result.decisions, now):
                 operations[key] += cleanup
-            if cleanup := self.duplicates.clean(pool, result.decisions, now):
+            if cleanup := self.duplicates.cleanup_operations(pool, result.decisions, now):
                 operations[key] += cleanup
 
         # 6. Check the remaining resources for running instances that must grow.
@@ -141,7 +172,7 @@ class OfferEvaluator:
         # 7. Accept or decline.
         needed = NeededAgents(is_unfinished, awaited_ids=set(closing), growing_ids=growing_ids)
         if not is_unfinished:
-            not_started = {each.name for each in wanted}.difference(result.started)
+            not_started = {requirement.name for requirement in wanted}.difference(result.started)
             needed.add_waiting(self._ledger, not_started)
         result.calls += answer_offers(answered, operations, needed)
         return result
@@ -149,7 +180,7 @@ class OfferEvaluator:
     def matching(
         self, agents: OfferedAgents, home_region: str | None, result: Evaluation, now: float
     ) -> Matching:
-        """Return what the stages need in order to use the offers of these agents."""
+        """Return the state that the stages need in order to use the offers of these agents."""
         return Matching(
             ledger=self._ledger,
             new_id=self._new_id,
@@ -157,7 +188,7 @@ class OfferEvaluator:
             headroom=self._headroom,
             resizing=self._resizing,
             bare_volumes=self._bare_volumes,
-            new_places=self._new_places,
+            agent_search=self._agent_search,
             owner=self._owner(),
             agents=agents,
             region=self._ledger.service.region or home_region,
@@ -166,34 +197,38 @@ class OfferEvaluator:
         )
 
     def _owner(self) -> Owner:
+        """Return the roles, the labels and the site policy for new reservations."""
         ledger = self._ledger
         assert ledger.framework.current is not None
-        labels = cache(partial(restore_labels, ledger))
+        # The new disks of a restored instance get more labels. The cache computes them only once,
+        # however many agents the instance tries.
+        disk_labels = cache(partial(restore_labels, ledger))
         return Owner(
             ledger.service,
             ledger.framework.current,
             self._settings.executor,
-            labels,
+            disk_labels,
             guardrails=ledger.guardrails,
         )
 
     def _begin_round(
-        self, offers: Sequence[Offer], wanted_count: int, beside: Beside, now: float
-    ) -> Round:
+        self, offers: Sequence[Offer], wanted_count: int, context: OfferContext, now: float
+    ) -> OfferRound:
+        """Combine the offers into pools, each with the arrival time of its oldest offer."""
         by_key = pools(offers)
-        if beside.made_after:
+        if context.made_after:
             for pool in by_key.values():
-                pool.made_after = min(beside.made_after.get(id_, inf) for id_ in pool.offer_ids)
-        return self._turns.begin(by_key, wanted_count, beside.more, now)
+                pool.made_after = min(context.made_after.get(id_, inf) for id_ in pool.offer_ids)
+        return self._round_planner.begin(by_key, wanted_count, context.has_waiting, now)
 
-    def _continue_round(self, offers: Sequence[Offer]) -> Round | None:
+    def _continue_round(self, offers: Sequence[Offer]) -> OfferRound | None:
         """Return the round of the previous step, if any of its offers are still valid."""
         round_ = self._round
         if round_ is None:
             return None
-        ids = {offer.id for offer in offers}
+        valid_ids = {offer.id for offer in offers}
         round_.pools = {
-            key: pool for key, pool in round_.pools.items() if ids.issuperset(pool.offer_ids)
+            key: pool for key, pool in round_.pools.items() if valid_ids.issuperset(pool.offer_ids)
         }
         return round_ if round_.pools else None
 
@@ -201,36 +236,42 @@ class OfferEvaluator:
         self,
         matching: Matching,
         wanted: Collection[Requirement],
-        round_: Round,
+        round_: OfferRound,
         operations: OperationsByAgent,
     ) -> bool:
         """Start the wanted instances, up to the limits of one step.
 
-        Return whether work is left: an instance has not had its turn, or waits for emptier agents.
+        Return whether work remains: an instance was not tried yet, or waits for emptier agents.
         """
         agents, result = matching.agents, matching.result
-        most_work = max(MOST_WORK / 4, MOST_WORK - self.other_work / 2)
-        most_launches = min(SLICE, MOST_LAUNCHES) if round_.is_large else MOST_LAUNCHES
-        for attempts, requirement in enumerate(self._turns.due(round_, wanted)):
-            tries = attempts + agents.asked
-            if len(result.started) >= most_launches or tries >= MOST_TRIES:
+        # Each event or instance that the step has already handled is half a unit of work. A quarter
+        # of the budget always remains for launches.
+        work_budget = max(MOST_WORK / 4, MOST_WORK - self.other_work / 2)
+        # SLICE is the usual number of instances that any part of the core handles in one step.
+        max_launches = min(SLICE, MOST_LAUNCHES) if round_.is_large else MOST_LAUNCHES
+        requirements = self._round_planner.instances_to_try(round_, wanted)
+        for attempt_count, requirement in enumerate(requirements):
+            tries = attempt_count + agents.try_count
+            if len(result.started) >= max_launches or tries >= MAX_TRIES:
                 return True
-            if round_.is_large and result.work + tries // TRIES_AS_ONE >= most_work:
+            if round_.is_large and result.work + tries // TRIES_PER_UNIT >= work_budget:
                 return True
             name = requirement.name
             accepted = self._try_to_start(matching, requirement)
             round_.tried[name] = requirement
             if accepted is not None:
-                agents.taken(accepted.pool)
+                agents.on_resources_taken(accepted.pool)
                 operations[accepted.pool] += accepted.operations
                 result.work += _work_of(accepted.operations)
                 continue
+            # If the cause applies to all instances of the pod, the round can skip the others.
+            planner = self._round_planner
             refusals = result.refusals.get(name)
-            if refusals is not None and agents.have_said(refusals):
-                result.refusals[name] = self._turns.refused(round_, requirement, refusals)
-            elif agents.too_full and not round_.for_all:
-                self._turns.refused(round_, requirement, {})
-        return agents.too_full
+            if refusals is not None and agents.are_shared_refusals(refusals):
+                result.refusals[name] = planner.record_refusals(round_, requirement, refusals)
+            elif agents.hit_instance_limit and not round_.is_full:
+                planner.record_refusals(round_, requirement, {})
+        return agents.hit_instance_limit
 
     def _try_to_start(self, matching: Matching, wanted: Requirement) -> Operations | None:
         """Run the stages for one instance, and record its launch.
@@ -243,40 +284,45 @@ class OfferEvaluator:
             return outcome if isinstance(outcome, Operations) else None
         placement = outcome.placement
         features = self._inspections.features(placement.reservation.agent_id)
-        operations, decisions = self.launcher.launch(
+        operations, log_lines = self.launcher.launch(
             attempt.wanted, placement, outcome.how, matching.now, features
         )
-        matching.result.decisions += decisions
+        matching.result.decisions += log_lines
         matching.result.started.append(wanted.name)
         if attempt.grows_later:
+            # A volume is smaller than an operator has asked for, so record a restart that grows it.
             follow_sizes(self._ledger, self._ledger.pods[wanted.name])
         return Operations(placement.pool, operations)
 
     def _keep_unused_offers(
         self,
-        round_: Round,
+        round_: OfferRound,
         agents: OfferedAgents,
         operations: OperationsByAgent,
         is_unfinished: bool,
     ) -> dict[PoolKey, AgentPool]:
-        """Keep the offers that the next step can use, and return the offers to answer."""
+        """Keep the offers that the next step can use, and return the offers to answer.
+
+        If the remaining agents are too full, all offers are answered. The emptier agents and these
+        then offer again together.
+        """
         kept = {}
-        if is_unfinished and not agents.too_full:
+        if is_unfinished and not agents.hit_instance_limit:
             kept = {key: pool for key, pool in round_.pools.items() if key not in operations}
         answered = {key: pool for key, pool in round_.pools.items() if key not in kept}
         round_.pools = kept
-        round_.most = agents.fullest
+        round_.instance_limit = agents.next_instance_limit
         self._round = round_ if kept else None
         return answered
 
     def _check_headroom(
         self, answered: Mapping[PoolKey, AgentPool], result: Evaluation, now: float
     ) -> set[str]:
-        """Record what the offers lack for instances that must grow. Return their agents' ids."""
+        """Check the offers for the running instances that must grow. Return their agents' ids."""
         agent_ids: set[str] = set()
         if not self._headroom.waiting:
             return agent_ids
-        for name, refusal in self._headroom.offered(answered, now).items():
+        for name, refusal in self._headroom.check_offers(answered, now).items():
             reservation = self._ledger.pods[name].reservation
             assert reservation is not None
             agent_ids.add(reservation.agent_id)
@@ -286,6 +332,11 @@ class OfferEvaluator:
 
 
 def _work_of(operations: Iterable[Json]) -> int:
-    """Return the work of one instance's operations, in the units of MOST_WORK."""
-    infos = [info for each in operations for info in each.get("launch", {}).get("task_infos", ())]
-    return 1 + len(infos) + sum(len(info["data"]) for info in infos) // BYTES_AS_ONE
+    """Return the work of one instance's operations, in the units of MAX_WORK."""
+    task_count = 0
+    data_bytes = 0
+    for operation in operations:
+        for task_info in operation.get("launch", {}).get("task_infos", ()):
+            task_count += 1
+            data_bytes += len(task_info["data"])
+    return 1 + task_count + data_bytes // BYTES_PER_UNIT

@@ -1,4 +1,13 @@
-"""The stages that give up a reservation on which the pod instance has no data and cannot start."""
+"""The stages that give up a reservation on which a pod instance has no data and cannot start.
+
+An instance normally waits for its own agent, because its data is there. If it has never run there,
+it can safely take another agent instead. No stage here gives up a reservation that may hold data.
+
+A stage is one check or action in the attempt to start an instance; `stages.py` has their order. It
+returns an outcome to end the attempt, or None to continue. `matching` has the offers and the
+service's records (the *ledger*), and `attempt.wanted` is the instance to start.
+A stage that clears `attempt.reserved` lets a later stage find a new agent in the same offers.
+"""
 
 from holdfast.core.offers.attempt import Attempt, Matching
 from holdfast.core.offers.cannot_encrypt import leave_agent, must_leave
@@ -14,21 +23,22 @@ def leave_agent_that_cannot_encrypt(matching: Matching, attempt: Attempt) -> Wai
     reserved = attempt.reserved
     if reserved is None or not must_leave(reserved.pod):
         return None
-    decision = leave_agent(matching.ledger, matching.new_id, reserved.pod, matching.now)
-    if not decision:
+    log_line = leave_agent(matching.ledger, matching.new_id, reserved.pod, matching.now)
+    if log_line is None:
         why = "encryption: it cannot encrypt, and has yet to unmount the external volumes"
         matching.result.refuse(reserved.pod.name, reserved.reservation.hostname, why)
         return WAIT
-    matching.result.decisions.append(decision)
-    matching.agents.left(reserved.reservation)
+    matching.result.decisions.append(log_line)
+    matching.agents.on_reservation_left(reserved.reservation)
     attempt.reserved = None
     return None
 
 
 def leave_forbidden_agent(matching: Matching, attempt: Attempt) -> Wait | None:
-    """Give up the reservation if the site policy forbids its agent. A later offer gives a new one.
+    """Give up the reservation if the operator's site policy forbids data on its agent.
 
-    The instance keeps the reservation while the policy is unknown.
+    A later offer gives the instance a new reservation. The instance keeps the reservation while the
+    policy's rules for the service are unknown.
     """
     ledger, reserved = matching.ledger, attempt.reserved
     if reserved is None or reserved.offer is None:
@@ -54,29 +64,29 @@ def leave_agent_that_refuses_launches(matching: Matching, attempt: Attempt) -> L
     if reserved is None or reserved.offer is None:
         return None
     pod = reserved.pod
-    refusing = refused_by(matching.ledger, pod)
-    if not refusing:
+    refusing_agent_ids = refused_by(matching.ledger, pod)
+    if not refusing_agent_ids:
         return None
-    placement = matching.new_places.find(
+    placement = matching.agent_search.find(
         matching.owner,
         attempt.wanted,
         matching.agents,
         matching.region,
         matching.result,
         matching.now,
-        refusing,
+        refusing_agent_ids,
     )
     if placement is None:
         return None
     why = f"agent {reserved.offer.hostname} cannot start it: {pod.tasks[0].message}"
     give_up(matching.ledger, matching.new_id, pod, why, matching.now)
-    matching.agents.left(reserved.reservation)
+    matching.agents.on_reservation_left(reserved.reservation)
     matching.result.decisions.append(f"{pod.name} moves to another agent: {why}")
     return Launch(placement, ANEW)
 
 
 def leave_unused_reservation(matching: Matching, attempt: Attempt) -> None:
-    """Give up the reservation if Mesos never made it, or if svc.yml asks for other volumes."""
+    """Give up the reservation if it never came into use, or if svc.yml asks for other volumes."""
     reserved = attempt.reserved
     if reserved is None:
         return
@@ -91,5 +101,5 @@ def leave_unused_reservation(matching: Matching, attempt: Attempt) -> None:
     if why is None:
         return
     matching.result.decisions.append(f"{reserved.pod.name}: {why}")
-    matching.agents.left(reserved.reservation)
+    matching.agents.on_reservation_left(reserved.reservation)
     attempt.reserved = None

@@ -1,4 +1,17 @@
-"""Divides the offers of very many agents into groups. The agents that suit best come first."""
+"""Divides the offers of a large cluster into groups of hosts, with the most suitable hosts first.
+
+The scheduler evaluates one group at a time (see `held_offers.py`), and a pod instance takes the
+best agent of the first group in which it fits. So the groups must follow the same preferences as
+the choice of an agent. The hosts are sorted by these criteria:
+
+1. Hosts that offer a reservation, because stopped instances can only start there.
+2. Hosts near a copy of the service's replicated (Ceph) volumes.
+3. Hosts without gpus, which leaves the hosts with gpus to the pods that need them.
+4. Hosts with fewer instances of the service.
+
+Among equal hosts the zones alternate: a, b, c, a, b, c. So do the values of all other fields that a
+placement constraint names. Then each group can satisfy a constraint such as `@zone:GROUP_BY`.
+"""
 
 import math
 from collections.abc import Iterable, Iterator
@@ -9,53 +22,80 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.replicated.near_copy import remoteness
 from holdfast.mesos.messages import Offer
 
+_SortKey = tuple[bool, float, bool, int, int, str]
+"""The four criteria, the offer's number among equal offers of its zone, and the hostname. The
+lowest key comes first. It is a plain tuple for speed, because each offer gets one."""
+
 
 class Grouping:
-    """Takes offers in slices. Hosts with something reserved come first, then the nearest to
-    replicated data, then the emptiest. Zones, and whatever else placement rules look at, take
-    turns."""
+    """One division of offers into groups. `add` is called in portions, and `groups` at the end."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._by_host: dict[str, list[str]] = {}
-        self._turns: dict[object, int] = {}
-        self._ranked: list[tuple[bool, float, bool, int, int, str]] = []
+        """The records of the service."""
+        self._offer_ids_by_host: dict[str, list[str]] = {}
+        """The ids of the added offers, by hostname."""
+        self._offer_counts: dict[object, int] = {}
+        """How many offers were added for each combination of criteria, zone and other fields."""
+        self._sort_keys: list[_SortKey] = []
+        """The key of each added offer."""
 
     def add(self, offers: Iterable[Offer]) -> None:
-        ledger, pods = self._ledger, self._ledger.service.pods
-        fields = sorted({rule.field for pod in pods for rule in pod.placement} - {"hostname"})
-        near = [pod for pod in pods if pod.replicated_volumes]
+        """Compute the sort keys of these offers."""
+        ledger, specs = self._ledger, self._ledger.service.pods
+        constrained_fields = {rule.field for spec in specs for rule in spec.placement}
+        fields = sorted(constrained_fields - {"hostname"})
+        replicated_specs = [spec for spec in specs if spec.replicated_volumes]
         for offer in offers:
-            is_free = has_no_gpus = True
+            has_reservation = False
+            has_gpus = False
             for resource in offer.resources:
-                is_free = is_free and resource.role != offer.role
-                has_no_gpus = has_no_gpus and resource.name != "gpus"
-            far = min(remoteness(ledger.replicas, pod, offer) for pod in near) if near else 0
-            rank = is_free, far, not has_no_gpus, ledger.index.counts.get(offer.agent_id, 0)
-            kind = rank, offer.zone, *[values_at(offer, name) for name in fields]
-            self._turns[kind] = turn = self._turns.get(kind, 0) + 1
-            self._ranked.append((*rank, turn, offer.hostname))
-            self._by_host.setdefault(offer.hostname, []).append(offer.id)
+                has_reservation = has_reservation or resource.role == offer.role
+                has_gpus = has_gpus or resource.name == "gpus"
+            distance = 0
+            if replicated_specs:
+                distance = min(
+                    remoteness(ledger.replicas, spec, offer) for spec in replicated_specs
+                )
+            instance_count = ledger.index.counts.get(offer.agent_id, 0)
+            criteria = not has_reservation, distance, has_gpus, instance_count
 
-    def groups(self, most: int, wanted: Iterable[Requirement]) -> list[Iterator[str]]:
-        """Return the ids in even groups of about `most` hosts. The offers of a host stay together.
+            combination = criteria, offer.zone, *[values_at(offer, field) for field in fields]
+            number = self._offer_counts.get(combination, 0) + 1
+            self._offer_counts[combination] = number
+            self._sort_keys.append((*criteria, number, offer.hostname))
+            self._offer_ids_by_host.setdefault(offer.hostname, []).append(offer.id)
 
-        The first group has all hosts that restored instances return to, or they would go elsewhere.
+    def groups(self, group_size: int, wanted: Iterable[Requirement]) -> list[Iterator[str]]:
+        """Return the offer ids in groups of about `group_size` hosts. No host is in two groups.
+
+        `wanted` are the instances that wait to start. An instance that is restored from a backup
+        prefers its previous host. All these hosts are in the first group, even if that makes the
+        group larger, because the instances would otherwise start elsewhere.
         """
-        if not (by_host := self._by_host):
+        if not self._offer_ids_by_host:
             return []
-        first = self._homes(wanted) & by_host.keys()
-        hosts = list(dict.fromkeys(sorted(first) + [each[-1] for each in sorted(self._ranked)]))
-        size = math.ceil(len(hosts) / math.ceil(len(hosts) / most))
-        starts = [0, *range(max(size, len(first)), len(hosts), size)]
-        if len(starts) > 1 and len(hosts) - starts[-1] < size // 2:
-            starts.pop()  # a few agents by themselves would get more than their share
-        ends = [*starts[1:], len(hosts)]
-        parts = (hosts[start:end] for start, end in zip(starts, ends, strict=True))
-        return [(id_ for host in part for id_ in by_host[host]) for part in parts]
+        previous_hosts = self._previous_hosts(wanted) & self._offer_ids_by_host.keys()
+        ranked_hosts = [key[-1] for key in sorted(self._sort_keys)]
+        hosts = list(dict.fromkeys(sorted(previous_hosts) + ranked_hosts))  # each host once
 
-    def _homes(self, wanted: Iterable[Requirement]) -> set[str]:
+        group_count = math.ceil(len(hosts) / group_size)
+        even_size = math.ceil(len(hosts) / group_count)
+        first_size = max(even_size, len(previous_hosts))
+        starts = [0, *range(first_size, len(hosts), even_size)]
+        if len(starts) > 1 and len(hosts) - starts[-1] < even_size // 2:
+            # The hosts of a small last group would get too many instances, so merge the group.
+            starts.pop()
+        ends = [*starts[1:], len(hosts)]
+        return [self._offer_ids(hosts[start:end]) for start, end in zip(starts, ends, strict=True)]
+
+    def _offer_ids(self, hosts: Iterable[str]) -> Iterator[str]:
+        for host in hosts:
+            yield from self._offer_ids_by_host[host]
+
+    def _previous_hosts(self, wanted: Iterable[Requirement]) -> set[str]:
+        """Return the hosts on which the wanted instances ran before their restore."""
         if not self._ledger.index.restoring:
             return set()
-        pods = (self._ledger.pods.get(each.name) for each in wanted)
+        pods = (self._ledger.pods.get(requirement.name) for requirement in wanted)
         return {pod.home.hostname for pod in pods if pod is not None and pod.home is not None}

@@ -1,4 +1,13 @@
-"""Judges places that are known without a search: reservations, and hosts that moves name."""
+"""Applies the operator's site policy to reservations that already exist.
+
+The site policy limits where a service may keep data, for example to certain regions. Its rules for
+one service are the *guardrails*, and a `Breach` names the rule that would be broken.
+`placement/guardrails.py` checks an agent before a pod instance reserves resources there. But the
+policy or the agent's region can change afterwards. So this module checks again before data first
+arrives, and keeps the recorded regions current.
+
+The `ledger` holds the service's records, and a `Pod` is the record of one instance.
+"""
 
 from dataclasses import replace
 
@@ -13,24 +22,37 @@ from holdfast.service.policy.breach import Breach
 def forbidden_start(
     ledger: Ledger, pod: Pod, wanted: Requirement, region: str | None
 ) -> Breach | None:
-    """Return why the instance must not start on its reservation, whose agent is in that region.
+    """Return the breach if the wanted tasks may not start on the reservation, or None if they may.
 
-    It always may next to its data. Only a first start and a restore would bring data there.
+    `region` is the agent's current region. An instance may always restart next to its data. Only a
+    first start and a restore from a backup bring data to the agent, so only these are checked.
     """
-    restores = pod.restore_task in wanted.tasks
-    if not ledger.guardrails.applies or (pod.may_hold_data and not restores):
+    if not ledger.guardrails.applies:
+        return None
+    is_restore = pod.restore_task in wanted.tasks
+    if pod.may_hold_data and not is_restore:
         return None
     assert pod.reservation is not None
     return forbidden_reservation(ledger.guardrails, replace(pod.reservation, region=region))
 
 
 def follow_domain(ledger: Ledger, pool: AgentPool) -> None:
-    """Note the region and zone of the instances on an agent: it can get them while they run."""
-    if ledger.index.asked_for.get(pool.hostname):
+    """Record the region and the zone that an agent's offers (`pool`) show.
+
+    An agent can get its fault domain while instances run on it, so their records are updated. If an
+    operator has named the host as the target of a move, its location is remembered as well. The
+    scheduler can then report that the policy forbids the move.
+    """
+    is_move_target = ledger.index.asked_for.get(pool.hostname)
+    if is_move_target:
         ledger.observed.named_hosts[pool.hostname] = pool
-    for name in ledger.index.on_agent(pool.agent_id) if ledger.guardrails.applies else ():
+    if not ledger.guardrails.applies:
+        return
+    for name in ledger.index.on_agent(pool.agent_id):
         pod = ledger.pods[name]
-        held = pod.reservation
-        if held is not None and (held.region, held.zone) != (pool.region, pool.zone):
-            here = replace(held, region=pool.region, zone=pool.zone)
-            ledger.put_pod(replace(pod, reservation=here))
+        reservation = pod.reservation
+        if reservation is None:
+            continue
+        if (reservation.region, reservation.zone) != (pool.region, pool.zone):
+            updated = replace(reservation, region=pool.region, zone=pool.zone)
+            ledger.put_pod(replace(pod, reservation=updated))

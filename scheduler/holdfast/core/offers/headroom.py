@@ -1,8 +1,16 @@
-"""Whether agents have what running instances are to get in addition, before they are stopped: room,
-and what an agent must be set up for.
+"""Checks that an agent has room for a larger pod instance, before an update stops the instance.
 
-What is heard of an agent comes with its offers, and is no promise: others may take the room until
-the instance has stopped. Nothing of it is stored.
+A pod instance with volumes can only restart on its own agent. If an update gives it more cpus,
+memory, ports or disk, and the agent has none free, a stop would cause an outage in vain. The same
+holds if the update needs a feature that the agent lacks. Both cases are called *growing* here.
+
+1. Before the stop, the plan calls `reason_to_keep_running`. The instance begins to wait.
+2. The evaluator of offers calls `check_offers`, which compares the agent's offers with the need.
+3. The plan learns from `take_changed` that there is a result, and asks again.
+
+An offer is no promise: another framework may take the resources before the instance has stopped.
+The instance then *falls back*, which means that it restarts with its previous resources.
+All state of this module is only in memory.
 """
 
 from collections.abc import Mapping
@@ -22,146 +30,191 @@ from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import PodSpec
 
 VALID_SECONDS = 15.0
-"""For so long room that was offered is taken to be there."""
+"""How long an offer with enough room permits the stop."""
 
 AGAIN_SECONDS = 300.0
-"""An instance that was stopped, and found the room gone, is let run for so long."""
+"""How long an instance runs after it has fallen back, before it may be stopped for another try."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Heard:
-    """What the agent lacked at that time for the instance to be as in `spec`; None for nothing."""
+class _RoomCheck:
+    """The result of comparing an agent's offers with the needs of one growing instance."""
 
     at: float
+    """When the offers were checked."""
     spec: PodSpec
-    lacks: Refusal | None
+    """The definition of the pod that was checked."""
+    refusal: Refusal | None
+    """The resource or the feature that the agent lacked. None if the instance fitted."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Fallback:
+    """A restart of an instance with its previous resources, because the room was gone."""
+
+    at: float
+    """When the instance was launched again."""
+    resource_id: str
+    """The id of its reservation. The delay does not apply to another reservation."""
 
 
 class Headroom:
-    """Remembers who waits for room, and what the offers of its agent said."""
+    """The running instances that wait for room to grow, and the latest check of each one."""
 
     def __init__(self, ledger: Ledger, executor: ExecutorShare, inspections: Inspections) -> None:
         self._ledger = ledger
+        """The records of the service."""
         self._executor = executor
+        """The resources that each instance needs for its executor."""
         self._inspections = inspections
+        """Knows which features each agent supports."""
         self.waiting: dict[str, PodSpec] = {}
-        """The instances that wait for room, and as what they are to run."""
-        self._heard: dict[str, _Heard] = {}
-        self._fell_back: dict[str, float] = {}
-        self._fell_back_on: dict[str, str] = {}
-        self._look_at: list[str] = []
+        """The new definition of each instance that waits for room, by the instance's name."""
+        self._checks: dict[str, _RoomCheck] = {}
+        """The latest check, by instance."""
+        self._fallbacks: dict[str, _Fallback] = {}
+        """The fallbacks of the last RETRY_SECONDS, by instance."""
+        self._changed: list[str] = []
+        """The instances that `take_changed` returns next."""
 
     def grows(self, pod: Pod, spec: PodSpec) -> bool:
-        """Return whether the instance needs more of its agent to be as in `spec`."""
-        held = pod.reservation
-        if held is None:
+        """Return whether `spec` needs resources or agent features that the instance lacks now."""
+        if pod.reservation is None:
             return False
-        new = {*needs(spec), *versioned_keys(spec)}
-        if new and pod.tasks:
-            former = self._ledger.spec_of(pod)
-            new -= {*needs(former), *versioned_keys(former)}
-        return bool(new) or lacking(self._executor, spec, held, Free()) is not None
+        new_features = {*needs(spec), *versioned_keys(spec)}
+        if new_features and pod.tasks:
+            running_spec = self._ledger.spec_of(pod)
+            new_features -= {*needs(running_spec), *versioned_keys(running_spec)}
+        if new_features:
+            return True
+        nothing_free = Free()
+        return lacking(self._executor, spec, pod.reservation, nothing_free) is not None
 
     def refusal(self, pod: Pod, spec: PodSpec, now: float) -> Reason | None:
-        """Return why the instance must run on as it is; None when it does not grow, or has the
-        room.
+        """Return why the instance must not be stopped for an update to `spec` yet.
 
-        From then on its agent's offers are looked at, until `forget`.
+        Return None if the instance does not grow, or if its agent has just offered the room. If an
+        offer is needed, the instance is added to `waiting` until `stop_waiting` is called.
         """
         if pod.reservation is None or not self.grows(pod, spec):
             return None
         host = pod.reservation.hostname
-        fell_back = self._fell_back.get(pod.name)
-        here = self._fell_back_on.get(pod.name) == pod.reservation.resource_id
-        if fell_back is not None and here and now < fell_back + AGAIN_SECONDS:
-            return Reason(
-                f"it cannot grow yet: agent {host} had no room for that when it was stopped. It"
-                " keeps its former resources until the next try",
-                fell_back + AGAIN_SECONDS,
-            )
-        heard = self._heard.get(pod.name)
-        if heard is not None and heard.spec != spec:
-            heard = None
-        if heard is not None and heard.lacks is None and now - heard.at <= VALID_SECONDS:
-            return None
+
+        fallback = self._fallbacks.get(pod.name)
+        if fallback is not None and fallback.resource_id == pod.reservation.resource_id:
+            next_try = fallback.at + AGAIN_SECONDS
+            if now < next_try:
+                return Reason(
+                    f"it cannot grow yet: agent {host} had no room for that when it was stopped. It"
+                    " keeps its former resources until the next try",
+                    next_try,
+                )
+
+        check = self._checks.get(pod.name)
+        refusal = None
+        if check is not None and check.spec == spec:
+            refusal = check.refusal
+            if refusal is None and now - check.at <= VALID_SECONDS:
+                return None
         self.waiting[pod.name] = spec
-        if heard and isinstance(heard.lacks, AgentRefusal):
-            return Reason(f"it keeps running unchanged: {heard.lacks.about(host)}")
-        text = f"it keeps running unchanged until agent {host} offers the room to grow"
-        if heard and heard.lacks:
-            lacks = f"agent {host} lacks room ({heard.lacks})"
-            text = f"it cannot grow yet and keeps running unchanged: {lacks}"
-        if heard and heard.lacks and not may_be_given_back(pod):
-            text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
-        return Reason(f"{text}{self._way_back(pod)}", needs_room=True)
+        return self._describe_wait(pod, host, refusal)
 
-    def why_unsupported(self, pod_type: str) -> str | None:
-        """Return why an update of the pod type waits, if an agent lacks a feature for it.
+    def _describe_wait(self, pod: Pod, host: str, refusal: Refusal | None) -> Reason:
+        """Return the reason for operators. `refusal` is None if no recent offer was checked."""
+        if isinstance(refusal, AgentRefusal):  # a missing feature, not missing room
+            return Reason(f"it keeps running unchanged: {refusal.sentence_for(host)}")
+        if refusal is None:
+            text = f"it keeps running unchanged until agent {host} offers the room to grow"
+        else:
+            problem = f"agent {host} lacks room ({refusal})"
+            text = f"it cannot grow yet and keeps running unchanged: {problem}"
+            # An instance that may return to dcos-commons or Marathon must keep its volumes.
+            if not may_be_given_back(pod):
+                text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
+        return Reason(f"{text}{self._how_to_cancel_growth(pod)}", needs_room=True)
 
-        An instance that gets new volumes starts with that update, and may then find no agent.
-        """
-        for name, spec in self.waiting.items():
-            lacks, pod = self._lacking_feature(name), self._ledger.pods.get(name)
-            if spec.type == pod_type and lacks and pod and pod.reservation:
-                cause = lacks.about(pod.reservation.hostname)
-                return f"it would start again with the update that waits, and {cause}"
-        return None
-
-    def _lacking_feature(self, name: str) -> AgentRefusal | None:
-        """Return what the instance's agent is not set up for, by its last offer."""
-        heard = self._heard.get(name)
-        return heard.lacks if heard and isinstance(heard.lacks, AgentRefusal) else None
-
-    def _way_back(self, pod: Pod) -> str:
-        """Return how to cancel an order for a larger volume, if the instance has one."""
-        for volume in pod.reservation.volumes if pod.reservation else ():
-            if self._ledger.ordered_size(pod.name, volume.path) > volume.size_mb:
+    def _how_to_cancel_growth(self, pod: Pod) -> str:
+        """Return how to undo a pending `holdfast volumes grow` of the instance, or else ""."""
+        for volume in pod.local_volumes:
+            requested_mb = self._ledger.ordered_size(pod.name, volume.path)
+            if requested_mb > volume.size_mb:
                 size = scalar_text(volume.size_mb)
                 return f". To cancel that, type `holdfast volumes grow {volume.id} {size}`"
         return ""
 
+    def why_unsupported(self, pod_type: str) -> str | None:
+        """Return a warning if an update of the pod type waits because an agent lacks a feature.
+
+        An instance that gets new volumes would start with that update, and might find no agent.
+        """
+        for name, spec in self.waiting.items():
+            refusal = self._missing_feature(name)
+            if spec.type != pod_type or refusal is None:
+                continue
+            pod = self._ledger.pods.get(name)
+            if pod is not None and pod.reservation is not None:
+                cause = refusal.sentence_for(pod.reservation.hostname)
+                return f"it would start again with the update that waits, and {cause}"
+        return None
+
+    def _missing_feature(self, name: str) -> AgentRefusal | None:
+        """Return the refusal of the instance's latest check, if it was about an agent feature."""
+        check = self._checks.get(name)
+        if check is not None and isinstance(check.refusal, AgentRefusal):
+            return check.refusal
+        return None
+
     def forget(self, name: str) -> None:
-        """It does not wait for room, as far as is known before it is looked at."""
+        """Stop checking offers for the instance. `reason_to_keep_running` may add it again."""
         self.waiting.pop(name, None)
 
-    def offered(self, by_key: Mapping[PoolKey, AgentPool], now: float) -> dict[str, Refusal | None]:
-        """Take in what is left of the offers; what the agents lack that have something on offer."""
-        told: dict[str, Refusal | None] = {}
+    def check_offers(
+        self, pools: Mapping[PoolKey, AgentPool], now: float
+    ) -> dict[str, Refusal | None]:
+        """Check the offers that launches have left over for each waiting instance.
+
+        Return, by instance, the refusal of its agent, or None if the instance fits. An instance is
+        missing from the result if its agent makes no offer.
+        """
+        refusals: dict[str, Refusal | None] = {}
         for name, spec in self.waiting.items():
             pod = self._ledger.pods.get(name)
-            held = pod.reservation if pod is not None else None
-            if held is None:
+            if pod is None or pod.reservation is None:
                 continue
-            role = role_for(self._ledger.service, held.pre_reserved_role)
-            pool = by_key.get(PoolKey(held.agent_id, role))
+            reservation = pod.reservation
+            role = role_for(self._ledger.service, reservation.pre_reserved_role)
+            pool = pools.get(PoolKey(reservation.agent_id, role))
             if pool is None:
                 continue
-            free = pool.free(held.pre_reserved_role)
-            lacks = self._inspections.refusal(spec, pool, now, pod) or lacking(
-                self._executor, spec, held, free
-            )
-            if lacks is None:
-                pool.leave(free)
-            heard = _Heard(now, spec, lacks)
-            before = self._heard.get(name)
-            self._heard[name] = heard
-            told[name] = heard.lacks
-            if heard.lacks is None or before is None or before.lacks != heard.lacks:
-                self._look_at.append(name)
-        return told
+            free = pool.free(reservation.pre_reserved_role)
+            refusal = self._inspections.refusal(spec, pool, now, pod)
+            if refusal is None:
+                refusal = lacking(self._executor, spec, reservation, free)
+            if refusal is None:
+                pool.leave(free)  # so that another instance does not count on the same room
+            previous = self._checks.get(name)
+            self._checks[name] = _RoomCheck(now, spec, refusal)
+            refusals[name] = refusal
+            if refusal is None or previous is None or previous.refusal != refusal:
+                self._changed.append(name)
+        return refusals
 
-    def fell_back(self, name: str, held: Reservation, now: float) -> None:
-        """It was stopped in order to grow, found no room there, and runs as it was."""
-        if self._lacking_feature(name) is None:  # otherwise room is not the cause
-            self._fell_back_on[name] = held.resource_id
-            self._fell_back[name] = now
-            self._heard.pop(name, None)
-        self._look_at.append(name)
+    def fell_back(self, name: str, reservation: Reservation, now: float) -> None:
+        """Record that the instance was stopped to grow, but restarts with its previous resources.
+
+        The next try is delayed only if room was the cause, and not a missing feature.
+        """
+        if self._missing_feature(name) is None:
+            self._fallbacks[name] = _Fallback(now, reservation.resource_id)
+            self._checks.pop(name, None)
+        self._changed.append(name)
 
     def due(self, now: float) -> list[str]:
-        """Return the instances to look at again."""
-        names, self._look_at = self._look_at, []
-        for name in [n for n, at in self._fell_back.items() if at + AGAIN_SECONDS <= now]:
-            del self._fell_back[name], self._fell_back_on[name]
-            names.append(name)
+        """Return the instances with a new check, fallback or ended delay since the last call."""
+        names = self._changed
+        self._changed = []
+        for name, fallback in list(self._fallbacks.items()):
+            if fallback.at + AGAIN_SECONDS <= now:
+                del self._fallbacks[name]
+                names.append(name)
         return names

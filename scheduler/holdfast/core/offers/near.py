@@ -1,6 +1,19 @@
-"""Places an instance with replicated volumes as near to a whole copy as the offers allow."""
+"""Places a pod instance with replicated volumes as near to a copy of its data as the offers allow.
+
+A replicated volume is an image in Ceph that any agent can attach. The best agent is on a host with
+a complete copy, and the second best in a zone with a complete copy. The search tries the nearest
+agents first, and adds farther agents only if the instance fits on none of them. An agent that has
+recently failed to attach a volume comes last, whatever its distance.
+
+The scheduler must ask an agent once whether it supports such volumes, and declines the agent's
+offers meanwhile. So that a farther agent does not win by answering first, the instance waits a few
+seconds for a nearer agent.
+
+A *pool* is the combined offers of one agent.
+"""
 
 from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.offered_agents import Ask, OfferedAgents
@@ -13,16 +26,28 @@ from holdfast.core.replicated.near_copy import is_doubted, remoteness, too_far, 
 from holdfast.service.model import PodSpec
 
 ANSWER_SECONDS = 5.0
-"""For so long a nearer agent is waited for: until it says what it supports, and offers again."""
+"""How long an instance waits for a nearer agent to answer the question and to offer again."""
+
+
+class _AwaitedAgent(NamedTuple):
+    """An agent whose offers were declined because the question about its features was open."""
+
+    asked_at: float
+    """When the question was sent."""
+    pool: AgentPool
+    """The declined offers, which show the agent's host and zone."""
 
 
 class NearFirst:
-    """Tries the agents by their distance, and last those that have failed to attach a volume."""
+    """The search for an agent by its distance from the copies of replicated volumes."""
 
     def __init__(self, ledger: Ledger, inspections: Inspections) -> None:
-        self._ledger, self._inspections = ledger, inspections
-        self._asked: dict[str, tuple[float, AgentPool]] = {}
-        """By agent id: since when an answer is awaited, and the offer that was declined for it."""
+        self._ledger = ledger
+        """The records of the service, with the locations of the copies."""
+        self._inspections = inspections
+        """Asks agents which features they support."""
+        self._awaited: dict[str, _AwaitedAgent] = {}
+        """The agents whose next offer is worth waiting for, by agent id."""
 
     def place(
         self,
@@ -35,36 +60,52 @@ class NearFirst:
         agents: OfferedAgents,
         now: float,
     ) -> Placement | Mapping[str, str] | None:
-        """Do as `OfferedAgents.place`."""
+        """Return a placement on the nearest agent that fits, or the refusals by hostname.
+
+        None means that the instance waits for emptier agents. `try_agent` places the instance on
+        one pool, and `peers` are the locations of the other instances of the pod type.
+        """
         ledger = self._ledger
-        pools = [pool for pool in agents.by_key.values() if pool.agent_id not in without]
 
         def rank_of(pool: AgentPool) -> tuple[bool, int]:
-            return is_doubted(ledger, pool.agent_id, now), remoteness(ledger.replicas, spec, pool)
+            """Return a key that is lower for a better agent."""
+            has_failed_to_attach = is_doubted(ledger, pool.agent_id, now)
+            distance = remoteness(ledger.replicas, spec, pool)
+            return has_failed_to_attach, distance
 
-        ranks = {pool.agent_id: rank_of(pool) for pool in pools}
-        awaited = [rank_of(p) for p in self._awaited(spec, pools, now) if p.agent_id not in without]
+        def try_if_allowed(pool: AgentPool) -> Placement | Refusal:
+            return (
+                unfit(ledger, pool.agent_id, now)  # it failed to attach a volume just now
+                or too_far(ledger.replicas, spec, pool)  # svc.yml requires a near copy
+                or ask(pool)
+            )
 
-        def ask_near(pool: AgentPool) -> Placement | Refusal:
-            refusal = unfit(ledger, pool.agent_id, now) or too_far(ledger.replicas, spec, pool)
-            return refusal or ask(pool)
+        pools = [pool for pool in agents.by_key.values() if pool.agent_id not in without]
+        rank_by_agent = {pool.agent_id: rank_of(pool) for pool in pools}
+        awaited_pools = self._update_awaited(spec, pools, now)
+        awaited_ranks = [rank_of(pool) for pool in awaited_pools if pool.agent_id not in without]
 
-        found: Placement | Mapping[str, str] | None = {}
-        for most in sorted(set(ranks.values())):
-            if any(rank < most for rank in awaited):
+        result: Placement | Mapping[str, str] | None = {}
+        for worst_rank in sorted(set(rank_by_agent.values())):
+            if any(rank < worst_rank for rank in awaited_ranks):
+                break  # a better agent is about to offer again
+            worse_ids = {agent_id for agent_id, rank in rank_by_agent.items() if rank > worst_rank}
+            result = agents.place(spec, role, peers, try_if_allowed, worse_ids.union(without))
+            if result is None or isinstance(result, Placement):
                 break
-            farther = {id_ for id_, rank in ranks.items() if rank > most}
-            found = agents.place(spec, role, peers, ask_near, farther.union(without))
-            if found is None or isinstance(found, Placement):
-                break
-        return found
+        return result
 
-    def _awaited(self, spec: PodSpec, pools: list[AgentPool], now: float) -> list[AgentPool]:
-        """This also asks all agents at once that nothing is known of."""
+    def _update_awaited(self, spec: PodSpec, pools: list[AgentPool], now: float) -> list[AgentPool]:
+        """Ask all unknown agents for their features at once, and return the awaited agents."""
         for pool in pools:
-            self._inspections.refusal(spec, pool, now)
-            self._asked.pop(pool.agent_id, None)
-            if (asked := self._inspections.asked_at(pool.agent_id)) is not None:
-                self._asked[pool.agent_id] = asked, pool
-        self._asked = {id_: of for id_, of in self._asked.items() if now - of[0] < ANSWER_SECONDS}
-        return [pool for _, pool in self._asked.values()]
+            self._inspections.refusal(spec, pool, now)  # only called to send the question
+            self._awaited.pop(pool.agent_id, None)
+            asked_at = self._inspections.pending_since(pool.agent_id)
+            if asked_at is not None:
+                self._awaited[pool.agent_id] = _AwaitedAgent(asked_at, pool)
+        self._awaited = {
+            agent_id: agent
+            for agent_id, agent in self._awaited.items()
+            if now - agent.asked_at < ANSWER_SECONDS
+        }
+        return [agent.pool for agent in self._awaited.values()]

@@ -1,4 +1,15 @@
-"""Chooses the agent for a pod instance that needs a new reservation."""
+"""Chooses the agent for a pod instance that needs a new reservation.
+
+That is a new instance, or one that has left its previous reservation, as in a replacement. There
+are three ways to choose:
+
+- An instance with replicated volumes (images in Ceph) prefers an agent near a copy of its data.
+- An instance that is restored from a backup prefers its previous agent, its `Home`.
+- Any other instance takes the best agent by the ranking of `OfferedAgents`.
+
+Each way checks an agent with the same function, `try_agent`. A *pool* is the combined offers of one
+agent, and the *peers* are the locations of the other instances of the pod type.
+"""
 
 from collections.abc import Callable, Collection
 
@@ -7,11 +18,11 @@ from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.cannot_encrypt import left_out
 from holdfast.core.offers.evaluation import Evaluation
-from holdfast.core.offers.homes import Homes
+from holdfast.core.offers.homes import PreviousAgents
 from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import Ask, OfferedAgents
 from holdfast.core.offers.spreading import Spreading
-from holdfast.core.placement.constraints import Refusal, preferences
+from holdfast.core.placement.constraints import Refusal, spread_rules
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.evaluate import place
 from holdfast.core.placement.guardrails import spreads
@@ -24,19 +35,21 @@ from holdfast.service.model import PodSpec
 
 
 class NewPlaces:
-    """The search for an agent that can take a new reservation.
-
-    A restored instance prefers its previous agent. An instance with replicated volumes prefers an
-    agent near a copy. Any other instance takes the best agent by the ranking of `OfferedAgents`.
-    """
+    """The search for an agent that can take a new reservation."""
 
     def __init__(self, ledger: Ledger, new_id: Callable[[], str], inspections: Inspections) -> None:
         self._ledger = ledger
+        """The records of the service."""
         self._new_id = new_id
+        """Returns a new unique id for a reservation or a volume."""
         self._inspections = inspections
-        self._homes = Homes(ledger)
-        self._near = NearFirst(ledger, inspections)
+        """Knows which features each agent supports."""
+        self._previous_agents = PreviousAgents(ledger)
+        """The search for restored instances."""
+        self._near_replicas = NearFirst(ledger, inspections)
+        """The search for instances with replicated volumes."""
         self.spreading = Spreading(ledger)
+        """Lets an instance with a SPREAD constraint wait for an offer from an emptier zone."""
 
     def find(
         self,
@@ -46,57 +59,70 @@ class NewPlaces:
         region: str | None,
         result: Evaluation,
         now: float,
-        refusing: Collection[str] = (),
+        excluded_ids: Collection[str] = (),
     ) -> Placement | None:
-        """Return a new place, or None after adding the refusals of the agents to `result`.
+        """Return a placement for the wanted instance, or None after adding refusals to `result`.
 
-        The agents whose ids are in `refusing` are left out.
+        The instance stays in `region`, unless a constraint names regions. The agents in
+        `excluded_ids` are not tried.
         """
         spec, name = wanted.spec, wanted.name
+        role = role_for(owner.service, spec.pre_reserved_role)
         peers = self._ledger.index.peers_of(name, spec.type)
         pod = self._ledger.pods.get(name)
         home = pod.home if pod is not None else None
         previous_ports = home.ports if home is not None else ()
 
-        def ask(pool: AgentPool) -> Placement | Refusal:
+        def try_agent(pool: AgentPool) -> Placement | Refusal:
             return (
-                closed(self._ledger, pool.hostname, pool.unavailability, now)
+                closed(self._ledger, pool.hostname, pool.unavailability, now)  # maintenance
                 or self._inspections.refusal(spec, pool, now, pod)
                 or left_out(self._ledger, spec, pool, now)
                 or place(owner, spec, name, pool, peers, region, self._new_id, previous_ports)
             )
 
-        def ask_with_spreading(pool: AgentPool) -> Placement | Refusal:
-            return self.spreading.refusal(spec, pool, peers, now) or ask(pool)
+        def try_with_spreading(pool: AgentPool) -> Placement | Refusal:
+            return self.spreading.refusal(spec, pool, peers, now) or try_agent(pool)
 
-        # Instances of one spec share the agents' refusals, unless these depend on the instance.
-        shares_refusals = (
-            not refusing
-            and not (spec.placement and self._ledger.index.alive_of(name))
-            and not any(spreads(owner.guardrails, spec))
-            and not self._inspections.may_make_exception_for(name)
-        )
-        role = role_for(owner.service, spec.pre_reserved_role)
-        if pod and home and home.preferred and not refusing and not spec.data_outlives_agent:
-            restored = self._place_restored(pod, home, spec, role, peers, ask, agents, now)
+        has_replicated_volumes = spec.data_outlives_agent
+        may_return = not excluded_ids and not has_replicated_volumes
+        if may_return and pod is not None and home is not None and home.preferred:
+            restored = self._place_restored(pod, home, spec, role, peers, try_agent, agents, now)
             if isinstance(restored, Refusal):
                 result.refuse(name, home.hostname, str(restored))
                 return None
             if restored is not None:
                 return restored
-        if spec.data_outlives_agent:
-            found = self._near.place(spec, role, peers, ask, refusing, agents=agents, now=now)
+
+        if has_replicated_volumes:
+            outcome = self._near_replicas.place(
+                spec, role, peers, try_agent, excluded_ids, agents=agents, now=now
+            )
         else:
-            ask_agent = ask_with_spreading if preferences(spec.placement) else ask
-            without = None if shares_refusals else refusing
-            found = agents.place(spec, role, peers, ask_agent, without)
-            if isinstance(found, Placement):
-                self.spreading.placed(spec)
-        if found is None or isinstance(found, Placement):
-            return found
-        earlier = result.refusals.get(name)
-        result.refusals[name] = {**earlier, **found} if earlier else found
+            check = try_with_spreading if spread_rules(spec.placement) else try_agent
+            is_shared = not excluded_ids and self._can_share_refusals(owner, spec, name)
+            outcome = agents.place(spec, role, peers, check, None if is_shared else excluded_ids)
+            if isinstance(outcome, Placement):
+                self.spreading.on_placed(spec)
+        if outcome is None or isinstance(outcome, Placement):
+            return outcome
+        earlier_refusals = result.refusals.get(name)
+        result.refusals[name] = {**earlier_refusals, **outcome} if earlier_refusals else outcome
         return None
+
+    def _can_share_refusals(self, owner: Owner, spec: PodSpec, name: str) -> bool:
+        """Return whether each agent treats this instance like all other instances of the spec.
+
+        An agent that has refused one of them is then not tried again, which saves much work.
+        """
+        # A task that still runs on a previous reservation is a peer only of the other instances.
+        if spec.placement and self._ledger.index.alive_of(name):
+            return False
+        # The site policy requires a least number of hosts or zones. Once the peers cover these, it
+        # allows agents that it has refused before.
+        if any(spreads(owner.guardrails, spec)):
+            return False
+        return not self._inspections.may_make_exception_for(name)
 
     def _place_restored(
         self,
@@ -105,20 +131,20 @@ class NewPlaces:
         spec: PodSpec,
         role: str,
         peers: Peers,
-        ask: Ask,
+        try_agent: Ask,
         agents: OfferedAgents,
         now: float,
     ) -> Placement | Refusal | None:
-        """Return a place on the previous agent, or else on one to which no other instance returns.
+        """Return a placement on the previous agent, or else on one that no peer will return to.
 
         After a refusal, the instance waits for its previous agent. After None, it takes any agent.
         """
-        offered = [pool for pool in agents.by_key.values() if pool.role == role]
-        at_home = self._homes.place(pod, home, offered, ask, now)
+        pools = [pool for pool in agents.by_key.values() if pool.role == role]
+        at_home = self._previous_agents.place(pod, home, pools, try_agent, now)
         if at_home is not None:
             return at_home
-        homes_of_others = self._homes.of_others(pod, offered)
-        if not homes_of_others:
+        agents_of_others = self._previous_agents.agents_of_others(pod, pools)
+        if not agents_of_others:
             return None
-        elsewhere = agents.place(spec, role, peers, ask, homes_of_others)
+        elsewhere = agents.place(spec, role, peers, try_agent, agents_of_others)
         return elsewhere if isinstance(elsewhere, Placement) else None

@@ -1,4 +1,8 @@
-"""The results with which a stage ends the attempt to start a pod instance."""
+"""Defines the results with which a stage ends the attempt to start a pod instance.
+
+A pod instance that waits to start is taken through a list of *stages* (see `stages.py`). A stage
+returns None to pass the instance to the next stage, or one of these outcomes to end the attempt.
+"""
 
 from dataclasses import dataclass
 
@@ -8,18 +12,19 @@ from holdfast.core.placement.pool import PoolKey
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """The instance does not start on these offers. `Evaluation.refusals` has the reasons."""
+    """The outcome that the instance does not start. The stage records any reason separately."""
 
 
 WAIT = Wait()
+"""The only instance of this outcome, which has no fields."""
 
 
 @dataclass(slots=True)
 class Launch:
-    """The instance starts on these offers."""
+    """The outcome that the instance starts on these offers."""
 
     placement: Placement
-    """The agent, and what to reserve and create there."""
+    """The agent, the resources to reserve there, and the volumes to create."""
     how: str
     """How the instance starts, as a phrase for the log: "again on its volumes"."""
 
@@ -38,3 +43,4 @@ class Operations:
 
 
 Outcome = Wait | Launch | Operations
+"""Any result that ends an attempt."""

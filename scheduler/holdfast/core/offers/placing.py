@@ -1,7 +1,15 @@
-"""The stages that place a pod instance: in its executor, on its reservation, or on a new agent."""
+"""The stages that place a pod instance: in its executor, on its reservation, or on a new agent.
+
+A pod instance, such as `db-0`, is one executor with its tasks and volumes. Once it has a
+reservation, it starts only on that reservation, because its data is there.
+
+A stage is one check or action in the attempt to start an instance; `stages.py` has their order. It
+returns an outcome to end the attempt, or None to continue. `matching` has the offers and the
+service's records (the *ledger*), and `attempt.wanted` is the instance to start.
+"""
 
 from holdfast.core.launch.idle_cpus import as_run_by
-from holdfast.core.offers.attempt import Attempt, Matching, Reserved
+from holdfast.core.offers.attempt import Attempt, ExistingReservation, Matching
 from holdfast.core.offers.outcomes import WAIT, Launch, Wait
 from holdfast.core.offers.unrecorded_tasks import unrecorded_task
 from holdfast.core.offers.unused import is_outdated
@@ -12,6 +20,7 @@ from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.pods import Pod, Reservation
 
+# The ways in which an instance starts, as phrases for the log.
 JOINING = "in its running executor"
 RESUMING = "again on its volumes"
 ANEW = "as a new instance"
@@ -21,10 +30,11 @@ ATTACHING = "with its replicated volumes"
 def join_running_executor(matching: Matching, attempt: Attempt) -> Launch | Wait | None:
     """Launch tasks in the instance's running executor, if the requirement asks for that."""
     ledger, wanted = matching.ledger, attempt.wanted
-    if not wanted.join:
+    if not wanted.join:  # the instance needs a new executor
         return None
     unrecorded = unrecorded_task(ledger, wanted, matching.now)
-    if unrecorded is not None:  # the running executor may not be the recorded executor
+    if unrecorded is not None:
+        # Mesos has a task that the records lack, so another executor may be running.
         matching.result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
         return WAIT
     pod = ledger.pods[wanted.name]
@@ -34,7 +44,7 @@ def join_running_executor(matching: Matching, attempt: Attempt) -> Launch | Wait
     offer = matching.agents.by_key.get(PoolKey(reservation.agent_id, role))
     if offer is None:
         return WAIT
-    spec = as_run_by(pod.executor, wanted.spec)
+    spec = as_run_by(pod.executor, wanted.spec)  # with the cpus that the executor leaves to tasks
     tasks = [spec.task(name) for name in wanted.tasks]
     joined = join(matching.owner, spec, pod.name, reservation, tasks, offer)
     if isinstance(joined, Refusal):
@@ -44,27 +54,30 @@ def join_running_executor(matching: Matching, attempt: Attempt) -> Launch | Wait
 
 
 def find_reservation(matching: Matching, attempt: Attempt) -> None:
-    """Look up the instance's reservation and the offer that contains it, for the next stages."""
+    """Find the instance's reservation and the offer that contains it, for the next stages."""
     pod = matching.ledger.pods.get(attempt.wanted.name)
     if pod is None or pod.reservation is None:
         attempt.reserved = None
     else:
-        attempt.reserved = Reserved(pod, pod.reservation, matching.agents.holding(pod.reservation))
+        offer = matching.agents.holding(pod.reservation)
+        attempt.reserved = ExistingReservation(pod, pod.reservation, offer)
 
 
 def resume_on_reservation(matching: Matching, attempt: Attempt) -> Launch | Wait | None:
     """Launch the instance on its offered reservation, or wait until the agent can run it there."""
     reserved, spec = attempt.reserved, attempt.wanted.spec
-    if reserved is None or reserved.offer is None or is_outdated(reserved.pod, spec):
+    if reserved is None or reserved.offer is None:
         return None
+    if is_outdated(reserved.pod, spec):
+        return None  # it has no data and the wrong volumes, so the next stage gives it up
     pod, offer, now = reserved.pod, reserved.offer, matching.now
     expected = _expected_in_offer(pod, reserved.reservation, offer)
     expected = matching.bare_volumes.still_reserved(pod, expected, offer, now)
-    refusal = matching.inspections.refusal(spec, offer, now, pod)
-    resumed = refusal or resume(matching.owner, spec, pod.name, expected, offer, matching.new_id)
-    if isinstance(resumed, Placement):
-        return Launch(resumed, RESUMING)
-    matching.result.refuse(pod.name, offer.hostname, str(resumed))
+    refusal = matching.inspections.refusal(spec, offer, now, pod)  # the agent may lack a feature
+    result = refusal or resume(matching.owner, spec, pod.name, expected, offer, matching.new_id)
+    if isinstance(result, Placement):
+        return Launch(result, RESUMING)
+    matching.result.refuse(pod.name, offer.hostname, str(result))
     return WAIT
 
 
@@ -76,12 +89,13 @@ def place_on_new_agent(matching: Matching, attempt: Attempt) -> Launch | Wait | 
     if attempt.reserved is not None:
         return None
     wanted = attempt.wanted
-    placement = matching.new_places.find(
+    placement = matching.agent_search.find(
         matching.owner, wanted, matching.agents, matching.region, matching.result, matching.now
     )
     if placement is None:
         return WAIT
-    return Launch(placement, ATTACHING if wanted.spec.data_outlives_agent else ANEW)
+    has_replicated_volumes = wanted.spec.data_outlives_agent
+    return Launch(placement, ATTACHING if has_replicated_volumes else ANEW)
 
 
 def _expected_in_offer(pod: Pod, reservation: Reservation, offer: AgentPool) -> Reservation:
@@ -91,9 +105,11 @@ def _expected_in_offer(pod: Pod, reservation: Reservation, offer: AgentPool) -> 
     only an offer of all volumes proves that the task has ended. Without volumes, only an offer of
     the complete reservation proves it.
 
-    Under a new id, an agent knows no previous task (slave.cpp, recovery). What it does not offer
-    was never reserved: Mesos may have dropped a RESERVE, a CREATE or the whole launch.
+    Under a new id, an agent knows no previous task (slave.cpp, recovery). A part that it does not
+    offer was never reserved: Mesos may have dropped a RESERVE, a CREATE or the whole launch.
     """
     if offer.agent_id != reservation.agent_id or not any(task.uncertain for task in pod.tasks):
         return reservation
-    return reservation.proven() if reservation.volumes else reservation.settled()
+    if reservation.volumes:
+        return reservation.proven()  # all volumes are certain
+    return reservation.settled()  # all parts are certain

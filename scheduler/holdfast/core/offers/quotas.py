@@ -1,7 +1,8 @@
-"""Finds quotas of roles that keep pod instances from being offered resources.
+"""Finds out whether the quota of the service's role keeps a pod instance from getting offers.
 
-Mesos offers a role no more than its quota leaves, and does not say so: agents seem to be full. So
-the master is asked about quotas while instances wait for offers.
+Mesos offers a role no more than its quota leaves, and does not say so: the agents just seem to be
+full. So the scheduler asks the master for the quotas while instances wait for offers. The answer
+only serves `holdfast explain`, and changes no decision.
 """
 
 from collections.abc import Mapping
@@ -19,78 +20,92 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec
 
 PATIENCE_SECONDS = 10.0
-"""After so long without what is needed the master is asked."""
+"""How long instances must wait for offers before the first request."""
 
 AGAIN_SECONDS = 60.0
+"""The time between further requests."""
 
 UNITS = {"cpus": "cpus", "mem": "MB of memory", "disk": "MB of disk", "gpus": "gpus"}
+"""The unit in messages, by Mesos' name of the resource."""
 
 
 class Quotas:
-    """Asks for quotas while instances wait for offers, and keeps the last answer."""
+    """The master's latest list of quotas, which is refreshed while instances wait for offers."""
 
     def __init__(self, out: Outbox) -> None:
-        self._out = out
+        self._outbox = out
+        """Collects the requests, which are sent later."""
         self.known: Mapping[str, Quota] = {}
-        self._ask_at: float | None = None
+        """The quotas, by role. It is empty while no instance waits."""
+        self._next_request_at: float | None = None
+        """When to ask the master next. None while no instance waits."""
 
     def ask(self, waits: bool, now: float) -> None:
-        """Ask if it is time; `waits` is whether an instance waits for an offer."""
+        """Ask the master if a request is due. Forget the quotas when no instance waits."""
         if not waits:
-            self._ask_at = None
+            self._next_request_at = None
             self.known = {}
-        elif self._ask_at is None:
-            self._ask_at = now + PATIENCE_SECONDS
-        elif now >= self._ask_at:
-            self._ask_at = now + AGAIN_SECONDS
-            self._out.send(AskQuotas())
+        elif self._next_request_at is None:
+            self._next_request_at = now + PATIENCE_SECONDS
+        elif now >= self._next_request_at:
+            self._next_request_at = now + AGAIN_SECONDS
+            self._outbox.send(AskQuotas())
 
     def told(self, event: QuotasTold) -> None:
-        if self._ask_at is not None:
+        """Keep the master's response, unless no instance waits any more."""
+        if self._next_request_at is not None:
             self.known = event.quotas
 
 
 @dataclass(frozen=True, slots=True)
 class QuotaLimits:
-    """The quotas at one moment, and the service that they limit; read by any thread."""
+    """An immutable snapshot of the quotas and of the service, which any thread may read."""
 
     quotas: Mapping[str, Quota]
+    """The quotas, by role."""
     service: ServiceSpec
+    """The definition of the service."""
     pods: Mapping[str, Pod]
+    """The records of the pod instances, by name."""
     executor: ExecutorShare
+    """The resources that each instance needs for its executor."""
 
     def hold_up(self, name: str) -> str | None:
-        """Tell which quota leaves less than the instance needs beyond what it holds.
+        """Return which limit leaves less than the instance still needs, or None if no limit does.
 
-        What agents reserve for a role counts as in use from the beginning, and is offered whatever
-        the quota: none holds up pods with a `pre-reserved-role`.
+        No quota blocks a pod with a `pre-reserved-role`. Mesos counts static reservations as used
+        from the beginning, and offers them whatever the quota is.
         """
         role = self.service.role
         quota = self.quotas.get(role)
         spec = next((pod for pod in self.service.pods if pod.type == type_of(name)), None)
         if spec is None or quota is None or spec.pre_reserved_role != ANY_ROLE:
             return None
-        needs = self._needs(spec, self.pods.get(name))
+        needs = self._unreserved_needs(spec, self.pods.get(name))
         for resource, limit in quota.limits.items():
-            need, used = needs[resource], quota.consumed.get(resource, 0.0)
-            if need > 0 and round(used + need - limit, 3) > 0:
+            needed = needs[resource]
+            used = quota.consumed.get(resource, 0.0)
+            excess = round(used + needed - limit, 3)
+            if needed > 0 and excess > 0:
                 unit = UNITS[resource]
                 return (
                     f"the quota of role {role} is used up: {scalar_text(limit)} {unit} allowed,"
-                    f" {scalar_text(used)} in use, {scalar_text(need)} more needed"
+                    f" {scalar_text(used)} in use, {scalar_text(needed)} more needed"
                 )
         return None
 
-    def _needs(self, spec: PodSpec, pod: Pod | None) -> Mapping[str, float]:
+    def _unreserved_needs(self, spec: PodSpec, pod: Pod | None) -> Mapping[str, float]:
+        """Return the amount of each resource that the instance needs beyond its reservation."""
         cpus, memory_mb, gpus = amounts(spec, self.executor)
-        held = pod.reservation if pod else None
-        if held is None:
-            disk = float(sum(volume.size_mb for volume in spec.volumes))
-            return {"cpus": cpus, "mem": memory_mb, "gpus": gpus, "disk": disk}
-        there = {volume.path for volume in held.volumes}
+        reservation = pod.reservation if pod else None
+        if reservation is None:
+            disk_mb = float(sum(volume.size_mb for volume in spec.volumes))
+            return {"cpus": cpus, "mem": memory_mb, "gpus": gpus, "disk": disk_mb}
+        existing_paths = {volume.path for volume in reservation.volumes}
+        new_volumes = [volume for volume in spec.volumes if volume.path not in existing_paths]
         return {
-            "cpus": round(cpus - held.cpus, 3),
-            "mem": round(memory_mb - held.memory_mb, 3),
-            "gpus": gpus - held.gpus,
-            "disk": sum(volume.size_mb for volume in spec.volumes if volume.path not in there),
+            "cpus": round(cpus - reservation.cpus, 3),
+            "mem": round(memory_mb - reservation.memory_mb, 3),
+            "gpus": gpus - reservation.gpus,
+            "disk": sum(volume.size_mb for volume in new_volumes),
         }

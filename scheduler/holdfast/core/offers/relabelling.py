@@ -1,10 +1,18 @@
-"""Gives old reservations in the role of a group the new label key, while nothing uses them.
+"""Changes the key of the id label on old reservations, in a role that other frameworks share.
 
-Offers are held until the master has answered, since a declined one goes to the other frameworks of
-the role. Whatever the answer is, the instance then starts on the labels that are offered.
+Releases before 0.17.0 labelled a reservation with the *old key* `resource_id`. dcos-commons before
+0.57.3 destroys foreign volumes with that key if they are offered to it. So in a shared role the
+scheduler replaces it with the *new key*, by calls to the master's operator API.
+
+A reservation can only be relabelled while nothing uses it, which an offer proves. The core holds
+its offers until the master has responded, because a declined offer would go to the other
+frameworks. Whatever the response is, the pod instance then starts on the labels that are offered.
+
+The *ledger* holds the service's records. A reservation is in the record of an instance (`Pod`), or
+in a `Retired` record if the instance has left it and only its volumes are kept.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -13,7 +21,7 @@ from holdfast.core.events import RelabelAnswered
 from holdfast.core.offers.held import HeldOffers
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.evaluate import missing_parts
-from holdfast.core.placement.owner import AGAINST_MARATHON
+from holdfast.core.placement.owner import MARATHON_GUARD_LABEL
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired
@@ -21,99 +29,150 @@ from holdfast.mesos import operations
 from holdfast.mesos.messages import NEW_KEY, RESOURCE_ID, Json, Resource
 
 HOLD_SECONDS = 10.0
-"""The longest that offers wait for an answer."""
+"""The longest time that offers are held for a response."""
 
 
-class _Asked(NamedTuple):
-    before: Reservation
+class _OpenRequest(NamedTuple):
+    """A request to relabel one reservation, to which the master has not responded yet."""
+
+    reservation: Reservation
+    """The reservation as it was before the request."""
     agent_id: str
-    at: float
+    """The agent that offered the reservation."""
+    sent_at: float
+    """When the request was sent."""
 
 
 class Relabelling:
-    """Tries once for each launch of an instance."""
+    """The attempts to relabel reservations. There is one attempt between two launches."""
 
     def __init__(
         self, ledger: Ledger, out: Outbox, offers: HeldOffers, new_id: Callable[[], str]
     ) -> None:
-        self._ledger, self._out, self._offers, self._new_id = ledger, out, offers, new_id
-        self._asked: dict[str, _Asked] = {}
-        self._tried: dict[str, str] = {}
-        """By resource id, the last executor before the attempt."""
+        self._ledger = ledger
+        self._outbox = out
+        """Collects the requests, calls and log lines, which are sent later."""
+        self._offers = offers
+        """The offers that are not answered yet."""
+        self._new_id = new_id
+        """Returns a new id for a request."""
+        self._open_requests: dict[str, _OpenRequest] = {}
+        """The requests without a response, by request id."""
+        self._tried_after: dict[str, str] = {}
+        """By resource id, the id of the instance's last executor at the time of the attempt."""
 
     def holds_offers(self, now: float) -> bool:
-        """Relabel what the offers at hand allow. Return whether they must wait for an answer."""
+        """Request the relabelling of offered reservations. Return whether the offers must wait."""
         if self._ledger.service.shared_role is None:
             return False
         for pool in pools(self._offers.values()).values():
-            for id_ in pool.reserved:
-                if (record := self._record(id_)) is not None:
-                    self._look(record, pool, now)
-        return any(now < asked.at + HOLD_SECONDS for asked in self._asked.values())
+            for resource_id in pool.reserved:
+                record = self._record_with(resource_id)
+                if record is not None:
+                    self._relabel_if_idle(record, pool, now)
+        return any(now < request.sent_at + HOLD_SECONDS for request in self._open_requests.values())
 
-    def answered(self, event: RelabelAnswered) -> None:
-        """Take in the answer, which can arrive before the master's RESCIND of the held offers."""
-        if (asked := self._asked.pop(event.id, None)) is None:
-            return
-        ids = tuple(each.id for each in self._offers.values() if each.agent_id == asked.agent_id)
-        if ids and not event.no_effect:
-            self._offers.drop(ids)
-            self._out.send(Decline(ids, 0.0))
-        record = self._record(asked.before.resource_id)
-        if event.refusal and record is not None and (held := record.reservation) is not None:
-            what = f"the reservation of {_pod(record).name} on {held.hostname}"
-            self._out.log(f"cannot relabel {what}: {event.refusal}. It is kept", warning=True)
-            others = (each.before.resource_id for each in self._asked.values())
-            if event.no_effect and held.resource_id not in others:
-                self._put(record, replace(held, relabelling=asked.before.relabelling))
-
-    def _look(self, record: Pod | Retired, pool: AgentPool, now: float) -> None:
+    def _relabel_if_idle(self, record: Pod | Retired, pool: AgentPool, now: float) -> None:
+        """Request the new key where the offers (`pool`) show the old one, and update the record."""
         is_idle = isinstance(record, Retired) or all(task.dead for task in record.tasks)
         if record.reservation is None or not is_idle:
             return
-        held = pool.with_offered_keys(record.reservation)
-        if calls := tuple(self._calls(record, held, pool)):
-            id_ = self._new_id()
-            self._asked[id_] = _Asked(held, pool.agent_id, now)
-            held = replace(held, relabelling=True)
-            self._out.send(Relabel(id_, pool.agent_id, calls))
-            self._out.log(f"relabelling the reservation of {_pod(record).name} on {pool.hostname}")
-        if held != record.reservation:
-            self._put(record, held)
+        reservation = pool.with_offered_keys(record.reservation)
+        calls = self._take_due_calls(record, reservation, pool)
+        if calls:
+            request_id = self._new_id()
+            self._open_requests[request_id] = _OpenRequest(reservation, pool.agent_id, now)
+            # The flag says that the agent may have either key, until a launch proves which.
+            reservation = replace(reservation, relabelling=True)
+            self._outbox.send(Relabel(request_id, pool.agent_id, calls))
+            name = _pod_of(record).name
+            self._outbox.log(f"relabelling the reservation of {name} on {pool.hostname}")
+        if reservation != record.reservation:
+            self._put(record, reservation)
 
-    def _calls(self, record: Pod | Retired, held: Reservation, pool: AgentPool) -> Iterator[Json]:
-        """Yield the calls that are due, and note the attempts. The volumes come first."""
-        ids = [each.resource_id for each in held.volumes if each.id not in self._ledger.intents]
-        if isinstance(record, Pod) and not missing_parts(held, pool.seen(held)):
-            ids.append(held.resource_id)
-        launch = _pod(record).executor_id or ""
-        for id_ in (each for each in ids if each in pool.reserved):
-            if not (old := [each for each in pool.reserved[id_] if not each.new_key]):
-                self._tried.pop(id_, None)  # the old key returns if the agent has missed the call
-            elif self._tried.get(id_) != launch:
-                self._tried[id_] = launch
-                yield _call(pool, old)
+    def _take_due_calls(
+        self, record: Pod | Retired, reservation: Reservation, pool: AgentPool
+    ) -> tuple[Json, ...]:
+        """Return a call for each resource id that is due for an attempt, and record the attempts.
 
-    def _record(self, resource_id: str) -> Pod | Retired | None:
+        The volumes come first, except those that are about to be destroyed. The cpus, memory and
+        ports follow only if an instance still has them, and the complete reservation is offered.
+        """
+        to_destroy = self._ledger.intents
+        ids = [volume.resource_id for volume in reservation.volumes if volume.id not in to_destroy]
+        if isinstance(record, Pod) and not missing_parts(reservation, pool.seen(reservation)):
+            ids.append(reservation.resource_id)
+        last_executor_id = _pod_of(record).executor_id or ""
+        calls = []
+        for resource_id in ids:
+            if resource_id not in pool.reserved:
+                continue
+            with_old_key = [part for part in pool.reserved[resource_id] if not part.new_key]
+            if not with_old_key:
+                # Allow another attempt: the old key returns if the agent has missed the call.
+                self._tried_after.pop(resource_id, None)
+            elif self._tried_after.get(resource_id) != last_executor_id:
+                self._tried_after[resource_id] = last_executor_id
+                calls.append(_relabel_call(pool, with_old_key))
+        return tuple(calls)
+
+    def answered(self, event: RelabelAnswered) -> None:
+        """Handle the master's response to a request."""
+        request = self._open_requests.pop(event.id, None)
+        if request is None:
+            return
+        if not event.no_effect:
+            self._decline_offers_of(request.agent_id)
+        if event.refusal:
+            self._on_failure(request, event)
+
+    def _decline_offers_of(self, agent_id: str) -> None:
+        """Decline the agent's offers, whose labels are outdated. Their RESCIND may arrive later."""
+        offer_ids = tuple(offer.id for offer in self._offers.values() if offer.agent_id == agent_id)
+        if offer_ids:
+            self._offers.drop(offer_ids)
+            self._outbox.send(Decline(offer_ids, 0.0))
+
+    def _on_failure(self, request: _OpenRequest, event: RelabelAnswered) -> None:
+        """Log the failure. Restore the record's flag if certainly no label has changed."""
+        record = self._record_with(request.reservation.resource_id)
+        if record is None or record.reservation is None:
+            return
+        reservation = record.reservation
+        subject = f"the reservation of {_pod_of(record).name} on {reservation.hostname}"
+        self._outbox.log(f"cannot relabel {subject}: {event.refusal}. It is kept", warning=True)
+        still_open = {other.reservation.resource_id for other in self._open_requests.values()}
+        if event.no_effect and reservation.resource_id not in still_open:
+            self._put(record, replace(reservation, relabelling=request.reservation.relabelling))
+
+    def _record_with(self, resource_id: str) -> Pod | Retired | None:
+        """Return the record whose reservation has this resource id, or None."""
         ledger = self._ledger
-        if (name := ledger.index.holders.get(resource_id)) is not None:
+        name = ledger.index.holders.get(resource_id)
+        if name is not None:
             return ledger.pods[name]
-        return ledger.retired.get(ledger.index.left.get(resource_id, ""))
+        retired_id = ledger.index.left.get(resource_id, "")
+        return ledger.retired.get(retired_id)
 
-    def _put(self, record: Pod | Retired, held: Reservation) -> None:
-        pod = replace(_pod(record), reservation=held)
+    def _put(self, record: Pod | Retired, reservation: Reservation) -> None:
+        """Store the record with this reservation."""
+        pod = replace(_pod_of(record), reservation=reservation)
         if isinstance(record, Retired):
             self._ledger.put_retired(replace(record, former=pod))
         else:
             self._ledger.put_pod(pod)
 
 
-def _call(pool: AgentPool, old: Sequence[Resource]) -> Json:
-    labels = {NEW_KEY if key == RESOURCE_ID else key: text for key, text in old[0].labels.items()}
-    labels |= AGAINST_MARATHON if old[0].name != "disk" else {}
-    new = operations.reservation(role=pool.role, principal=old[0].principal, labels=labels)
-    return operations.relabel(pool.agent_id, [each.raw for each in old], new)
+def _relabel_call(pool: AgentPool, parts: Sequence[Resource]) -> Json:
+    """Return the call that gives the new key to these resources, which have one resource id."""
+    first = parts[0]
+    labels = {NEW_KEY if key == RESOURCE_ID else key: value for key, value in first.labels.items()}
+    if first.name != "disk":
+        labels |= MARATHON_GUARD_LABEL  # keeps Marathon's apps off idle cpus, memory and ports
+    relabelled = operations.reservation(role=pool.role, principal=first.principal, labels=labels)
+    return operations.relabel(pool.agent_id, [part.raw for part in parts], relabelled)
 
 
-def _pod(record: Pod | Retired) -> Pod:
+def _pod_of(record: Pod | Retired) -> Pod:
+    """Return the instance's record. A `Retired` has it as it was when the instance left."""
     return record.former if isinstance(record, Retired) else record

@@ -1,4 +1,15 @@
-"""Changes the size of an instance's volumes while they are on offer, before it starts."""
+"""Grows and shrinks the persistent volumes of a stopped pod instance, before it starts again.
+
+Mesos resizes a volume only while it is offered (GROW_VOLUME, SHRINK_VOLUME), and a launch can use
+the volume only in a later offer. So an instance first spends one offer on the resize, and starts on
+the next. Mesos may drop the operation without notice. After a timeout the instance therefore starts
+with the sizes that it has.
+
+The functions in `resize_stages.py` call this module. `wanted` is the instance to start, with the
+sizes that it should have. A *pool* is the combined offers of one agent.
+"""
+
+from typing import NamedTuple
 
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers.evaluation import Evaluation
@@ -6,49 +17,70 @@ from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.outcomes import Operations
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.evaluate import grow, has_volumes
+from holdfast.core.placement.evaluate import growth_operations, has_volumes
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.volumes.shrink import Shrinking
 
-PARTS_SECONDS = 3.0
-"""For so long an instance that is to grow waits for an offer with all that its agent has free."""
+PARTIAL_OFFER_SECONDS = 3.0
+"""How long a growing instance waits for an offer that also has its agent's free resources."""
 
 GROW_SECONDS = 10.0
-"""The longest that an instance waits for its volumes to grow; then it starts as they are."""
+"""The longest time that an instance waits for its volumes to grow."""
 
-GROW_AGAIN_SECONDS = 300.0
-"""After so long it is tried again, when the instance starts the next time."""
+GROW_RETRY_SECONDS = 300.0
+"""The time after the first GROW_VOLUME from which a later start of the instance tries again."""
+
+
+class _OfferedVolumes(NamedTuple):
+    """An instance whose volumes are all offered."""
+
+    pod: Pod
+    """The record of the instance."""
+    reservation: Reservation
+    """Its reservation, which lists the volumes."""
+    pool: AgentPool
+    """The offers that contain the volumes."""
 
 
 class Resizing:
-    """Knows since when each instance waits for that. Nothing of it is stored."""
+    """The resizes of volumes that are under way, with their timers. They are only in memory."""
 
     def __init__(self, ledger: Ledger, headroom: Headroom) -> None:
-        self._ledger, self._headroom = ledger, headroom
-        self._in_parts: dict[str, float] = {}
-        self._growing: dict[str, float] = {}
-        """Since when the volumes of an instance are to grow."""
+        self._ledger = ledger
+        """The records of the service."""
+        self._headroom = headroom
+        """Knows whether an instance needs more than it has reserved."""
+        self._partial_offer_since: dict[str, float] = {}
+        """When each instance began to wait for its agent's free resources, by its name."""
+        self._growing_since: dict[str, float] = {}
+        """When the first GROW_VOLUME of each instance was sent, by its name."""
         self._shrinking = Shrinking(ledger)
+        """Builds the SHRINK_VOLUME operations, and has their timers."""
 
-    def awaits_free_part(self, wanted: Requirement, agents: OfferedAgents, now: float) -> bool:
-        """Return whether an instance that is to grow waits a moment for the rest of its agent.
+    def must_wait_for_free_resources(
+        self, wanted: Requirement, agents: OfferedAgents, now: float
+    ) -> bool:
+        """Return whether an instance that needs more resources should wait for a fuller offer.
 
-        Mesos offers what has just become free by itself while another offer has all that was free
-        before. Without a free port and free disk, this is likely such a part.
+        After a stop, Mesos may offer the instance's reservation alone, while another outstanding
+        offer has the agent's free resources. An offer without any free port or free disk is likely
+        such a partial offer. The instance must not conclude from it that the agent is full.
         """
-        if (found := self._on_offer(wanted, agents)) is None:
+        offered = self._offered_volumes(wanted, agents)
+        if offered is None:
             return False
-        pod, held, there = found
-        free = there.free(held.pre_reserved_role)
-        if free.ports or free.amounts["disk"] or not self._headroom.grows(pod, wanted.spec):
-            self._in_parts.pop(wanted.name, None)
+        free = offered.pool.free(offered.reservation.pre_reserved_role)
+        has_free_resources = free.ports or free.amounts["disk"]
+        if has_free_resources or not self._headroom.grows(offered.pod, wanted.spec):
+            self._partial_offer_since.pop(wanted.name, None)
             return False
-        if now - self._in_parts.setdefault(wanted.name, now) < PARTS_SECONDS:
+        since = self._partial_offer_since.setdefault(wanted.name, now)
+        if now - since < PARTIAL_OFFER_SECONDS:
             return True
-        del self._in_parts[wanted.name]
+        del self._partial_offer_since[wanted.name]
         return False
 
     def grow(
@@ -59,56 +91,60 @@ class Resizing:
         result: Evaluation,
         now: float,
     ) -> Operations | Refusal | None:
-        """Return where volumes of the instance are to grow before it starts, and the operations; or
-        why they cannot; None when they need not.
+        """Return the operations that grow the volumes, or a refusal if the agent lacks the space.
 
-        Mesos may not do it, and never says why: then the instance starts as it is, after a while.
+        Return None if the volumes are not offered, are large enough, or have not grown in time.
         """
-        if (found := self._on_offer(wanted, agents)) is None:
+        offered = self._offered_volumes(wanted, agents)
+        if offered is None:
             return None
-        _, held, there = found
-        since = self._growing.get(wanted.name)
-        if since is not None and now >= since + GROW_AGAIN_SECONDS:
+        name, pool = wanted.name, offered.pool
+        growth = growth_operations(owner, wanted.spec, name, offered.reservation, pool)
+        if isinstance(growth, Refusal):
+            return growth
+        operations, remaining_free = growth
+        if not operations:
+            self._growing_since.pop(name, None)
+            return None
+
+        since = self._growing_since.get(name)
+        if since is not None and now >= since + GROW_RETRY_SECONDS:
             since = None
-        grown = grow(owner, wanted.spec, wanted.name, held, there)
-        if isinstance(grown, Refusal):
-            return grown
-        grow_volumes, free = grown
-        if not grow_volumes:
-            self._growing.pop(wanted.name, None)
-            return None
         if since is not None and now >= since + GROW_SECONDS:
             result.decisions.append(
-                f"{wanted.name} starts with its volumes as they are: Mesos has not made them larger"
+                f"{name} starts with its volumes as they are: Mesos has not made them larger"
             )
             return None
-        self._growing[wanted.name] = since or now
-        there.leave(free)
-        agents.resized.add(wanted.name)
-        result.refuse(wanted.name, there.hostname, "its volumes are made larger first")
-        return Operations(there.key, grow_volumes)
+        self._growing_since[name] = since or now
+        pool.leave(remaining_free)
+        agents.resized.add(name)
+        result.refuse(name, pool.hostname, "its volumes are made larger first")
+        return Operations(pool.key, operations)
 
     def shrink(
         self, wanted: Requirement, agents: OfferedAgents, result: Evaluation, now: float
     ) -> Operations | None:
-        """Return where volumes of the instance shrink before it starts, and the operations."""
-        if (found := self._on_offer(wanted, agents)) is None:
+        """Return the operations that shrink the offered volumes, or None if none must shrink."""
+        offered = self._offered_volumes(wanted, agents)
+        if offered is None:
             return None
-        pod, _, there = found
-        operations, decisions = self._shrinking.operations(pod, there, now)
-        result.decisions += decisions
+        pod, pool = offered.pod, offered.pool
+        operations, log_lines = self._shrinking.operations(pod, pool, now)
+        result.decisions += log_lines
         if not operations:
             return None
         agents.resized.add(pod.name)
-        result.refuse(pod.name, there.hostname, "its volumes are made smaller first")
-        return Operations(there.key, operations)
+        result.refuse(pod.name, pool.hostname, "its volumes are made smaller first")
+        return Operations(pool.key, operations)
 
-    def _on_offer(
+    def _offered_volumes(
         self, wanted: Requirement, agents: OfferedAgents
-    ) -> tuple[Pod, Reservation, AgentPool] | None:
-        """Return the instance, its reservation, and the agent that offers all its volumes."""
+    ) -> _OfferedVolumes | None:
+        """Return the instance with its offers, or None unless one agent offers all its volumes."""
         pod = self._ledger.pods.get(wanted.name)
-        if pod is None or (held := pod.reservation) is None:
+        if pod is None or pod.reservation is None:
             return None
-        there = agents.holding(held)
-        return (pod, held, there) if there and has_volumes(held, there.seen(held)) else None
+        pool = agents.holding(pod.reservation)
+        if pool is None or not has_volumes(pod.reservation, pool.seen(pod.reservation)):
+            return None
+        return _OfferedVolumes(pod, pod.reservation, pool)

@@ -1,4 +1,15 @@
-"""Decides when to send SUPPRESS and REVIVE: idle services get no offers."""
+"""Decides when to send REVIVE and SUPPRESS, so that a service gets offers only while it needs them.
+
+A *need* is one reason to want offers. It has a name and a key. For a pod instance that waits to
+start, the name is the instance's name, and the key describes what it waits for. Without any need,
+the scheduler sends SUPPRESS. A new need, or a new key, causes a REVIVE even if offers are not
+suppressed: earlier declines have left filters, and the need may require one of those agents.
+
+A *sweep* is a need that lasts a few seconds and makes all agents offer once. The offers show
+reservations and volumes that must be cleaned up.
+
+REVIVE is expensive for Mesos' allocator, so token buckets limit its rate.
+"""
 
 from collections.abc import Mapping
 
@@ -8,175 +19,224 @@ from holdfast.core.placement.owner import role_for, roles
 from holdfast.core.records.stored_service import StoredService
 
 TOKENS = 5
+"""The size of a token bucket: how many REVIVE calls it allows without a pause."""
+
 REFILL_SECONDS = 5.0
-"""A burst of revives is free; then one every five seconds, to spare the allocator."""
+"""The time in which the ordinary bucket gains one token."""
 
 URGENT_REFILL_SECONDS = 1.0
-"""A failover or a move of replicated volumes takes a second or two, and several revives. They come
-from a second supply, so that neither sweeps nor the former failover hold it up."""
+"""The same for the bucket of urgent needs. A failover or a move of an instance with replicated
+(Ceph) volumes takes a second or two, and several REVIVE calls. With its own bucket, neither sweeps
+nor an earlier failover delay it."""
 
-UNHEARD_SECONDS = 10.0
-"""SUPPRESS is repeated after that time when offers came in spite of it: they may have been on
-their way, or a late REVIVE may have undone it."""
+REPEAT_SUPPRESS_SECONDS = 10.0
+"""SUPPRESS is repeated after this time if offers have arrived in spite of it. They may have been on
+their way already, or a late REVIVE may have undone the SUPPRESS."""
 
-AGAIN_SECONDS = 60.0
-MOST_AGAIN_SECONDS = 900.0
-"""A REVIVE after which no offer came is repeated: at first after, at most after that time. Of two
-calls the one that seemed lost may have arrived last."""
+REPEAT_REVIVE_SECONDS = 60.0
+"""REVIVE is repeated after this time without an offer, because a SUPPRESS that seemed lost may have
+arrived after it. The time doubles with each repetition."""
 
+MAX_REPEAT_REVIVE_SECONDS = 900.0
+"""The limit of that doubling."""
 
 SWEEP_SECONDS = 10.0
+"""How long a sweep lasts."""
+
 SWEEP_PERIOD = 900.0
-"""How long, and how often, offers are let in to look for what is left behind."""
+"""The seconds between sweeps, while the service has reservations or volumes left to clean up."""
 
 
-class _Tokens:
-    """Allows a burst of revives, and then one every `seconds`."""
+class _TokenBucket:
+    """A rate limit that allows a burst of calls, and then one call per refill time."""
 
-    def __init__(self, seconds: float) -> None:
-        self._seconds, self._left, self._filled = seconds, float(TOKENS), 0.0
+    def __init__(self, refill_seconds: float) -> None:
+        self._refill_seconds = refill_seconds
+        """The time in which the bucket gains one token."""
+        self._tokens = float(TOKENS)
+        """The number of tokens at the time `_updated_at`."""
+        self._updated_at = 0.0
+        """When `_tokens` was computed."""
 
-    def has_one(self, now: float) -> bool:
-        return self._left_at(now) >= 1.0
-
-    def _left_at(self, now: float) -> float:
-        return min(float(TOKENS), self._left + max(0.0, now - self._filled) / self._seconds)
+    def has_token(self, now: float) -> bool:
+        return self._tokens_at(now) >= 1.0
 
     def take(self, now: float) -> bool:
-        self._left = self._left_at(now)
-        self._filled = now
-        if self._left < 1.0:
+        """Take a token, and return True. Return False if there is none."""
+        self._tokens = self._tokens_at(now)
+        self._updated_at = now
+        if self._tokens < 1.0:
             return False
-        self._left -= 1.0
+        self._tokens -= 1.0
         return True
+
+    def _tokens_at(self, now: float) -> float:
+        gained = max(0.0, now - self._updated_at) / self._refill_seconds
+        return min(float(TOKENS), self._tokens + gained)
 
 
 class Demand:
-    """Remembers what offers were last asked for."""
+    """The needs of one service for offers, and what the master was last asked for."""
 
     def __init__(self, out: Outbox, suppresses: bool = True) -> None:
-        """Without `suppresses` the master is never told to send no offers."""
-        self._out = out
-        self._suppresses = suppresses
+        self._outbox = out
+        """Collects the calls, which are sent later."""
+        self._may_suppress = suppresses
+        """False if the scheduler is configured never to send SUPPRESS."""
         self.suppressed = False
+        """Whether offers are suppressed, as far as the scheduler knows."""
         self._needs: dict[str, str] = {}
-        self._known: dict[str, str] = {}
+        """The key of each current need, by its name."""
+        self._covered: dict[str, str] = {}
+        """The keys that earlier REVIVE calls have covered, by the name of the need."""
         self._changed: dict[str, None] = {}
-        self._fresh: set[str] = set()
-        self._others: set[str] = set()
-        self._urgent: set[str] = set()
-        self._tokens = _Tokens(REFILL_SECONDS)
-        self._urgent_tokens = _Tokens(URGENT_REFILL_SECONDS)
-        self._told = 0.0
-        self._offered = 0.0
-        self._patience = AGAIN_SECONDS
+        """An ordered set of the names whose entry in `_covered` may be outdated."""
+        self._uncovered: set[str] = set()
+        """The names of the needs whose key no REVIVE has covered yet."""
+        self._other_needs: set[str] = set()
+        """The names of the needs that are not pod instances."""
+        self._urgent_needs: set[str] = set()
+        """The names of the urgent needs."""
+        self._bucket = _TokenBucket(REFILL_SECONDS)
+        """The rate limit for all needs."""
+        self._urgent_bucket = _TokenBucket(URGENT_REFILL_SECONDS)
+        """Additional tokens, which are used first while an urgent need exists."""
+        self._last_call_at = 0.0
+        """When the last REVIVE or SUPPRESS was sent."""
+        self._last_offer_at = 0.0
+        """When offers were last evaluated."""
+        self._repeat_revive_seconds = REPEAT_REVIVE_SECONDS
+        """The current time without offers after which REVIVE is repeated."""
         self._sweep_until = 0.0
-        self._next_sweep = 0.0
+        """When the latest sweep ends."""
+        self._next_sweep_at = 0.0
+        """The earliest time of the next periodic sweep."""
 
     def subscribed(self, suppressed: bool) -> None:
-        """Offers come unless the subscription asked for none; what is needed is asked for anew.
+        """Treat all needs as new, after a subscription or after a failed REVIVE or SUPPRESS.
 
-        The filters of the subscription before may hold still: Mesos keeps them when a scheduler
-        takes over from one that it believes to be there.
+        `suppressed` says whether the subscription asked for no offers. A REVIVE is needed either
+        way, because Mesos keeps the filters if a scheduler replaces one that still seems connected.
         """
         self.suppressed = suppressed
-        self._known = {}
-        self._fresh = set(self._needs)
+        self._covered = {}
+        self._uncovered = set(self._needs)
         self._changed = dict.fromkeys(self._needs)
 
     def offered(self, now: float) -> None:
-        """Offers came in."""
-        self._offered = now
+        """Record that offers have arrived."""
+        self._last_offer_at = now
 
     def sweep(self, now: float) -> None:
-        """Let offers in for a while, to look for what is left behind."""
+        """Begin a sweep, so that all agents make an offer."""
         self._sweep_until = now + SWEEP_SECONDS
-        self._next_sweep = now + SWEEP_PERIOD
+        self._next_sweep_at = now + SWEEP_PERIOD
 
     @property
     def instances_wait(self) -> bool:
         """Whether a pod instance waits for an offer."""
-        return len(self._needs) > len(self._others)
+        return len(self._needs) > len(self._other_needs)
 
-    def need(self, who: str, key: str | None, urgent: bool = False) -> None:
-        """What `who` waits for an offer for; None when it does not, or no more.
-
-        It is `urgent` for a failover or a move of replicated volumes.
-        """
+    def need(self, name: str, key: str | None, urgent: bool = False) -> None:
+        """Set the key of a need. A key of None removes the need."""
         if urgent and key is not None:
-            self._urgent.add(who)
+            self._urgent_needs.add(name)
         else:
-            self._urgent.discard(who)
-        if self._needs.get(who) == key:
+            self._urgent_needs.discard(name)
+        if self._needs.get(name) == key:
             return
         if key is None:
-            del self._needs[who]
+            del self._needs[name]
         else:
-            self._needs[who] = key
-        self._changed[who] = None
-        if key is not None and self._known.get(who) != key:
-            self._fresh.add(who)
+            self._needs[name] = key
+        self._changed[name] = None
+        if key is not None and self._covered.get(name) != key:
+            self._uncovered.add(name)
         else:
-            self._fresh.discard(who)
+            self._uncovered.discard(name)
 
     def update(
         self, others: Mapping[str, bool], left: bool, now: float, expects_more: bool = False
     ) -> None:
-        """Tell the master whether offers are wanted, if it does not know.
+        """Send REVIVE or SUPPRESS if the needs require a call.
 
-        `others` are the keys of everything besides pod instances that needs an offer, each with
-        whether that is urgent. `left` is whether anything was left behind. A new key revives even
-        when not suppressed: offers declined earlier are filtered, and it may need one of them.
-        It `expects_more` if instances may need offers in a moment, as between the batches of an
-        update.
+        `other_needs` has the keys of all needs that are not pod instances, each with whether it is
+        urgent. `has_leftovers` says that reservations or volumes remain to be cleaned up.
+        `expects_more` says that instances may need offers in a moment, as during a rolling update.
         """
-        if left and now >= self._next_sweep:
+        if left and now >= self._next_sweep_at:
             self.sweep(now)
-        wanted = {*others, *((f"sweep {self._sweep_until}",) if now < self._sweep_until else ())}
-        for key in self._others - wanted:
-            self.need(key, None)
-        for key in wanted:
-            self.need(key, key, others.get(key, False))
-        self._others = wanted
-        if not self._needs:
-            self._accept()
-            if expects_more and not self._tokens.has_one(now):
-                return  # they would stay down until the next REVIVE is allowed
-            unheard = self._offered > self._told and now - self._told > UNHEARD_SECONDS
-            if self._suppresses and (unheard or not self.suppressed):
-                self.suppressed = True
-                self._told = now
-                self._out.send(Suppress())
-            return
-        fresh = bool(self._fresh)
-        silent = now - max(self._told, self._offered) > self._patience
-        if not fresh and not self.suppressed and not silent:
-            self._accept()
-        elif not self._take(now):
-            self._out.count("revives.throttles")
+        self._replace_other_needs(others, now)
+        if self._needs:
+            self._revive_if_due(now)
         else:
-            again = min(MOST_AGAIN_SECONDS, self._patience * 2)
-            self._patience = AGAIN_SECONDS if fresh else again
-            self.suppressed = False
-            self._told = now
-            self._accept()
-            self._out.send(Revive())
+            self._mark_covered()
+            self._suppress_if_due(now, expects_more)
 
-    def _accept(self) -> None:
-        """All needs there are now are known from here on."""
-        for who in self._changed:
-            if who in self._needs:
-                self._known[who] = self._needs[who]
+    def _replace_other_needs(self, urgency_by_key: Mapping[str, bool], now: float) -> None:
+        """Replace the needs that are not pod instances. The key of such a need is also its name."""
+        keys = set(urgency_by_key)
+        if now < self._sweep_until:
+            keys.add(f"sweep {self._sweep_until}")  # each sweep has a new key
+        for key in self._other_needs - keys:
+            self.need(key, None)
+        for key in keys:
+            self.need(key, key, urgency_by_key.get(key, False))
+        self._other_needs = keys
+
+    def _suppress_if_due(self, now: float, expects_more: bool) -> None:
+        if expects_more and not self._bucket.has_token(now):
+            return  # after a SUPPRESS, the next instances would stay down until there is a token
+        offers_continue = self._last_offer_at > self._last_call_at
+        must_repeat = offers_continue and now - self._last_call_at > REPEAT_SUPPRESS_SECONDS
+        if self._may_suppress and (must_repeat or not self.suppressed):
+            self.suppressed = True
+            self._last_call_at = now
+            self._outbox.send(Suppress())
+
+    def _revive_if_due(self, now: float) -> None:
+        has_new_need = bool(self._uncovered)
+        quiet_seconds = now - max(self._last_call_at, self._last_offer_at)
+        must_repeat = quiet_seconds > self._repeat_revive_seconds
+        if not (has_new_need or self.suppressed or must_repeat):
+            self._mark_covered()
+            return
+        if not self._take_token(now):
+            self._outbox.count("revives.throttles")
+            return
+        if has_new_need:
+            self._repeat_revive_seconds = REPEAT_REVIVE_SECONDS
+        else:
+            doubled = self._repeat_revive_seconds * 2
+            self._repeat_revive_seconds = min(MAX_REPEAT_REVIVE_SECONDS, doubled)
+        self.suppressed = False
+        self._last_call_at = now
+        self._mark_covered()
+        self._outbox.send(Revive())
+
+    def _mark_covered(self) -> None:
+        """Make `_covered` equal to the current needs, so that these cause no further REVIVE."""
+        for name in self._changed:
+            if name in self._needs:
+                self._covered[name] = self._needs[name]
             else:
-                self._known.pop(who, None)
+                self._covered.pop(name, None)
         self._changed.clear()
-        self._fresh.clear()
+        self._uncovered.clear()
 
-    def _take(self, now: float) -> bool:
-        return (bool(self._urgent) and self._urgent_tokens.take(now)) or self._tokens.take(now)
+    def _take_token(self, now: float) -> bool:
+        if self._urgent_needs and self._urgent_bucket.take(now):
+            return True
+        return self._bucket.take(now)
 
 
-def subscribed_roles(known: StoredService) -> tuple[str, ...]:
-    """Return the roles of what the service asks for, and of what it left behind."""
-    left = (one.reservation.pre_reserved_role for one in known.retired.values())
-    return tuple(sorted({*roles(known.service), *(role_for(known.service, r) for r in left)}))
+def subscribed_roles(stored: StoredService) -> tuple[str, ...]:
+    """Return the roles whose offers the service needs, sorted.
+
+    These are the roles of its pods, and the roles of the *retired* reservations that its instances
+    have left. A retired reservation can only be cleaned up if it is offered.
+    """
+    result = set(roles(stored.service))
+    for retired in stored.retired.values():
+        result.add(role_for(stored.service, retired.reservation.pre_reserved_role))
+    return tuple(sorted(result))

@@ -1,99 +1,133 @@
-"""Lets an instance with a rule SPREAD wait a moment for an agent of an emptier zone.
+"""Lets a pod instance with a SPREAD constraint wait briefly for an offer from an emptier zone.
 
-Mesos does not offer all agents at once. Without this, the first offer would decide the zone.
+`@zone:SPREAD` prefers the zone with the fewest *peers*, which are the other instances of the pod
+type. It works alike for any other field of an agent. But Mesos does not offer all agents at once,
+so without a wait the first offer would decide the zone.
+
+This module remembers the agents that have made offers. An instance refuses an agent for up to
+WAIT_SECONDS if a less crowded agent is known, and has made no offer since the wait began. An agent
+that has made an offer since then was already tried, so the instance does not wait for it.
 """
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from holdfast.core.disruption.cordon import closed
-from holdfast.core.placement.constraints import Refusal, crowding, first_refusal, preferences
+from holdfast.core.placement.constraints import Refusal, crowding, first_refusal, spread_rules
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.index import Peers, values_at
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.model import PodSpec
 
 WAIT_SECONDS = 15.0
-"""Longer than an offer is declined for while an instance has no place."""
+"""The longest wait. It exceeds the filter of a declined offer while an instance needs an agent."""
 
-AGAIN_SECONDS = 300.0
-"""A wait that began so long ago says nothing about the agents any more."""
+WAIT_EXPIRY_SECONDS = 300.0
+"""The age at which a wait says nothing about the agents any more, so that a new wait begins."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Seen:
-    """An agent that has made an offer."""
+class _KnownAgent:
+    """An agent that has made an offer, with the fields that placement constraints can name."""
 
     hostname: str
     region: str | None
     zone: str | None
     attributes: Mapping[str, tuple[str, ...]]
+    last_offer_set: int
+    """The number of the last set of offers that included the agent."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Wait:
-    """An instance has first looked for a place `since`, in the set of offers with that `number`."""
+class _SpreadWait:
+    """The wait of the next instance of one pod type."""
 
     since: float
-    number: int
+    """When the instance was first offered a crowded agent."""
+    offer_set: int
+    """The number of the set of offers at that time."""
 
 
 class Spreading:
-    """Remembers the agents of a service with such a rule. Nothing of it is stored."""
+    """The known agents and the waits of a service with SPREAD constraints. Nothing is stored."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._number = 0
-        self._seen: dict[str, tuple[int, _Seen]] = {}
-        """By agent id, with the number of the last set of offers that had it."""
-        self._kinds: dict[object, _Seen] = {}
-        """One of each kind of agents that the rules tell apart."""
-        self._waits: dict[str, _Wait] = {}
-        """By pod type."""
+        """The records of the service."""
+        self._offer_set = 0
+        """The number of the current set of offers. It grows with each evaluation."""
+        self._agents: dict[str, _KnownAgent] = {}
+        """The agents that an instance may wait for, by agent id."""
+        self._samples: dict[object, _KnownAgent] = {}
+        """One agent for each combination of values of the SPREAD fields, such as one per zone."""
+        self._waits: dict[str, _SpreadWait] = {}
+        """The current waits, by pod type."""
 
-    def offered(self, pools: Iterable[AgentPool]) -> None:
-        """Note the agents that are on offer now."""
-        fields = [r.field for pod in self._ledger.service.pods for r in preferences(pod.placement)]
-        self._number += 1
-        for pool in pools if fields else ():
-            seen = _Seen(pool.hostname, pool.region, pool.zone, pool.attributes)
-            self._seen[pool.agent_id] = self._number, seen
-            self._kinds[tuple(values_at(seen, field) for field in fields)] = seen
+    def on_offers(self, pools: Iterable[AgentPool]) -> None:
+        """Remember the agents of a new set of offers, if any pod has a SPREAD constraint."""
+        self._offer_set += 1
+        fields: list[str] = []
+        for spec in self._ledger.service.pods:
+            fields += [rule.field for rule in spread_rules(spec.placement)]
+        if not fields:
+            return
+        for pool in pools:
+            agent = _KnownAgent(
+                pool.hostname, pool.region, pool.zone, pool.attributes, self._offer_set
+            )
+            self._agents[pool.agent_id] = agent
+            self._samples[tuple(values_at(agent, field) for field in fields)] = agent
 
     def refusal(self, spec: PodSpec, pool: AgentPool, peers: Peers, now: float) -> Refusal | None:
-        """Return why the instance rather waits for another agent than takes this one."""
-        rules = preferences(spec.placement)
-        here = crowding(rules, pool, peers)
-        if not any(here):
+        """Return a refusal if the instance should wait for a better agent than that of `pool`."""
+        rules = spread_rules(spec.placement)
+        crowding_here = crowding(rules, pool, peers)
+        if not any(crowding_here):  # no peer is there, so no agent is better
             return None
-        silent = self._silent(spec.type, now)
-        if not any(crowding(rules, kind, peers) < here for kind in self._kinds.values()):
+        awaited_agents = self._begin_or_continue_wait(spec.type, now)
+        # The few samples usually spare the loop over all agents.
+        samples = self._samples.values()
+        if not any(crowding(rules, sample, peers) < crowding_here for sample in samples):
             return None
-        for id_, other in silent:
-            if crowding(rules, other, peers) < here and self._may_take(spec, id_, other, peers):
-                why = f"{other.hostname} would spread the instances better, so its offer is awaited"
+        for agent_id, agent in awaited_agents:
+            is_better = crowding(rules, agent, peers) < crowding_here
+            if is_better and self._is_worth_waiting_for(spec, agent_id, agent, peers):
+                why = f"{agent.hostname} would spread the instances better, so its offer is awaited"
                 return Refusal(str(rules[0]), f"{why} for up to {WAIT_SECONDS:g} seconds")
         return None
 
-    def placed(self, spec: PodSpec) -> None:
-        """Note that an instance has its place: the next one waits anew."""
+    def on_placed(self, spec: PodSpec) -> None:
+        """End the wait of the pod type, so that its next instance gets a new wait."""
         self._waits.pop(spec.type, None)
 
-    def _silent(self, pod_type: str, now: float) -> Iterable[tuple[str, _Seen]]:
-        """Return the agents that have made no offer since the instance began to wait."""
+    def _begin_or_continue_wait(
+        self, pod_type: str, now: float
+    ) -> Iterable[tuple[str, _KnownAgent]]:
+        """Return the agents, with their ids, that have made no offer since the wait began.
+
+        When the wait is over, return none and forget these agents. They are gone or full, so no
+        instance waits for them until they make an offer again.
+        """
         wait = self._waits.get(pod_type)
-        if wait is None or now - wait.since > AGAIN_SECONDS:
-            wait = self._waits[pod_type] = _Wait(now, self._number)
+        if wait is None or now - wait.since > WAIT_EXPIRY_SECONDS:
+            wait = _SpreadWait(now, self._offer_set)
+            self._waits[pod_type] = wait
+        agents = self._agents.items()
         if now - wait.since < WAIT_SECONDS:
-            return ((id_, seen) for id_, (last, seen) in self._seen.items() if last < wait.number)
-        # Gone, or full: nobody waits for them until they offer again.
-        self._seen = {id_: each for id_, each in self._seen.items() if each[0] >= wait.number}
+            return ((id_, agent) for id_, agent in agents if agent.last_offer_set < wait.offer_set)
+        self._agents = {
+            id_: agent for id_, agent in agents if agent.last_offer_set >= wait.offer_set
+        }
         return ()
 
-    def _may_take(self, spec: PodSpec, agent_id: str, agent: _Seen, peers: Peers) -> bool:
-        """An agent that an instance has left is likely lost: a replacement must not wait for it."""
-        return not (
-            self._ledger.index.left_on(agent_id)
-            or closed(self._ledger, agent.hostname)
-            or first_refusal(spec.placement, agent, peers)
-        )
+    def _is_worth_waiting_for(
+        self, spec: PodSpec, agent_id: str, agent: _KnownAgent, peers: Peers
+    ) -> bool:
+        """Return whether the agent is likely to offer, and the instance would be allowed there."""
+        # An agent on which an instance has left a reservation is probably lost. The replacement of
+        # that instance must not wait for it.
+        if self._ledger.index.left_on(agent_id):
+            return False
+        if closed(self._ledger, agent.hostname):  # the host is in maintenance
+            return False
+        return first_refusal(spec.placement, agent, peers) is None

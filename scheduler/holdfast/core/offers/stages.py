@@ -1,7 +1,12 @@
 """Lists the stages that a pod instance passes on its way to a launch, and runs them in order.
 
-The first stage that returns an outcome ends the attempt. Only the stages of `giving_up` give up a
-reservation.
+A pod instance, such as `db-0`, is one executor with its tasks and volumes. The evaluator of offers
+calls `run_stages` for each instance that waits to start. A *stage* is a function that checks one
+concern. It returns None to continue, or an outcome that ends the attempt: wait, launch, or resize
+the volumes first.
+
+The order protects the data. All checks for a safe start run before a reservation is used or given
+up. Only the stages of `giving_up` give up a reservation.
 """
 
 from collections.abc import Iterable
@@ -14,7 +19,7 @@ PREPARATION: tuple[Stage, ...] = (
     start_checks.refuse_forbidden_mount,
     placing.join_running_executor,
 )
-"""The stages that run first."""
+"""The stages that run first. Tasks that join a running executor get no further than this."""
 
 RESIZING: tuple[Stage, ...] = (
     resize_stages.wait_for_rest_of_offer,
@@ -45,26 +50,31 @@ PLACEMENT: tuple[Stage, ...] = (
 """The stages that find the agent. They run a second time if the instance falls back."""
 
 FALLEN_BACK = "with its former resources on its volumes, since there is no room for it to grow"
+"""The phrase in the log for the launch of an instance that falls back."""
 
 
 def run_stages(matching: Matching, attempt: Attempt) -> Outcome:
-    """Return what becomes of the instance on these offers.
+    """Run the stages for the instance `attempt.wanted` on the current offers. Return the outcome.
 
     An instance that was stopped in order to grow may find that the free resources are gone. It
     then falls back: it starts with its previous resources.
     """
     outcome = _first_outcome(PREPARATION, matching, attempt)
-    if outcome is None and attempt.wanted.name in matching.ledger.pods:
+    is_new = attempt.wanted.name not in matching.ledger.pods  # the service has no record of it
+    if outcome is None and not is_new:
         outcome = _first_outcome(RESIZING, matching, attempt)
     if outcome is not None:
         return outcome
-    previous = attempt.wanted.otherwise
+
+    previous = attempt.wanted.otherwise  # the instance with its previous resources, if it grows
     if previous is None:
         return _first_outcome(PLACEMENT, matching, attempt) or WAIT
     if not attempt.cannot_grow:
         outcome = _first_outcome(PLACEMENT, matching, attempt)
         if isinstance(outcome, Launch):
             return outcome
+
+    # Fall back.
     attempt.wanted = previous
     outcome = _first_outcome(PLACEMENT, matching, attempt)
     if not isinstance(outcome, Launch):

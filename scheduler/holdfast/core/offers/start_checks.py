@@ -1,4 +1,13 @@
-"""The stages that keep a pod instance from a start that is forbidden, or unsafe for its data."""
+"""The stages that keep a pod instance from a start that is forbidden, or unsafe for its data.
+
+The main dangers are two tasks that write to the same data, and a start on old or empty volumes
+while newer data exists. A plan decided on the start earlier, but the facts can change before an
+offer arrives. So these checks run immediately before the launch.
+
+A stage is one check or action in the attempt to start an instance; `stages.py` has their order. It
+returns an outcome to end the attempt, or None to continue. `matching` has the offers and the
+service's records (the *ledger*), and `attempt.wanted` is the instance to start.
+"""
 
 from dataclasses import replace
 
@@ -16,15 +25,17 @@ from holdfast.service.external_volumes import forbidden_mount
 def refuse_forbidden_mount(matching: Matching, attempt: Attempt) -> Wait | None:
     """Refuse all agents if the pod mounts a forbidden external volume.
 
-    An earlier release may have stored such a definition. If only the fallback has the mount, the
-    instance continues without a fallback.
+    An earlier release of Holdfast may have stored such a definition. The *fallback* is the previous
+    definition, with which an instance starts if it has no room to grow. If only the fallback has
+    the mount, the instance continues without a fallback.
     """
     wanted = attempt.wanted
     if why := forbidden_mount(wanted.spec):
         hosts = (pool.hostname for pool in matching.agents.by_key.values())
         matching.result.refusals[wanted.name] = dict.fromkeys(hosts, f"external-volumes: {why}")
         return WAIT
-    if wanted.otherwise is not None and forbidden_mount(wanted.otherwise.spec):
+    fallback = wanted.otherwise
+    if fallback is not None and forbidden_mount(fallback.spec):
         attempt.wanted = replace(wanted, otherwise=None)
     return None
 
@@ -35,18 +46,22 @@ def wait_for_unrecorded(matching: Matching, attempt: Attempt) -> Wait | None:
     The records may be outdated, and the instance would then start on old or empty volumes.
     """
     wanted = attempt.wanted
-    unrecorded = matching.result.unrecorded.get(wanted.name)
+    unrecorded = matching.result.unrecorded.get(wanted.name)  # a volume
     if unrecorded is None:
         unrecorded = unrecorded_task(matching.ledger, wanted, matching.now)
     if unrecorded is None:
         return None
+    # The timer after which missing parts of the reservation are reserved again must not run now.
     matching.bare_volumes.forget(wanted.name)
     matching.result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
     return WAIT
 
 
 def wait_for_doubtful_move(matching: Matching, attempt: Attempt) -> Wait | None:
-    """Wait while it is unknown whether the source or the target of a move has the newest data."""
+    """Wait while it is unknown whether the source or the target of a move has the newest data.
+
+    A move copies the instance's volumes to another agent, and then starts the instance there.
+    """
     name = attempt.wanted.name
     why = why_held(matching.ledger, name)
     if not why:
@@ -66,7 +81,9 @@ def wait_for_writers(matching: Matching, attempt: Attempt) -> Wait | None:
     if not writers:
         return None
     if not all(writer.is_current(name) for writer in writers):
-        ledger.changes.look_again(name)  # the other writer began after this start was decided
+        # Another instance, or a predecessor of this one, became a possible writer after the start
+        # was decided. Let the plan decide again.
+        ledger.changes.look_again(name)
         return WAIT
     reservation = ledger.pods[name].reservation
     assert reservation is not None
@@ -81,12 +98,12 @@ def wait_for_writers(matching: Matching, attempt: Attempt) -> Wait | None:
 
 
 def wait_for_lost_storage(matching: Matching, attempt: Attempt) -> Wait | None:
-    """Wait if a replicated volume has become unusable since the start was decided."""
+    """Wait if a replicated (Ceph) volume has become unusable since the start was decided."""
     return WAIT if has_lost_storage(matching.ledger, attempt.wanted) else None
 
 
 def refuse_forbidden_start(matching: Matching, attempt: Attempt) -> Wait | None:
-    """Refuse a start that would bring data to a reservation where the site policy forbids it."""
+    """Refuse a start that would bring data to an agent that the operator's site policy forbids."""
     reserved = attempt.reserved
     if reserved is None or reserved.offer is None:
         return None
@@ -95,7 +112,7 @@ def refuse_forbidden_start(matching: Matching, attempt: Attempt) -> Wait | None:
     if breach is None:
         return None
     why = str(as_refusal(breach))
-    if pod.may_hold_data:
+    if pod.may_hold_data:  # then only a restore from a backup is refused
         why += ". Repeat `holdfast restore`, which finds another agent"
     matching.result.refuse(pod.name, offer.hostname, why)
     return WAIT

@@ -1,8 +1,17 @@
-"""Chooses which of the waiting instances are tried on a set of offers.
+"""Chooses which of the waiting pod instances are tried on a set of offers.
 
-Few are all tried. Of many, most cannot use the offers at hand: their place is on another agent, or
-one just like them has found none. These get their turn only now and then, because a try can also
-give a place up, and tells why an instance waits.
+A *round* is the use of one set of offers. It can last several steps of the core, because each step
+does only a limited amount of work. If few instances wait, each round tries all of them.
+
+If thousands wait, most cannot use a given set of offers. A *partial round* therefore skips:
+
+- an instance whose reservation is on an agent that is not among these offers;
+- a new instance, after another new instance of the same kind has found no agent.
+
+Every few seconds a *full round* still tries all instances. A try can also give up a useless
+reservation, and it records for `holdfast explain` why the instance waits.
+
+A *pool* is the combined offers of one agent. A `Requirement` is an instance that waits to start.
 """
 
 import math
@@ -13,90 +22,129 @@ from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 
 FEW = 200
-ALL_SECONDS = 5.0
-"""All get their turn at most this often, and only when no other offers wait."""
+"""Up to this number of waiting instances, every round is a full round."""
 
-Kind = tuple[str, str]
-"""Instances of one pod type and configuration that have never had a place."""
+FULL_ROUND_SECONDS = 5.0
+"""The least time between two full rounds if more instances wait."""
+
+_InstanceKind = tuple[str, str]
+"""A pod type and the id of a version of svc.yml. New instances of one kind have equal needs."""
 
 
-class Round:
-    """A set of offers, which can take more than one step to use.
+class OfferRound:
+    """The progress in using one set of offers."""
 
-    `tried` are the requirements that have had their turn, by instance. An agent that has more than
-    `most` instances waits: those that were used have room again as soon as they make offers.
-    """
-
-    def __init__(self, pools: Mapping[PoolKey, AgentPool], for_all: bool, is_large: bool) -> None:
+    def __init__(self, pools: Mapping[PoolKey, AgentPool], is_full: bool, is_large: bool) -> None:
         self.pools = pools
-        self.for_all = for_all
+        """The offers that are not answered yet, by agent and role."""
+        self.is_full = is_full
+        """Whether the round tries all waiting instances."""
         self.is_large = is_large
-        """Whether there are so many agents that others are at hand after a short step."""
+        """Whether there are so many agents that a short step leaves enough for the next step."""
         self.tried: dict[str, Requirement] = {}
-        self.most: int | None = None
-        self.full: set[Kind] = set()
-        """The kinds for which these agents have no place."""
+        """The requirements that the round has tried, by the name of the instance."""
+        self.instance_limit: int | None = None
+        """From the second step on: an agent with more instances than this gets no new instance. The
+        emptier agents that earlier steps have used will soon offer again."""
+        self.refused_kinds: set[_InstanceKind] = set()
+        """The kinds of new instances for which these offers have no room."""
 
 
-class Turns:
-    """Nothing of it is stored."""
+class RoundPlanner:
+    """The choice between full and partial rounds for one service. Its state is only in memory."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._all_at = -math.inf
-        self._refusals: dict[Kind, dict[str, str]] = {}
-        """What agents have said to one of a kind since all of that kind had their turn."""
-        self._told: dict[Kind, dict[str, str]] = {}
+        """The records of the service."""
+        self._last_full_round_at = -math.inf
+        """When the last full round began."""
+        self._collected_refusals: dict[_InstanceKind, dict[str, str]] = {}
+        """The refusals in the partial rounds since then, by kind and then by hostname."""
+        self._refusals_to_report: dict[_InstanceKind, dict[str, str]] = {}
+        """The refusals that were collected before the last full round. That round reports them for
+        all instances of the kind, because the partial rounds skipped most of these instances."""
 
     def begin(
-        self, pools: Mapping[PoolKey, AgentPool], wanted: int, more: bool, now: float
-    ) -> Round:
-        """Return a round for so many instances; `more` says that other offers wait."""
-        for_all = wanted <= FEW or (not more and now >= self._all_at + ALL_SECONDS)
-        if for_all:
-            self._all_at, self._told, self._refusals = now, self._refusals, {}
-        agents = max(len(pools), len(self._ledger.index.counts))
-        return Round(pools, for_all, is_large=more or len(pools) >= wanted or agents >= FEW // 2)
+        self,
+        pools: Mapping[PoolKey, AgentPool],
+        wanted_count: int,
+        more_offers_wait: bool,
+        now: float,
+    ) -> OfferRound:
+        """Return a new round for these offers, while `wanted_count` instances wait.
 
-    def due(self, round_: Round, wanted: Collection[Requirement]) -> Iterator[Requirement]:
-        """Yield the instances that are to be tried, and have not been, in their order."""
-        pods, tried = self._ledger.pods, round_.tried
-        here: set[str] | None = None
-        for each in wanted:
-            name = each.name
-            if not round_.for_all:
+        With many instances, a full round is put off while more offers wait to be evaluated.
+        """
+        is_due = not more_offers_wait and now >= self._last_full_round_at + FULL_ROUND_SECONDS
+        is_full = wanted_count <= FEW or is_due
+        if is_full:
+            self._last_full_round_at = now
+            self._refusals_to_report = self._collected_refusals
+            self._collected_refusals = {}
+        used_agent_count = len(self._ledger.index.counts)
+        has_many_agents = max(len(pools), used_agent_count) >= FEW // 2
+        is_large = more_offers_wait or len(pools) >= wanted_count or has_many_agents
+        return OfferRound(pools, is_full, is_large)
+
+    def instances_to_try(
+        self, round_: OfferRound, wanted: Collection[Requirement]
+    ) -> Iterator[Requirement]:
+        """Yield the wanted instances that the round must still try, in their order.
+
+        The caller tries each instance before it takes the next, so a refusal takes effect at once.
+        """
+        # This loop runs over all waiting instances in each step, so it avoids calls.
+        pods = self._ledger.pods
+        tried = round_.tried
+        refused = round_.refused_kinds
+        on_offered_agents: set[str] | None = None  # computed when first needed
+        for requirement in wanted:
+            name = requirement.name
+            if not round_.is_full:
                 pod = pods.get(name)
-                if pod is None and round_.full and (each.spec.type, each.config_id) in round_.full:
-                    continue
-                if pod is not None and pod.reservation is not None:
-                    here = self._placed_on(round_.pools.values()) if here is None else here
-                    if name not in here:
+                if pod is None:
+                    if refused and (requirement.spec.type, requirement.config_id) in refused:
                         continue
-            if name not in tried or tried[name] != each:
-                yield each
+                elif pod.reservation is not None:
+                    if on_offered_agents is None:
+                        on_offered_agents = self._instances_on(round_.pools.values())
+                    if name not in on_offered_agents:
+                        continue
+            if name not in tried or tried[name] != requirement:
+                yield requirement
 
-    def refused(
-        self, round_: Round, wanted: Requirement, refusals: Mapping[str, str]
+    def record_refusals(
+        self, round_: OfferRound, requirement: Requirement, refusals: Mapping[str, str]
     ) -> Mapping[str, str]:
-        """Note that no agent at hand has a place. Return that, with what others have said of the
-        same kind while the instance had no turn."""
-        kind = wanted.spec.type, wanted.config_id
-        if wanted.name in self._ledger.pods:
-            return refusals
-        if not round_.for_all:
-            round_.full.add(kind)
-            self._refusals.setdefault(kind, {}).update(refusals)
-            return refusals
-        if (told := self._told.get(kind)) is None:
-            return refusals
-        if kind not in round_.full:
-            round_.full.add(kind)
-            told = self._told[kind] = {**told, **refusals}
-        return told
+        """Record that no agent of the round has room. Return the refusals to report, by hostname.
 
-    def _placed_on(self, pools: Collection[AgentPool]) -> set[str]:
-        """Return the instances with a place on these agents, under any of their ids."""
+        For a new instance in a full round, the result includes the refusals of the partial rounds.
+        """
+        is_new = requirement.name not in self._ledger.pods
+        if not is_new:
+            return refusals
+        kind = requirement.spec.type, requirement.config_id
+        if not round_.is_full:
+            round_.refused_kinds.add(kind)
+            self._collected_refusals.setdefault(kind, {}).update(refusals)
+            return refusals
+        if kind not in self._refusals_to_report:
+            return refusals
+        if kind not in round_.refused_kinds:  # merge once, and share the result within the kind
+            round_.refused_kinds.add(kind)
+            self._refusals_to_report[kind] = {**self._refusals_to_report[kind], **refusals}
+        return self._refusals_to_report[kind]
+
+    def _instances_on(self, pools: Collection[AgentPool]) -> set[str]:
+        """Return the names of the instances that have a reservation on these agents.
+
+        An agent may be back with a new id, so the offered reservations count as well.
+        """
         index = self._ledger.index
-        names = {name for pool in pools for name in index.on_agent(pool.agent_id)}
-        reserved = (id_ for pool in pools for id_ in pool.reserved)
-        return names | {index.holders[id_] for id_ in reserved if id_ in index.holders}
+        names: set[str] = set()
+        for pool in pools:
+            names.update(index.on_agent(pool.agent_id))
+            for resource_id in pool.reserved:
+                if resource_id in index.holders:
+                    names.add(index.holders[resource_id])
+        return names

@@ -1,12 +1,25 @@
-"""Frees or quarantines reserved resources that no pod uses.
+"""Cleans up or quarantines the offered reservations and volumes that no pod instance uses.
 
-Cpus, memory and ports of a retired reservation go back to the cluster. A volume is destroyed only
-when an operator named it. What no record explains is kept and reported.
+The *ledger* holds the service's records. An offered resource that no instance uses is one of these:
+
+- *Retired*: its instance has left it, as in a replacement, and a `Retired` record describes it. Its
+  cpus, memory and ports are unreserved. Its volumes are kept.
+- *Quarantined*: it is reserved for the service's role, but no record explains it. It is kept, and
+  is shown to operators. The quarantine is only in memory, and is filled from the offers.
+
+A volume is destroyed only if a stored *destroy intent* names it. An operator's command creates the
+intent. The scheduler creates one by itself only for an empty volume or an unfinished copy.
+
+The scheduler gets no confirmation of a DESTROY or an UNRESERVE, and one offer may lack what another
+outstanding offer contains. So a resource counts as gone only after its agent's offers have lacked
+it for some time. Only then are its record and its intent dropped.
+
+A *pool* is the combined offers of one agent to one role.
 """
 
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
-from typing import Any
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from holdfast.core.effects import DropKey
 from holdfast.core.instances.ownership import shares_its_role
@@ -31,307 +44,400 @@ from holdfast.core.records.writers import awaits_unmount, may_write
 from holdfast.core.volumes.duplicate import OnAgent
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
-from holdfast.mesos.messages import Resource
+from holdfast.mesos.messages import Json, Resource
 
-GONE_SECONDS = 5.0
-UNSEEN_SECONDS = 60.0
-LOOK_SECONDS = 10.0
-"""How long something must be missing from its agent's offers to be taken for gone: what was ordered
-gone; a place whose volumes an executor that is ending may still hold, since nobody saw them go. And
-for how long after that an offer is asked for to see it."""
+SHORT_ABSENCE_SECONDS = 5.0
+"""How long the offers must lack a resource that this process has released or quarantined."""
+
+LONG_ABSENCE_SECONDS = 60.0
+"""How long the offers must lack any other resource. An ending executor may still hold it."""
 
 HALF_COPY_SECONDS = 120.0
-"""The same for a half copy, which nobody would destroy by name if it came back. The master leaves
-it out of the offers of an agent that is cut off, until it misses that agent after 75 s."""
+"""How long the offers must lack a *half copy*: the target volume of a move that did not finish. No
+operator would destroy it by name if it came back. The master leaves it out of the offers of an
+agent that is cut off, until the master notices the agent's absence after 75 s."""
 
+RECHECK_SECONDS = 10.0
+"""How long offers are requested after one of these times has passed, to confirm the absence."""
 
 _WHY_DESTROYED = {CauseCode.HALF_COPY: "a half copy", CauseCode.NEVER_STARTED: "where nothing ran"}
+"""The reason in the log for destroying a volume, by the cause of its retirement."""
 
 
 @dataclass(frozen=True, slots=True)
 class UnknownResource:
-    """Something of a pod instance that no record knows, and what follows from that."""
+    """A volume or a task that the records lack, and that blocks the start of its pod instance."""
 
     hostname: str
+    """The host of the volume or the task. For a task, this may be the id of its agent."""
     reason: str
+    """The explanation for operators."""
+
+
+class _Absence(NamedTuple):
+    """The time for which the offers have lacked a resource."""
+
+    since: float
+    """When the resource was released, or was first missing."""
+    recheck_after: float
+    """The seconds after `since` at which offers are requested to confirm the absence."""
+
+
+@dataclass(slots=True)
+class _Cleanup:
+    """The arguments and the results of cleaning up one pool."""
+
+    pool: AgentPool
+    """The offers."""
+    log_lines: list[str]
+    """The caller's list of lines for the log."""
+    now: float
+    """The current time."""
+    destroy: list[Json] = field(default_factory=list)
+    """The volumes to DESTROY."""
+    unreserve: list[Json] = field(default_factory=list)
+    """The resources to UNRESERVE."""
+    still_present: set[str] = field(default_factory=set)
+    """The names of the offered resources that stay quarantined, or whose DESTROY is put off."""
+    new_absences: dict[str, _Absence] = field(default_factory=dict)
+    """The timers that the DESTROY starts, by the id of the retired record or else of the volume."""
 
 
 class UnexpectedResources:
-    """Remembers what is quarantined: offers show it, no record does."""
+    """The cleanup of retired reservations, and the quarantine of one service."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
         self.quarantined: dict[str, Quarantined] = {}
-        self._there: dict[PoolKey, dict[str, None]] = {}
-        """By agent and role the names of what is quarantined."""
-        self._absent: dict[str, tuple[float, float]] = {}
+        """The quarantine, by name: a persistence id, or the result of `reservation_name`."""
+        self._watched: dict[PoolKey, dict[str, None]] = {}
+        """By agent and role, an ordered set of the names whose disappearance must be noticed. These
+        are the quarantined resources, and the destroyed encrypted volumes without a record."""
+        self._absences: dict[str, _Absence] = {}
+        """The running timers, by a watched name or by the id of a retired record."""
         self._destroyed: set[str] = set()
-        self._seen: set[str] = set()
-        self._exited = newest(())
-        """The ids of the executors whose containers are gone, with their replicated volumes."""
+        """The ids of the volumes for which this process has sent a DESTROY."""
+        self._exited_executors = newest(())
+        """The ids of the latest executors whose containers, and so whose mounts, are gone."""
         self.releases = Releases()
-        retired = {v.id for left in ledger.retired.values() for v in left.reservation.volumes}
-        for id_, intent in ledger.intents.items():
-            if intent.sent_to is not None and id_ not in retired:
-                self._there.setdefault(PoolKey(*intent.sent_to), {})[id_] = None
+        """Prevents a second UNRESERVE or DESTROY of a resource, which would crash the agent."""
+        self._watch_earlier_destroys()
+
+    def _watch_earlier_destroys(self) -> None:
+        """Watch the encrypted volumes without a record whose DESTROY was sent before this start."""
+        retired_volume_ids: set[str] = set()
+        for retired in self._ledger.retired.values():
+            retired_volume_ids.update(volume.id for volume in retired.reservation.volumes)
+        for volume_id, intent in self._ledger.intents.items():
+            if intent.sent_to is not None and volume_id not in retired_volume_ids:
+                self._watch(PoolKey(*intent.sent_to), volume_id)
+
+    def _watch(self, key: PoolKey, name: str) -> None:
+        self._watched.setdefault(key, {})[name] = None
 
     def executor_exited(self, executor_id: str | None) -> None:
-        """Its part of a reservation is offered only from now on."""
-        if executor_id is not None and self._ledger.replicated.volumes:
-            self._exited = newest((*self._exited, executor_id))
-            for id_, left in self._ledger.retired.items():
-                if left.former.executor_id == executor_id:
-                    self._absent.pop(id_, None)
+        """Restart the timer of the executor's retired reservation, which is offered only from now.
 
-    def clean(self, pool: AgentPool, decisions: list[str], now: float) -> list[dict[str, Any]]:
-        """Return the operations that free what may be freed on this agent."""
+        This matters for replicated (Ceph) volumes, because the executor takes time to detach them.
+        """
+        if executor_id is None or not self._ledger.replicated.volumes:
+            return
+        self._exited_executors = newest((*self._exited_executors, executor_id))
+        for retired_id, retired in self._ledger.retired.items():
+            if retired.former.executor_id == executor_id:
+                self._absences.pop(retired_id, None)
+
+    # -- Releasing and quarantining offered resources ---------------------------------------------
+
+    def clean(self, pool: AgentPool, log_lines: list[str], now: float) -> list[Json]:
+        """Return the DESTROY and UNRESERVE operations for a pool, and update the quarantine.
+
+        This also drops the records of the resources that are gone from the agent.
+        """
         index = self._ledger.index
         follow_domain(self._ledger, pool)
-        destroy: list[dict[str, Any]] = []
-        unreserve: list[dict[str, Any]] = []
-        self._seen = set()
-        emptied: dict[str, float] = {}
-        for id_, resources in pool.reserved.items():
-            if id_ in index.holders or id_ in index.targets:
+        cleanup = _Cleanup(pool, log_lines, now)
+        for resource_id, resources in pool.reserved.items():
+            if resource_id in index.holders or resource_id in index.targets:
+                continue  # an instance has it, or is moving to it
+            retired_id = index.left.get(resource_id)
+            if retired_id is not None:
+                self._clean_retired(cleanup, retired_id, resource_id)
                 continue
-            left = index.left.get(id_)
-            if left is not None:
-                self._follow(self._ledger.retired[left], pool)
-                if self._is_evidence(self._ledger.retired[left], pool):
-                    continue
-            whole = self._ledger.retired[left].reservation if left is not None else None
             for resource in resources:
-                foreign = None if left is not None else self._foreign_owner(resource)
-                ordered = self._ordered(resource, foreign)
-                goes = ordered or (left is not None and resource.persistence_id is None)
-                # After a restore the same id is reserved anew, and may be given back once more.
-                key = id_ if resource.persistence_id else f"{id_} {left}"
-                if goes and not self.releases.may_release(pool.agent_id, key, resource, whole, now):
-                    self._seen.add(ordered or "")
-                    continue
-                if ordered:
-                    self._note_destroyed(ordered, pool, is_retired=left is not None)
-                    destroy.append(resource.raw)
-                    unreserve.append(operations.without_volume(resource.raw))
-                    code = self._ledger.retired[left].reason.code if left else CauseCode.OTHER
-                    is_slow = code is CauseCode.HALF_COPY and self._ledger.uninstalling is None
-                    emptied[left or ordered] = HALF_COPY_SECONDS if is_slow else GONE_SECONDS
-                    why = _WHY_DESTROYED.get(code, "as ordered by the operator")
-                    decisions.append(f"destroying volume {ordered} on {pool.hostname}, {why}")
-                elif left is not None and resource.persistence_id is None:
-                    unreserve.append(resource.raw)
-                elif left is None and self._is_ordered(name := _name(pool, id_, resource), foreign):
-                    self._quarantine(pool, id_, resource, foreign, [], now)
-                    self._absent[name] = (now, GONE_SECONDS)  # to look then whether it is gone
-                    unreserve.append(resource.raw)
-                    decisions.append(
-                        f"unreserving {name} on {pool.hostname}, as ordered by the operator"
-                    )
-                elif left is None and not is_anothers(self._ledger, resource):
-                    name = self._quarantine(pool, id_, resource, foreign, decisions, now)
-                    self._seen.add(name)
-        self._forget(pool, now)
-        # An offer is asked for then, to see whether that is gone.
-        self._absent |= {name: (now, patience) for name, patience in emptied.items()}
-        return operations.accepting(destroy=destroy, unreserve=unreserve) if unreserve else []
+                self._clean_unrecorded(cleanup, resource_id, resource)
+        self._forget(pool, cleanup.still_present, now)
+        # These timers start last, because the check above stops the timer of all that is offered.
+        self._absences |= cleanup.new_absences
+        if not cleanup.unreserve:
+            return []
+        return operations.accepting(destroy=cleanup.destroy, unreserve=cleanup.unreserve)
 
-    def unrecorded(self, pools: Iterable[AgentPool]) -> dict[str, UnknownResource]:
-        """By pod instance a volume that the service made for it, and that no record ever gave up.
+    def _clean_retired(self, cleanup: _Cleanup, retired_id: str, resource_id: str) -> None:
+        """Release the resources with one id of a retired reservation, except kept volumes."""
+        pool, now = cleanup.pool, cleanup.now
+        self._follow(retired_id, pool)
+        retired = self._ledger.retired[retired_id]
+        reservation = retired.reservation
+        if reservation.agent_id == pool.agent_id and awaits_unmount(self._ledger, retired.former):
+            # Only an offer of the complete reservation proves that the container has unmounted its
+            # external volumes. So all parts stay reserved until then.
+            return
+        # A restored instance can reserve the same id again, and retire it again. That release is no
+        # repetition, so the guard's key includes the id of the retired record.
+        guard_key = f"{resource_id} {retired_id}"
+        for resource in pool.reserved[resource_id]:
+            if volume_id := self._ordered(resource, None):
+                self._destroy(cleanup, volume_id, resource_id, resource, retired)
+            elif resource.persistence_id is not None:
+                continue  # a volume without a destroy intent
+            elif self.releases.try_release(pool.agent_id, guard_key, resource, reservation, now):
+                cleanup.unreserve.append(resource.raw)
 
-        It is on offer now, or was before. Volumes of release 0.1.0, which lack the label
-        `reservation`, do not count: that release did not store what it gave up.
+    def _follow(self, retired_id: str, pool: AgentPool) -> None:
+        """Store the current agent id, region and zone of an offered retired reservation.
+
+        The old agent id stays while a task may write to an external volume. If the task were
+        reconciled with the new id, Mesos would report it as gone although it may still run.
         """
-        index, given_up = self._ledger.index, self._ledger.given_up
-        found = [
-            (item.labels, item.id, item.hostname)
-            for item in self.quarantined.values()
-            if item.kind == "volume" and item.owner is None
-        ]
-        found += [
-            (resource.labels, resource.persistence_id, pool.hostname)
-            for pool in pools
-            for id_, resources in pool.reserved.items()
-            if not index.has_resource(id_)
-            for resource in resources
-            if resource.persistence_id and self._foreign_owner(resource) is None
-        ]
-        return {
-            labels[POD]: UnknownResource(
-                hostname,
-                f"no record knows volume {volume} of {labels[POD]}: the records are older than it,"
-                f" and it may have the newest data. To use it, {WAY_BACK}. To start the instance"
-                f" WITHOUT that data, type `holdfast volumes forget {volume}`",
-            )
-            for labels, volume, hostname in found
-            if POD in labels and RESERVATION in labels and labels.get(RESOURCE_ID) not in given_up
-        }
+        retired = self._ledger.retired[retired_id]
+        updated = replace(retired.reservation, region=pool.region, zone=pool.zone)
+        if updated.agent_id != pool.agent_id and not may_write(self._ledger, retired.former):
+            updated = replace(updated, agent_id=pool.agent_id)
+        if updated != retired.reservation:
+            pod = replace(retired.former, reservation=updated)
+            self._ledger.put_retired(replace(retired, former=pod))
 
-    def _is_evidence(self, left: Retired, pool: AgentPool) -> bool:
-        """Return whether it stays reserved, since only an offer of all of it shows an unmount."""
-        here = left.reservation.agent_id == pool.agent_id
-        return here and awaits_unmount(self._ledger, left.former)
+    def _clean_unrecorded(self, cleanup: _Cleanup, resource_id: str, resource: Resource) -> None:
+        """Quarantine a resource that is in no record, or release it if an intent names it."""
+        pool, now = cleanup.pool, cleanup.now
+        owner = self._foreign_owner(resource)
+        if volume_id := self._ordered(resource, owner):
+            self._destroy(cleanup, volume_id, resource_id, resource, retired=None)
+            return
+        name = _quarantine_name(pool, resource)
+        if self._has_intent(name, owner):
+            # The quarantine keeps the entry until later offers confirm that the resource is gone.
+            self._quarantine(pool, name, resource, owner, now)
+            self._absences[name] = _Absence(now, SHORT_ABSENCE_SECONDS)
+            cleanup.unreserve.append(resource.raw)
+            cleanup.log_lines.append(
+                f"unreserving {name} on {pool.hostname}, as ordered by the operator"
+            )
+        elif not is_anothers(self._ledger, resource):
+            cleanup.still_present.add(name)
+            if self._quarantine(pool, name, resource, owner, now):
+                why = "no record knows it" if owner is None else f"it belongs to {owner}"
+                cleanup.log_lines.append(
+                    f"quarantined {name} on {pool.hostname}: it is reserved for {pool.role}, but"
+                    f" {why}. It is kept"
+                )
 
     def _foreign_owner(self, resource: Resource) -> str | None:
+        """Return the framework id of a foreign resource, or None if this service reserved it."""
         service = self._ledger.service.name
         return foreign_owner(resource.labels, service, self._ledger.framework.all)
 
-    def _follow(self, left: Retired, pool: AgentPool) -> None:
-        """Note where a retired reservation is now: its machine may have a new agent id or region.
-
-        The id stays while a task may write to an external volume: asked with the new one, Mesos
-        would report it as gone although it may still run.
-        """
-        known = self._ledger.retired[left.id]
-        here = replace(known.reservation, region=pool.region, zone=pool.zone)
-        if here.agent_id != pool.agent_id and not may_write(self._ledger, known.former):
-            here = replace(here, agent_id=pool.agent_id)
-        if here != known.reservation:
-            self._ledger.put_retired(replace(known, former=replace(known.former, reservation=here)))
-
-    def contradicted(self, pools: Iterable[AgentPool]) -> dict[PoolKey, list[str]]:
-        """By agent and role the tasks that run on record, although their volume is on offer and so
-        not in use."""
-        ledger, found = self._ledger, {}
-        for pool in pools:
-            if not pool.reserved:
-                continue
-            holders = (ledger.index.holders.get(id_) for id_ in pool.reserved)
-            pods = [ledger.pods[name] for name in dict.fromkeys(holders) if name is not None]
-            found[pool.key] = [
-                task.id
-                for pod in pods
-                if pod.reservation is not None
-                and pod.has_live_tasks
-                and pool.seen(pod.reservation).volumes
-                for task in pod.tasks
-                if task.live
-            ]
-        return found
-
-    def _ordered(self, resource: Resource, foreign: str | None) -> str | None:
-        """Return the volume's name when an operator ordered it destroyed; `foreign` is whose it is,
-        if it is not the service's own."""
+    def _ordered(self, resource: Resource, owner: str | None) -> str | None:
+        """Return the persistence id if the resource is a volume with an intent, else None."""
         volume_id = resource.persistence_id
-        return volume_id if volume_id and self._is_ordered(volume_id, foreign) else None
+        return volume_id if volume_id and self._has_intent(volume_id, owner) else None
 
-    def _is_ordered(self, name: str, foreign: str | None) -> bool:
+    def _has_intent(self, name: str, owner: str | None) -> bool:
+        """Return whether an intent has this name and this foreign owner (None for our own)."""
         intent = self._ledger.intents.get(name)
-        return intent is not None and intent.owner == foreign
+        return intent is not None and intent.owner == owner
 
     def _quarantine(
+        self, pool: AgentPool, name: str, resource: Resource, owner: str | None, now: float
+    ) -> bool:
+        """Add the resource to the quarantine. Return False if it is already there."""
+        if name in self.quarantined:
+            return False
+        self.quarantined[name] = quarantine_entry(pool, resource, owner, now)
+        self._watch(pool.key, name)
+        return True
+
+    def _destroy(
         self,
-        pool: AgentPool,
-        id_: str,
+        cleanup: _Cleanup,
+        volume_id: str,
+        resource_id: str,
         resource: Resource,
-        foreign: str | None,
-        decisions: list[str],
-        now: float,
-    ) -> str:
-        name = _name(pool, id_, resource)
-        if name not in self.quarantined:
-            self.quarantined[name] = as_quarantined(pool, resource, foreign, now)
-            self._there.setdefault(pool.key, {})[name] = None
-            whose = "no record knows it" if foreign is None else f"it belongs to {foreign}"
-            decisions.append(
-                f"quarantined {name} on {pool.hostname}: it is reserved for {pool.role}, but"
-                f" {whose}. It is kept"
-            )
-        return name
+        retired: Retired | None,
+    ) -> None:
+        """Destroy the volume and unreserve its disk, unless that would repeat a recent DESTROY."""
+        pool, now = cleanup.pool, cleanup.now
+        reservation = retired.reservation if retired is not None else None
+        if not self.releases.try_release(pool.agent_id, resource_id, resource, reservation, now):
+            cleanup.still_present.add(volume_id)
+            return
+        self._record_destroy(volume_id, pool, is_retired=retired is not None)
+        cleanup.destroy.append(resource.raw)
+        cleanup.unreserve.append(operations.without_volume(resource.raw))
+        why = "as ordered by the operator"
+        if retired is None:
+            cleanup.new_absences[volume_id] = _Absence(now, SHORT_ABSENCE_SECONDS)
+        else:
+            is_slow = self._needs_half_copy_wait(retired)
+            seconds = HALF_COPY_SECONDS if is_slow else SHORT_ABSENCE_SECONDS
+            cleanup.new_absences[retired.id] = _Absence(now, seconds)
+            why = _WHY_DESTROYED.get(retired.reason.code, why)
+        cleanup.log_lines.append(f"destroying volume {volume_id} on {pool.hostname}, {why}")
 
-    def _forget(self, pool: AgentPool, now: float) -> None:
-        """Close the books on what this agent no longer has of what it offers to the pool's role.
+    def _record_destroy(self, volume_id: str, pool: AgentPool, is_retired: bool) -> None:
+        """Remember the DESTROY. If the service keeps the volume's encryption key, also store it.
 
-        One offer may lack what another outstanding one holds, so a thing is gone only once it has
-        been missing for a while.
+        The key is deleted when the volume is gone, and a later scheduler may have to do that.
         """
-        there = self._there.get(pool.key, {})
-        for name in list(there):
-            was_seen = name in self.quarantined or name in self._destroyed
-            patience = GONE_SECONDS if was_seen else UNSEEN_SECONDS
-            if self._missing(name, name in self._seen, pool, now, patience):
-                del there[name]
+        ledger = self._ledger
+        self._destroyed.add(volume_id)
+        key = ledger.keys.known.get(volume_id)
+        if key is None or key.service != ledger.service.name:
+            return
+        ledger.put_intent(replace(ledger.intents[volume_id], sent_to=(pool.agent_id, pool.role)))
+        if not is_retired:
+            self._watch(pool.key, volume_id)
+
+    # -- Forgetting the resources that are gone ---------------------------------------------------
+
+    def _forget(self, pool: AgentPool, still_present: set[str], now: float) -> None:
+        """Drop the entries, records and intents of all that the pool has lacked for long enough."""
+        watched = self._watched.get(pool.key, {})
+        for name in list(watched):
+            was_offered = name in self.quarantined or name in self._destroyed
+            seconds = SHORT_ABSENCE_SECONDS if was_offered else LONG_ABSENCE_SECONDS
+            if self._update_absence(name, name in still_present, pool, now, seconds):
+                del watched[name]
                 self.quarantined.pop(name, None)
                 if name in self._ledger.intents:
                     self._drop_intent(name)
-        for id_ in self._ledger.index.left_on(pool.agent_id):
-            left = self._ledger.retired[id_]
-            volumes = left.reservation.volumes
-            role = role_for(self._ledger.service, left.reservation.pre_reserved_role)
-            offered = not pool.reserved.keys().isdisjoint(left.reservation.resource_ids)
-            missing_since, _ = self._absent.get(left.id, (now, 0.0))
-            if any(missing_since < task.since <= now for task in left.tasks):
-                del self._absent[left.id]  # that task still held its part of the reservation
-            if (
-                role == pool.role
-                and all(volume.id in self._ledger.intents for volume in volumes)
-                and all(task.dead for task in left.tasks)
-                and not may_write(self._ledger, left.former)
-                and self._missing(left.id, offered, pool, now, self._patience(left))
-            ):
-                self._ledger.drop_retired(left.id)
-                for volume in volumes:
-                    self._drop_intent(volume.id)
-                self._destroyed -= {volume.id for volume in volumes}
+        for retired_id in self._ledger.index.left_on(pool.agent_id):
+            self._drop_retired_if_gone(self._ledger.retired[retired_id], pool, now)
 
-    def _note_destroyed(self, volume_id: str, pool: AgentPool, is_retired: bool) -> None:
-        """For a volume with a key this is stored: the next scheduler may see it go."""
-        ledger = self._ledger
-        self._destroyed.add(volume_id)
-        kept = ledger.keys.known.get(volume_id)
-        if kept is not None and kept.service == ledger.service.name:
-            sent_to = pool.agent_id, pool.role
-            ledger.put_intent(replace(ledger.intents[volume_id], sent_to=sent_to))
-            if not is_retired:
-                self._there.setdefault(pool.key, {})[volume_id] = None
+    def _drop_retired_if_gone(self, retired: Retired, pool: AgentPool, now: float) -> None:
+        """Drop a retired record of this agent when its tasks, volumes and resources are gone."""
+        ledger, reservation = self._ledger, retired.reservation
+        absence = self._absences.get(retired.id)
+        if absence is not None and any(absence.since < task.since <= now for task in retired.tasks):
+            # A task has changed its state since, so it still held its part of the reservation.
+            del self._absences[retired.id]
+
+        if role_for(ledger.service, reservation.pre_reserved_role) != pool.role:
+            return
+        if not all(volume.id in ledger.intents for volume in reservation.volumes):
+            return
+        if not all(task.dead for task in retired.tasks) or may_write(ledger, retired.former):
+            return
+        is_offered = not pool.reserved.keys().isdisjoint(reservation.resource_ids)
+        if self._update_absence(retired.id, is_offered, pool, now, self._required_absence(retired)):
+            ledger.drop_retired(retired.id)
+            for volume in reservation.volumes:
+                self._drop_intent(volume.id)
+                self._destroyed.discard(volume.id)
 
     def _drop_intent(self, name: str) -> None:
-        """A key goes only with a volume that has gone after its DESTROY."""
+        """Drop the intent. Delete the volume's encryption key only if a DESTROY was really sent."""
         if self._ledger.intents[name].sent_to is not None:
             self._ledger.key_orders.append(DropKey(name))
         self._ledger.drop_intent(name)
 
-    def _patience(self, left: Retired) -> float:
-        if left.reason.code is CauseCode.HALF_COPY and self._ledger.uninstalling is None:
-            return HALF_COPY_SECONDS
-        if any(task.unmounting for task in left.tasks):
-            return UNMOUNT_SECONDS  # the executor's resources are offered only after that
-        if left.tasks and self._ledger.spec_of(left.former).external_volumes:
-            return UNSEEN_SECONDS  # nobody awaits the unmount of a fenced volume, but it takes time
-        if left.former.mounted and left.former.executor_id not in self._exited:
-            return UNSEEN_SECONDS
-        seen_to_go = all(volume.id in self._destroyed for volume in left.reservation.volumes)
-        return GONE_SECONDS if seen_to_go else UNSEEN_SECONDS
+    def _needs_half_copy_wait(self, retired: Retired) -> bool:
+        """Return whether HALF_COPY_SECONDS applies. An uninstall does not wait that long."""
+        return retired.reason.code is CauseCode.HALF_COPY and self._ledger.uninstalling is None
 
-    def _missing(self, name: str, seen: bool, pool: AgentPool, now: float, patience: float) -> bool:
-        if seen:
-            self._absent.pop(name, None)
+    def _required_absence(self, retired: Retired) -> float:
+        """Return for how many seconds the offers must lack a retired reservation."""
+        pod = retired.former
+        if self._needs_half_copy_wait(retired):
+            return HALF_COPY_SECONDS
+        if any(task.unmounting for task in retired.tasks):
+            return UNMOUNT_SECONDS  # the executor's resources are offered only after the unmount
+        if retired.tasks and self._ledger.spec_of(pod).external_volumes:
+            return LONG_ABSENCE_SECONDS  # the unmount of a fenced volume is untracked, but is slow
+        has_replicated_volumes = bool(pod.mounted)
+        if has_replicated_volumes and pod.executor_id not in self._exited_executors:
+            return LONG_ABSENCE_SECONDS
+        all_destroyed = all(volume.id in self._destroyed for volume in retired.reservation.volumes)
+        return SHORT_ABSENCE_SECONDS if all_destroyed else LONG_ABSENCE_SECONDS
+
+    def _update_absence(
+        self, name: str, is_offered: bool, pool: AgentPool, now: float, required_seconds: float
+    ) -> bool:
+        """Start or stop the timer of a resource. Return whether the resource counts as gone."""
+        if is_offered:
+            self._absences.pop(name, None)
             return False
-        since, _ = self._absent.setdefault(name, (now, patience))
-        if min(now, pool.made_after) - since < patience:
+        absence = self._absences.setdefault(name, _Absence(now, required_seconds))
+        observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
+        if observed_at - absence.since < required_seconds:
             return False
-        del self._absent[name]
+        del self._absences[name]
         return True
 
     def looks_again(self, now: float) -> bool:
-        """Return whether an offer is wanted now, to see that what was missing once is still
-        missing."""
-        return self.releases.looks_again(now) or any(
-            patience <= now - since < patience + LOOK_SECONDS
-            for since, patience in self._absent.values()
+        """Return whether offers are needed now, to confirm an absence or to repeat a release."""
+        if self.releases.needs_offers(now):
+            return True
+        return any(
+            absence.recheck_after <= now - absence.since < absence.recheck_after + RECHECK_SECONDS
+            for absence in self._absences.values()
         )
 
+    # -- Finding volumes that show outdated records -----------------------------------------------
 
-def is_anothers(known: StoredService, resource: Resource) -> bool:
-    """Return whether it belongs to another service or framework that has the same role."""
-    return resource.labels.get(SERVICE) != known.service.name and shares_its_role(known)
+    def unrecorded(self, pools: Iterable[AgentPool]) -> dict[str, UnknownResource]:
+        """Return, by instance, a volume that the service made for it and that the records lack.
+
+        The records are then older than the volume, which may have the instance's newest data. The
+        volume is in the quarantine, or in the pools.
+        """
+        result: dict[str, UnknownResource] = {}
+        for entry in self.quarantined.values():
+            if entry.kind == "volume" and entry.owner is None:
+                result |= self._blocked_instance(entry.id, entry.labels, entry.hostname)
+        for pool in pools:
+            for resource_id, resources in pool.reserved.items():
+                if self._ledger.index.has_resource(resource_id):
+                    continue
+                for resource in resources:
+                    volume_id = resource.persistence_id
+                    if volume_id and self._foreign_owner(resource) is None:
+                        result |= self._blocked_instance(volume_id, resource.labels, pool.hostname)
+        return result
+
+    def _blocked_instance(
+        self, volume_id: str, labels: Mapping[str, str], hostname: str
+    ) -> dict[str, UnknownResource]:
+        """Return the instance that a volume without a record blocks, with the reason, or nothing.
+
+        A volume that the service gave up on purpose blocks nothing. Nor does a volume of release
+        0.1.0, which lacks the label `reservation`: that release did not store what it gave up.
+        """
+        if POD not in labels or RESERVATION not in labels:
+            return {}
+        if labels.get(RESOURCE_ID) in self._ledger.given_up:
+            return {}
+        name = labels[POD]
+        reason = (
+            f"no record knows volume {volume_id} of {name}: the records are older than it,"
+            f" and it may have the newest data. To use it, {WAY_BACK}. To start the instance"
+            f" WITHOUT that data, type `holdfast volumes forget {volume_id}`"
+        )
+        return {name: UnknownResource(hostname, reason)}
 
 
-def as_quarantined(
+def is_anothers(stored: StoredService, resource: Resource) -> bool:
+    """Return whether the resource belongs to another service or framework in a shared role."""
+    return resource.labels.get(SERVICE) != stored.service.name and shares_its_role(stored)
+
+
+def quarantine_entry(
     agent: OnAgent, resource: Resource, owner: str | None, since: float
 ) -> Quarantined:
-    """Return the entry of the quarantine for an offered resource."""
+    """Return the entry for an offered resource. `owner` is a foreign framework's id, or None."""
     return Quarantined(
-        id=_name(agent, resource.labels.get(RESOURCE_ID, ""), resource),
+        id=_quarantine_name(agent, resource),
         kind="volume" if resource.persistence_id else resource.name,
         size=resource.amount or sum(end - begin + 1 for begin, end in resource.ranges),
         agent_id=agent.agent_id,
@@ -344,11 +450,13 @@ def as_quarantined(
     )
 
 
-def _name(agent: OnAgent, id_: str, resource: Resource) -> str:
-    """Return what operators call something that no record explains."""
-    return resource.persistence_id or reservation_name(id_, resource.name, agent.agent_id)
+def _quarantine_name(agent: OnAgent, resource: Resource) -> str:
+    """Return the name by which operators refer to a resource that is in no record."""
+    if resource.persistence_id:
+        return resource.persistence_id
+    return reservation_name(resource.labels.get(RESOURCE_ID, ""), resource.name, agent.agent_id)
 
 
 def reservation_name(resource_id: str, kind: str, agent_id: str) -> str:
-    """Return what operators call a reservation without a volume that no record explains."""
+    """Return that name for a resource other than a volume. `kind` is `cpus`, `mem` or the like."""
     return f"{resource_id or 'unlabelled'}/{kind}@{agent_id}"

@@ -1,9 +1,18 @@
-"""Follows the containers of ended tasks until their external volumes are unmounted.
+"""Tracks the containers of ended tasks until the agent has unmounted their external volumes.
 
-An agent unmounts when it destroys the container, after the executor has reported the task's end and
-exited. Only then does it tell the master that the executor has exited (slave.cpp,
-executorTerminated). The master passes that on once, as FAILURE, and offers the executor's resources
-again, which a scheduler still sees after a restart.
+An external volume (of a Docker or CSI driver) must not be mounted on two hosts at once. A terminal
+status update does not prove the unmount. The agent unmounts only when it destroys the container,
+after the executor has exited (slave.cpp, `executorTerminated`). There are two proofs of that:
+
+- The master's FAILURE event for the executor. The master sends it only once.
+- An offer of the executor's resources. A scheduler also sees this proof after its own restart.
+
+`Task.mount` stores the state: HELD while the proof is missing, OVERDUE after UNMOUNT_SECONDS,
+FAILED if the agent could not destroy the container, and None after the proof. RELEASED means that
+the proof came before the task's terminal status update.
+
+The *ledger* holds the service's records. A task is in the record of a pod instance (`Pod`), or in a
+`Retired` record if the instance has left that agent.
 """
 
 from collections.abc import Collection, Iterator
@@ -19,106 +28,128 @@ from holdfast.core.tasks.status import ended_by_agent
 from holdfast.mesos.messages import Offer, TaskState
 
 UNMOUNT_SECONDS = 120.0
-"""How long a subscribed scheduler waits for the evidence before it asks the operator."""
+"""How long a subscribed scheduler waits for a proof before it asks the operator."""
 
 
 class Unmounts:
-    """Keeps `Task.mount` up to date in the records of one ledger."""
+    """The tracker that keeps `Task.mount` up to date in the records of one service."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changes = ledger.changes.follow()
-        self._changes.update(dict.fromkeys(left.pod for left in ledger.retired.values()))
-        self._awaited: dict[str, None] = {}
-        """The instances that have such a container, or have left one."""
+        self._changed_names = ledger.changes.follow()
+        """An ordered set, to which the ledger adds each instance whose records change."""
+        self._changed_names.update(dict.fromkeys(record.pod for record in ledger.retired.values()))
+        self._candidates: dict[str, None] = {}
+        """An ordered set of the instances that may wait for a proof, in any of their records."""
 
     def executor_exited(self, event: AgentFailed) -> None:
-        """Take in whether the agent could destroy the executor's container."""
+        """Record from a FAILURE event whether the agent has destroyed the executor's container."""
         if event.destroyed is None or not has_external_volumes(self._ledger):
             return
         ledger, index = self._ledger, self._ledger.index
-        records: list[Pod | Retired] = [ledger.pods[n] for n in index.on_agent(event.agent_id)]
+        records: list[Pod | Retired] = []
+        records += [ledger.pods[name] for name in index.on_agent(event.agent_id)]
         records += [ledger.retired[id_] for id_ in index.left_on(event.agent_id)]
         for record in records:
-            pod = _pod(record)
+            pod = _pod_of(record)
             if pod.executor_id != event.executor_id or not pod.tasks:
                 continue
             if ledger.spec_of(pod).external_volumes:
-                self._put(record, [_after_exit(task, event.destroyed) for task in pod.tasks])
+                tasks = [_after_executor_exit(task, event.destroyed) for task in pod.tasks]
+                self._store_tasks(record, tasks)
 
     def look(self, offers: Collection[Offer], subscribed: float | None, now: float) -> None:
-        """Take in what the offers prove, and note what is overdue."""
-        records = list(self._records())
-        offered = pools(offers).values() if records else ()
+        """Record the unmounts that the offers prove, and mark the overdue ones.
+
+        `subscribed_at` is None while the scheduler is not subscribed. Nothing becomes overdue then.
+        """
+        records = list(self._records_awaiting_proof())
+        if not records:
+            return
+        offered_pools = pools(offers).values()
         for record in records:
-            pod = _pod(record)
-            ended = max(task.since for task in pod.tasks)
-            if any(is_vacated(pod, pool) for pool in offered):
+            pod = _pod_of(record)
+            ended_at = max(task.since for task in pod.tasks)
+            if any(_proves_container_gone(pod, pool) for pool in offered_pools):
                 mount = None
-            elif subscribed is not None and now >= max(ended, subscribed) + UNMOUNT_SECONDS:
+            elif subscribed is not None and now >= max(ended_at, subscribed) + UNMOUNT_SECONDS:
                 mount = Mount.OVERDUE
             else:
                 continue
-            self._put(record, [replace(t, mount=mount) if t.unmounting else t for t in pod.tasks])
+            tasks = [replace(task, mount=mount) if task.unmounting else task for task in pod.tasks]
+            self._store_tasks(record, tasks)
 
     def needs(self, overdue_too: bool) -> Iterator[str]:
-        """Yield what offers are wanted for."""
-        for record in self._records():
+        """Yield a reason to revive offers for each task whose unmount is not proven yet."""
+        for record in self._records_awaiting_proof():
             for task in record.tasks:
                 if task.mount is Mount.HELD or (overdue_too and task.mount is Mount.OVERDUE):
                     yield f"the container of {task.id} is gone"
 
-    def _records(self) -> Iterator[Pod | Retired]:
-        """Yield the records whose tasks have all ended, in a container that may still be there."""
-        ledger = self._ledger
-        if self._changes and has_external_volumes(ledger):
-            self._awaited.update(self._changes)
-        self._changes.clear()
-        for name in list(self._awaited):
-            records: list[Pod | Retired] = [ledger.retired[i] for i in ledger.index.left_by(name)]
-            records += [ledger.pods[name]] if name in ledger.pods else []
-            found = [
-                record
-                for record in records
-                if all(task.dead for task in record.tasks) and awaits_unmount(ledger, _pod(record))
-            ]
-            if not found:
-                del self._awaited[name]
-            yield from found
+    def _records_awaiting_proof(self) -> Iterator[Pod | Retired]:
+        """Yield the records whose tasks have all ended, in a container that may still exist.
 
-    def _put(self, record: Pod | Retired, tasks: list[Task]) -> None:
+        Only instances whose records have changed become candidates, which avoids a scan of all.
+        """
+        ledger = self._ledger
+        if self._changed_names and has_external_volumes(ledger):
+            self._candidates.update(self._changed_names)
+        self._changed_names.clear()
+        for name in list(self._candidates):
+            records: list[Pod | Retired] = []
+            records += [ledger.retired[id_] for id_ in ledger.index.left_by(name)]
+            if name in ledger.pods:
+                records.append(ledger.pods[name])
+            awaiting = [record for record in records if self._awaits_proof(record)]
+            if not awaiting:
+                del self._candidates[name]
+            yield from awaiting
+
+    def _awaits_proof(self, record: Pod | Retired) -> bool:
+        has_ended = all(task.dead for task in record.tasks)
+        return has_ended and awaits_unmount(self._ledger, _pod_of(record))
+
+    def _store_tasks(self, record: Pod | Retired, tasks: list[Task]) -> None:
         if tuple(tasks) == record.tasks:
             return
-        pod = replace(_pod(record), tasks=tuple(tasks))
+        pod = replace(_pod_of(record), tasks=tuple(tasks))
         if isinstance(record, Retired):
             self._ledger.put_retired(replace(record, former=pod))
         else:
             self._ledger.put_pod(pod)
 
 
-def is_vacated(pod: Pod, pool: AgentPool) -> bool:
-    """Return whether the agent offers what the executor had: all volumes, or else everything.
+def _proves_container_gone(pod: Pod, pool: AgentPool) -> bool:
+    """Return whether one agent's offers (`pool`) contain resources that the executor held.
 
-    What the tasks had is offered as soon as they end. Under another id the agent does not know the
-    container.
+    The tasks' resources are offered as soon as the tasks end. So the proof is all persistent
+    volumes, or the complete reservation if there are no such volumes. An agent with a new id proves
+    nothing, because it does not know the container.
     """
-    held = pod.reservation
-    if held is None or held.agent_id != pool.agent_id:
+    reservation = pod.reservation
+    if reservation is None or reservation.agent_id != pool.agent_id:
         return False
-    seen = pool.seen(held)
-    return has_volumes(held, seen) if held.volumes else not missing_parts(held.settled(), seen)
+    offered = pool.seen(reservation)
+    if reservation.volumes:
+        return has_volumes(reservation, offered)
+    complete_reservation = reservation.settled()
+    return not missing_parts(complete_reservation, offered)
 
 
-def _after_exit(task: Task, destroyed: bool) -> Task:
-    """Return the task once its executor has exited, which may be known before its own end."""
-    if task.mount is Mount.FAILED or (task.dead and not task.unmounting):
+def _after_executor_exit(task: Task, is_container_destroyed: bool) -> Task:
+    """Return the task after the FAILURE event, which may precede its terminal status update."""
+    is_already_resolved = task.dead and not task.unmounting
+    if task.mount is Mount.FAILED or is_already_resolved:
         return task
-    if destroyed:
+    if is_container_destroyed:
         return replace(task, mount=None if task.dead else Mount.RELEASED)
+    # The event has no exit status. That is so if the container could not be destroyed, but also
+    # after a failed launch. If the launch may have failed, the agent's status update decides.
     if task.state is TaskState.STAGING or ended_by_agent(task):
-        return task  # a failed launch has no exit status either; the agent's update tells which
+        return task
     return replace(task, mount=Mount.FAILED)
 
 
-def _pod(record: Pod | Retired) -> Pod:
+def _pod_of(record: Pod | Retired) -> Pod:
+    """Return the instance's record. A `Retired` has it as it was when the instance left."""
     return record.former if isinstance(record, Retired) else record

@@ -1,14 +1,20 @@
-"""Unreachable agents: since when, and which of them are back with another id.
+"""Tracks which agents are unreachable and since when, and which have returned with a new id.
 
-A master that has just taken over says nothing of an agent that it knows from the registry alone,
-for ten minutes (master.cpp, reconcileTasks and markUnreachableAfterFailover), and an agent that has
-lost its id never registers under that again. But nothing is offered that is in use: the volumes of
-an instance on offer under another id of its agent tell that the former one is not there any more.
-Nothing of this is stored.
+After a failover, the master reports nothing for ten minutes about an agent that it knows only from
+its registry (master.cpp, `reconcileTasks` and `markUnreachableAfterFailover`). Such an agent is
+*silent*: the reconciliation of its tasks gets no answer. If the agent has lost its id, it registers
+under a new id, and its pod instances would stay down for those ten minutes.
+
+But Mesos offers nothing that is in use. So if the agent offers all volumes of an instance under its
+new id, the instance's tasks have ended. This module then marks them as LOST, so that the instance
+can restart.
+
+The *ledger* holds the service's records. A `Pod` is the record of an instance, and a `Retired` is
+the record of a reservation that an instance has left. The state of this module is only in memory.
 """
 
 import math
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from immutables import Map
@@ -25,62 +31,88 @@ from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.volumes.duplicate import is_same_host
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 
-OUT_OF_REACH = UNCERTAIN | {TaskState.GONE_BY_OPERATOR}
+UNREACHABLE_STATES = UNCERTAIN | {TaskState.GONE_BY_OPERATOR}
+"""The task states that mean that the master cannot reach the agent: UNREACHABLE, LOST, UNKNOWN and
+GONE_BY_OPERATOR."""
 
 
 class UnreachableAgents:
-    """Follows what is heard of agents, by their ids, and of what they offer.
-
-    `away` says since when they are out of reach. Mesos tells nothing of the tasks on record on
-    those that are `silent`. `back` are the unreachable instances whose agent makes offers under the
-    id given, without what they hold. `left` are the hosts whose agents made offers until Mesos lost
-    them, and since when; they may hold nothing of the service.
-    """
+    """The reachability of agents, as status updates, FAILURE events and offers show it."""
 
     def __init__(self, ledger: Ledger, reconciler: Reconciler, out: Outbox) -> None:
         self._ledger = ledger
         self._reconciler = reconciler
-        self._out = out
+        """Reconciles tasks, and knows which of them get no answer."""
+        self._outbox = out
+        """Collects the log lines."""
         self.away: Map[str, float] = Map()
+        """Since when each unreachable or silent agent has been so, by agent id."""
         self.silent: frozenset[str] = frozenset()
+        """The ids of the silent agents."""
         self.back: Map[str, str] = Map()
+        """By unreachable instance, the new agent id under which its host makes offers that lack the
+        instance's reservation."""
         self.left: Map[str, float] = Map()
+        """When Mesos lost each host that had made offers, by hostname. The service may have nothing
+        on such a host."""
         self.last_offer = -math.inf
+        """When the last offer of any agent arrived."""
         self._hostnames: dict[str, str] = {}
+        """The hostname of each agent that has made an offer, by agent id."""
         self._offered_at: dict[str, float] = {}
+        """When the last offer of each agent arrived, by agent id."""
 
-    def lost(self, agent_id: str, now: float) -> None:
-        """Nothing is heard of the agent."""
-        if agent_id not in self.away:
-            self.away = self.away.set(agent_id, now)
+    # -- Which agents are reachable ---------------------------------------------------------------
 
     def heard(self, status: TaskStatus, now: float) -> None:
-        """Mesos says something of a task, and so of its agent."""
+        """Conclude from the state of a task whether its agent is reachable."""
         if not status.agent_id:
             return
-        if status.state in OUT_OF_REACH:
+        if status.state in UNREACHABLE_STATES:
             self.lost(status.agent_id, now)
         else:
-            self._found(status.agent_id, now)
+            self._mark_reachable(status.agent_id, now)
 
     def offered(self, offers: OfferBatch, now: float) -> None:
-        """The agents make offers."""
-        agents = offers.hostnames
+        """Record that the agents of these offers are reachable."""
+        hostname_by_agent = offers.hostnames
         self.last_offer = now
-        self._hostnames.update(agents)
-        self._offered_at.update(dict.fromkeys(agents, now))
-        for agent_id in agents if self.away else ():
-            self._found(agent_id, now)
-        for hostname in set(agents.values()) if self.left else ():
-            if hostname in self.left:
-                self.left = self.left.delete(hostname)
+        self._hostnames.update(hostname_by_agent)
+        self._offered_at.update(dict.fromkeys(hostname_by_agent, now))
+        # There can be thousands of offers, so each loop runs only if it can have an effect.
+        if self.away:
+            for agent_id in hostname_by_agent:
+                self._mark_reachable(agent_id, now)
+        if self.left:
+            for hostname in set(hostname_by_agent.values()):
+                if hostname in self.left:
+                    self.left = self.left.delete(hostname)
+
+    def failed(self, agent_id: str, now: float) -> None:
+        """Handle the FAILURE event by which Mesos reports a lost agent."""
+        self.lost(agent_id, now)
+        self._offered_at.pop(agent_id, None)
+        hostname = self._hostnames.pop(agent_id, None)
+        if hostname is not None:
+            self.left = self.left.set(hostname, now)
+        for name, new_agent_id in list(self.back.items()):
+            if new_agent_id == agent_id:
+                self._set_new_agent_id(name, None)
 
     def has_offered(self, agent_id: str, since: float) -> bool:
         """Return whether the agent has made an offer since that time."""
         return self._offered_at.get(agent_id, -math.inf) >= since
 
-    def _found(self, agent_id: str, now: float) -> None:
-        """The agent is back. Of tasks that it has never got Mesos tells only when asked."""
+    def lost(self, agent_id: str, now: float) -> None:
+        """Record that the agent is unreachable. An earlier time of that is kept."""
+        if agent_id not in self.away:
+            self.away = self.away.set(agent_id, now)
+
+    def _mark_reachable(self, agent_id: str, now: float) -> None:
+        """Record that the agent is back, and reconcile its tasks whose state is uncertain.
+
+        Mesos sends no update by itself for a task that never reached the agent.
+        """
         if agent_id not in self.away:
             return
         self.away = self.away.delete(agent_id)
@@ -89,141 +121,165 @@ class UnreachableAgents:
                 if task.uncertain:
                     self._reconciler.ask(task.id, now)
 
+    # -- Silent agents ----------------------------------------------------------------------------
+
     def look(self, offers: Collection[Offer], now: float) -> None:
-        """Take what the offers prove not to run where it is on record, while Mesos is silent, for
-        lost."""
-        self._listen(now)
+        """Find the silent agents, and mark their tasks as LOST where the offers prove the end."""
+        self._update_silent_ids(now)
+        self._forget_resolved_instances()
         for agent_id in self.silent:
             self.lost(agent_id, now)
         if not self.silent or not offers:
             return
-        found: dict[str, list[str]] = {}
-        holders = self._ledger.index.holders
+        for name, agent_ids in self._find_unused_volumes(offers, now).items():
+            if len(agent_ids) > 1:
+                continue  # one of these agents has only a copy of the volumes
+            pod, log_line = _lost(self._ledger.pods[name], agent_ids[0], now)
+            self._ledger.put_pod(pod)
+            self._outbox.log(log_line)
+
+    def _update_silent_ids(self, now: float) -> None:
+        silent_ids = frozenset(self._find_silent_ids(now))
+        if silent_ids == self.silent:
+            return
+        self.silent = silent_ids
+        # An instance may be waiting for the end of a task on its retired reservation. Whether it
+        # must wait depends on the silent agents, so the core decides on the instance again.
+        for retired_id in self._ledger.index.alive():
+            self._ledger.changes.look_again(self._ledger.retired[retired_id].pod)
+
+    def _find_silent_ids(self, now: float) -> Iterator[str]:
+        """Yield the agent id of each live task whose reconciliation gets no answer."""
+        for task_id in self._reconciler.silent(now):
+            record_id = self._ledger.owner_of(task_id) or ""
+            record: Pod | Retired | None = self._ledger.pods.get(record_id)
+            if record is None:
+                record = self._ledger.retired.get(record_id)
+            if record is None or record.reservation is None:
+                continue
+            if any(task.id == task_id and task.live for task in record.tasks):
+                yield record.reservation.agent_id
+
+    def _find_unused_volumes(self, offers: Collection[Offer], now: float) -> dict[str, list[str]]:
+        """Return, by instance on a silent agent, the other agent ids that offer all its volumes."""
+        agent_ids_by_name: dict[str, list[str]] = {}
+        name_by_resource_id = self._ledger.index.holders
         for pool in pools(offers).values():
-            for name in dict.fromkeys(holders[id_] for id_ in pool.reserved if id_ in holders):
+            names = [
+                name_by_resource_id[id_] for id_ in pool.reserved if id_ in name_by_resource_id
+            ]
+            for name in dict.fromkeys(names):  # each instance once, in order
                 pod = self._ledger.pods[name]
-                if pod.reservation is None or not self._is_silent_about(pod, now):
+                if pod.reservation is None or not self._are_live_tasks_silent(pod, now):
                     continue
-                if vacant(pod.reservation, pool):
-                    found.setdefault(name, []).append(pool.agent_id)
-        for name, agent_ids in found.items():
-            if len(agent_ids) == 1:  # of two that offer the same, one has a copy
-                pod, text = _lost(self._ledger.pods[name], agent_ids[0], now)
-                self._ledger.put_pod(pod)
-                self._out.log(text)
+                if _offers_volumes_under_new_id(pod.reservation, pool):
+                    agent_ids_by_name.setdefault(name, []).append(pool.agent_id)
+        return agent_ids_by_name
+
+    def _are_live_tasks_silent(self, pod: Pod, now: float) -> bool:
+        """Return whether the instance has live tasks, and the master answers for none of them."""
+        live_ids = [task.id for task in pod.tasks if task.live]
+        return bool(live_ids) and all(self._reconciler.is_silent(id_, now) for id_ in live_ids)
+
+    # -- Hosts that return with a new agent id, but without the reservation -----------------------
 
     def seen(self, offers: Iterable[Offer]) -> None:
-        """Note which of the unreachable instances have an agent that is another one by now."""
-        if not self._ledger.index.uncertain:
+        """Find the unreachable instances whose host has a new agent id but not their resources."""
+        names_with_uncertain_task = self._ledger.index.uncertain
+        if not names_with_uncertain_task:
             return
-        by_host: dict[str, list[Offer]] = {}
+        offers_by_host: dict[str, list[Offer]] = {}
         for offer in offers:
-            by_host.setdefault(offer.hostname, []).append(offer)
-        for name in self._ledger.index.uncertain:
-            held = (pod := self._ledger.pods[name]).reservation
-            if held is None or not (here := by_host.get(held.hostname)) or not _is_unreachable(pod):
+            offers_by_host.setdefault(offer.hostname, []).append(offer)
+        for name in names_with_uncertain_task:
+            pod = self._ledger.pods[name]
+            if pod.reservation is None:
                 continue
-            offered = any(
-                resource.labels.get(RESOURCE_ID) in held.resource_ids
-                for offer in here
-                for resource in offer.resources
-            )
-            others = {offer.agent_id for offer in here if is_same_host(held, offer)}
-            others.discard(held.agent_id)
-            self._note(name, min(others) if others and not offered else None)
-
-    def failed(self, agent_id: str, now: float) -> None:
-        """Mesos has lost the agent."""
-        self.lost(agent_id, now)
-        self._offered_at.pop(agent_id, None)
-        hostname = self._hostnames.pop(agent_id, None)
-        if hostname is not None:
-            self.left = self.left.set(hostname, now)
-        for name in [name for name, other in self.back.items() if other == agent_id]:
-            self._note(name, None)
+            host_offers = offers_by_host.get(pod.reservation.hostname)
+            if host_offers and _is_unreachable(pod):
+                self._set_new_agent_id(name, _new_id_without(pod.reservation, host_offers))
 
     def waits_for(self, name: str) -> str | None:
-        """Return what the instance waits for if its agent is back without what it holds."""
-        agent_id, pod = self.back.get(name), self._ledger.pods.get(name)
+        """Return, for operators, the event that such an instance waits for. None for any other."""
+        agent_id = self.back.get(name)
+        pod = self._ledger.pods.get(name)
         if agent_id is None or pod is None or pod.reservation is None:
             return None
-        what = "its volumes" if pod.reservation.volumes else "its reservation"
+        missing = "its volumes" if pod.reservation.volumes else "its reservation"
         return (
             f"agent {pod.reservation.hostname}, which is back with another id ({agent_id}) but"
-            f" without {what}, offers {what} again. If the agent has lost its records, that never"
-            f" happens: {WAYS_OUT}"
+            f" without {missing}, offers {missing} again. If the agent has lost its records, that"
+            f" never happens: {WAYS_OUT}"
         )
 
-    def _listen(self, now: float) -> None:
-        silent = frozenset(self._silent_agents(now))
-        if silent != self.silent:
-            self.silent = silent
-            for id_ in self._ledger.index.alive():
-                self._ledger.changes.look_again(self._ledger.retired[id_].pod)
+    def _forget_resolved_instances(self) -> None:
+        """Forget the new agent ids of the instances that are no longer unreachable."""
         for name in list(self.back):
             pod = self._ledger.pods.get(name)
             if pod is None or not _is_unreachable(pod):
-                self._note(name, None)
+                self._set_new_agent_id(name, None)
 
-    def _silent_agents(self, now: float) -> Iterator[str]:
-        for task_id in self._reconciler.silent(now):
-            owner = self._ledger.owner_of(task_id) or ""
-            holder: Pod | Retired | None = self._ledger.pods.get(owner)
-            holder = holder or self._ledger.retired.get(owner)
-            if holder is None or holder.reservation is None:
-                continue
-            if any(task.id == task_id and task.live for task in holder.tasks):
-                yield holder.reservation.agent_id
-
-    def _is_silent_about(self, pod: Pod, now: float) -> bool:
-        live = [task.id for task in pod.tasks if task.live]
-        return bool(live) and all(self._reconciler.is_silent(id_, now) for id_ in live)
-
-    def _note(self, name: str, agent_id: str | None) -> None:
+    def _set_new_agent_id(self, name: str, agent_id: str | None) -> None:
+        """Set or remove the instance's entry, and make the core decide on the instance again."""
         if self.back.get(name) == agent_id:
             return
         self.back = self.back.delete(name) if agent_id is None else self.back.set(name, agent_id)
         self._ledger.changes.look_again(name)
 
 
-def vacant(held: Reservation, pool: AgentPool) -> bool:
-    """Return whether the agent is another id of the one on record, and nothing uses what is held
-    there.
+def _new_id_without(reservation: Reservation, host_offers: Sequence[Offer]) -> str | None:
+    """Return the new agent id of the reservation's host, if no offer has a part of the reservation.
 
-    All volumes must be on offer: an executor uses all of them, and its locks keep the next one off
-    each as long as it lives. What has no volumes has no lock either, and proves nothing. Nor does
-    a volume that may be offered while it is in use.
+    Otherwise return None. Of several new ids, return the lowest.
     """
-    return (
-        bool(held.volumes)
-        and pool.agent_id != held.agent_id
-        and all(
-            any(
-                resource.persistence_id == volume.id and not resource.is_shared
-                for resource in pool.reserved.get(volume.resource_id, ())
-            )
-            for volume in held.volumes
-        )
-    )
+    for offer in host_offers:
+        for resource in offer.resources:
+            if resource.labels.get(RESOURCE_ID) in reservation.resource_ids:
+                return None
+    agent_ids = {offer.agent_id for offer in host_offers if is_same_host(reservation, offer)}
+    agent_ids.discard(reservation.agent_id)
+    return min(agent_ids, default=None)
+
+
+def _offers_volumes_under_new_id(reservation: Reservation, pool: AgentPool) -> bool:
+    """Return whether an agent with another id offers all volumes, which proves them to be unused.
+
+    An executor uses all volumes of its instance, and locks each of them while it lives. The locks
+    keep a second executor off the data. An instance without volumes has no locks, so its offer
+    proves nothing. Nor does a shared volume, because Mesos offers that while it is in use.
+    """
+    if not reservation.volumes or pool.agent_id == reservation.agent_id:
+        return False
+    for volume in reservation.volumes:
+        parts = pool.reserved.get(volume.resource_id, ())
+        if not any(part.persistence_id == volume.id and not part.is_shared for part in parts):
+            return False
+    return True
 
 
 def _is_unreachable(pod: Pod) -> bool:
+    """Return whether no task is known to run, but a task may still run on an unreachable agent."""
     return not pod.has_live_tasks and any(task.uncertain for task in pod.tasks)
 
 
-def _lost(pod: Pod, agent_id: str, now: float) -> tuple[Pod, str]:
-    """Return the instance with all that was live lost: as Mesos says of an agent that it saw return
-    so."""
+def _lost(pod: Pod, new_agent_id: str, now: float) -> tuple[Pod, str]:
+    """Return the instance with its live tasks marked as LOST, and a line for the log.
+
+    Mesos reports the same state when it has seen an agent return with a new id.
+    """
     assert pod.reservation is not None
-    tasks = tuple(
-        replace(task, state=TaskState.LOST, ready=False, since=now, message=BACK_AS_ANOTHER)
-        if task.live
-        else task
-        for task in pod.tasks
-    )
-    there = pod.reservation.proven()  # its volumes exist, so that none is ever made anew
-    return replace(pod, tasks=tasks, reservation=there), (
-        f"{pod.name}: agent {pod.reservation.hostname} is back with another id ({agent_id}) and"
+    tasks = []
+    for task in pod.tasks:
+        if task.live:
+            task = replace(
+                task, state=TaskState.LOST, ready=False, since=now, message=BACK_AS_ANOTHER
+            )
+        tasks.append(task)
+    # Record that the volumes exist, so that an empty volume never replaces one of them.
+    reservation = pod.reservation.proven()
+    log_line = (
+        f"{pod.name}: agent {pod.reservation.hostname} is back with another id ({new_agent_id}) and"
         " offers all its volumes, so nothing uses them; Mesos does not know the former id"
         f" ({pod.reservation.agent_id}) any more"
     )
+    return replace(pod, tasks=tuple(tasks), reservation=reservation), log_line

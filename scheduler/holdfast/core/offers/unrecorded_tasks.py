@@ -1,4 +1,13 @@
-"""Keeps an instance from starting beside, or right after, a task that no record knows."""
+"""Keeps a pod instance from starting while Mesos has a task of it that the records lack.
+
+The scheduler stores each task before it launches the task. So a running task without a record means
+that the records are outdated, for example after ZooKeeper was restored from a backup. That task may
+have the instance's newest data. A start from the old records would run the instance twice, or on
+older volumes.
+
+The instance also waits for some seconds after such a task has ended. In that time the agent offers
+the task's volumes, and these then block the start in turn (see `unexpected_resources.py`).
+"""
 
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers.unexpected_resources import UnknownResource
@@ -7,19 +16,26 @@ from holdfast.core.records.unrecorded import WAY_BACK
 
 
 def unrecorded_task(ledger: Ledger, wanted: Requirement, now: float) -> UnknownResource | None:
-    """Return where such a task runs, or has just ended and may have left newer volumes."""
-    unrecorded, prefix = ledger.observed.unrecorded, ledger.task_prefix
-    if unrecorded.tasks and (found := unrecorded.instance(wanted.name, prefix)):
-        return UnknownResource(
-            unrecorded.tasks[found],
-            f"{found} runs there, but no record knows it: the records are older than the task."
-            f" To keep it, {WAY_BACK}. To kill it, type `holdfast orphans --free {found}`",
-        )
-    agent = unrecorded.releasing(wanted.name, prefix, now)
-    if agent is None or not wanted.spec.volumes:
+    """Return the agent of such a task with the reason to wait, or None if the instance may start.
+
+    The `ledger` holds the service's records, and `wanted` is the instance that should start.
+    """
+    unrecorded = ledger.observed.unrecorded
+    if unrecorded.tasks:  # the agent id of each running task without a record, by task id
+        running_id = unrecorded.instance(wanted.name, ledger.task_prefix)
+        if running_id:
+            return UnknownResource(
+                unrecorded.tasks[running_id],
+                f"{running_id} runs there, but no record knows it: the records are older than the"
+                f" task. To keep it, {WAY_BACK}. To kill it, type `holdfast orphans --free"
+                f" {running_id}`",
+            )
+
+    agent_of_ended_task = unrecorded.releasing(wanted.name, ledger.task_prefix, now)
+    if agent_of_ended_task is None or not wanted.spec.volumes:
         return None
     pod = ledger.pods.get(wanted.name)
-    if pod and pod.reservation and pod.reservation.agent_id == agent:
+    if pod and pod.reservation and pod.reservation.agent_id == agent_of_ended_task:
         return None  # the instance waits for an offer of that agent anyway
     why = "a task that no record knew has just ended there, and may have left newer volumes"
-    return UnknownResource(agent, why)
+    return UnknownResource(agent_of_ended_task, why)

@@ -1,4 +1,16 @@
-"""Releases a reservation in which nothing ever ran, so that it has no data."""
+"""Gives up a reservation on which a pod instance has never run, so that it can try another agent.
+
+An instance normally stays with its reservation for ever, because its data is there. But if no task
+has ever started there, the volumes are empty and the instance is free to leave. It leaves if:
+
+- svc.yml now asks for volumes that the reserved ones cannot become;
+- Mesos never made the reservation, or the launch never started;
+- the agent refuses the launch again and again.
+
+The *ledger* holds the service's records, and a `Pod` is the record of one instance. A reservation
+that is given up becomes a `Retired` record. Its cpus, memory and ports are unreserved when they are
+offered. Its volumes are kept until they are destroyed by name.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -9,32 +21,38 @@ from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.service.model import PodSpec
+from holdfast.service.model import PodSpec, VolumeSpec
 
-SETTLE_SECONDS = 3.0
+NEVER_RESERVED_SECONDS = 3.0
+"""How long after the end of the tasks an offer without the reservation proves that Mesos never made
+it. An earlier offer may lack resources that are still on their way back to the allocator."""
 
 ABANDON_SECONDS = 30.0
-"""How long a place is kept for a launch that never started on it: when its agent offers nothing of
-it, so that resources still on their way back are not overlooked; and when it offers nothing."""
+"""How long the reservation of a launch that never started is kept, if no offer gives that proof."""
 
-MOST_REFUSALS = 3
-"""An agent that refused so many launches of an instance in a row, and started none, is left."""
+MAX_REFUSED_LAUNCHES = 3
+"""After this many launches in a row that never started, the instance tries another agent."""
 
 
 def is_outdated(pod: Pod, spec: PodSpec) -> bool:
-    """Return whether nothing ran there, and a volume that is reserved cannot become what `spec`
-    asks for: volumes are never changed."""
-    held = pod.reservation
-    if held is None or pod.may_hold_data:
+    """Return whether the reservation has no data, and its role or a volume does not suit `spec`."""
+    reservation = pod.reservation
+    if reservation is None or pod.may_hold_data:
         return False
-    there = {volume.path: volume.spec for volume in held.volumes}
-    return held.pre_reserved_role != spec.pre_reserved_role or any(
-        there[wanted.path].kind is not wanted.kind
-        or there[wanted.path].size_mb < wanted.size_mb
-        or (wanted.encryption is not None and there[wanted.path].encryption is None)
-        for wanted in spec.volumes
-        if wanted.path in there
-    )
+    if reservation.pre_reserved_role != spec.pre_reserved_role:
+        return True
+    reserved_by_path = {volume.path: volume.spec for volume in reservation.volumes}
+    for wanted in spec.volumes:
+        reserved = reserved_by_path.get(wanted.path)
+        if reserved is not None and not _satisfies(reserved, wanted):
+            return True
+    return False
+
+
+def _satisfies(reserved: VolumeSpec, wanted: VolumeSpec) -> bool:
+    lacks_encryption = wanted.encryption is not None and reserved.encryption is None
+    is_too_small = reserved.size_mb < wanted.size_mb
+    return reserved.kind is wanted.kind and not is_too_small and not lacks_encryption
 
 
 def give_up_unused(
@@ -42,54 +60,63 @@ def give_up_unused(
     new_id: Callable[[], str],
     pod: Pod,
     spec: PodSpec,
-    offered: Mapping[PoolKey, AgentPool],
+    pools: Mapping[PoolKey, AgentPool],
     now: float,
 ) -> str | None:
-    """Give up the place if it is of no use for `spec`; return why, None when it is kept.
+    """Give up the reservation if it is useless for `spec`, and return why. None if it is kept.
 
-    `offered` says which agents make offers; they have nothing of the place, unless it is outdated.
+    `pools` are the current offers, by agent and role. The caller has checked that they contain no
+    part of the reservation, or else that the reservation is outdated.
     """
-    held = pod.reservation
-    assert held is not None
-    since = max((task.since for task in pod.tasks), default=0.0)
-    pool = offered.get(PoolKey(held.agent_id, role_for(ledger.service, held.pre_reserved_role)))
+    reservation = pod.reservation
+    assert reservation is not None
+    hostname = reservation.hostname
     if is_outdated(pod, spec):
-        why = f"nothing ran on {held.hostname}, and svc.yml now asks for other volumes"
-    elif held.confirmed or not all(task.dead for task in pod.tasks):
+        why = f"nothing ran on {hostname}, and svc.yml now asks for other volumes"
+        give_up(ledger, new_id, pod, why, now)
+        return why
+
+    # The volumes of a confirmed reservation are known to exist, and may hold data.
+    if reservation.confirmed or not all(task.dead for task in pod.tasks):
         return None
-    elif pool is not None and min(now, pool.made_after) - since > SETTLE_SECONDS:
-        # The agent offers what it has, and nothing of ours is there: it was never reserved.
-        ledger.put_pod(replace(pod, reservation=None))
-        return f"nothing was reserved on {held.hostname}"
-    elif never_started(pod) and now - since > ABANDON_SECONDS:
-        why = f"releasing the reservation on {held.hostname}: the launch never started"
-    else:
-        return None
-    give_up(ledger, new_id, pod, why, now)
-    return why
+    ended_at = max((task.since for task in pod.tasks), default=0.0)
+    role = role_for(ledger.service, reservation.pre_reserved_role)
+    pool = pools.get(PoolKey(reservation.agent_id, role))
+    if pool is not None:
+        observed_at = min(now, pool.made_after)  # an offer that has waited shows an earlier state
+        if observed_at - ended_at > NEVER_RESERVED_SECONDS:
+            ledger.put_pod(replace(pod, reservation=None))  # there is nothing to retire
+            return f"nothing was reserved on {hostname}"
+    if never_started(pod) and now - ended_at > ABANDON_SECONDS:
+        why = f"releasing the reservation on {hostname}: the launch never started"
+        give_up(ledger, new_id, pod, why, now)
+        return why
+    return None
 
 
 def refused_by(ledger: Ledger, pod: Pod) -> frozenset[str]:
-    """Return the agents, by id, that never started the instance however often they were asked.
+    """Return the ids of the agents to avoid, if the instance's agent keeps refusing its launch.
 
-    None as long as it is to be tried again where it is: also while nothing of the service runs,
-    since then its definition may be at fault.
+    These are its current agent, and all earlier agents on which it never ran. The result is empty
+    while the instance should try its current agent again.
     """
-    if pod.may_hold_data or min((task.failures for task in pod.tasks), default=0) < MOST_REFUSALS:
+    failures_in_a_row = min((task.failures for task in pod.tasks), default=0)
+    if pod.may_hold_data or failures_in_a_row < MAX_REFUSED_LAUNCHES:
         return frozenset()
-    if not ledger.index.reached:
+    has_working_instance = bool(ledger.index.reached)
+    if not has_working_instance:  # then svc.yml may be at fault, and not the agent
         return frozenset()
-    places = [pod, *(ledger.retired[id_].former for id_ in ledger.index.left_by(pod.name))]
+    earlier_records = [ledger.retired[id_].former for id_ in ledger.index.left_by(pod.name)]
     return frozenset(
-        each.reservation.agent_id
-        for each in places
-        if each.reservation is not None and not each.may_hold_data
+        record.reservation.agent_id
+        for record in (pod, *earlier_records)
+        if record.reservation is not None and not record.may_hold_data
     )
 
 
 def give_up(ledger: Ledger, new_id: Callable[[], str], pod: Pod, why: str, now: float) -> Retired:
-    """Leave the place; what is reserved there is given back, but for the empty volumes."""
-    left = Retired(new_id(), replace(pod, tasks=()), Cause(CauseCode.NEVER_STARTED, why), now)
-    ledger.put_retired(left)
+    """Move the instance's reservation into a new `Retired` record, and return that record."""
+    retired = Retired(new_id(), replace(pod, tasks=()), Cause(CauseCode.NEVER_STARTED, why), now)
+    ledger.put_retired(retired)
     ledger.put_pod(replace(pod, reservation=None))
-    return left
+    return retired

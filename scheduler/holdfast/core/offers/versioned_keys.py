@@ -1,7 +1,11 @@
-"""Finds the keys of a pod that need a later Mesos, and decides where an instance may use them.
+"""Finds the keys of svc.yml that need a recent version of Mesos, such as `shm-size`.
 
-An older Mesos runs a task without some of these keys, and reports no error. No new instance starts
-there. An instance that an earlier release of Holdfast started there keeps starting as it did.
+An older Mesos runs a task without some of these *versioned keys*, and reports no error. So Holdfast
+rejects a new key that the master is too old for, and starts no new pod instance on an agent that is
+too old.
+
+There is one exception. Earlier releases of Holdfast did not check the versions, so an instance may
+already run with a key that Mesos ignores. That instance keeps restarting as it did before.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -15,34 +19,49 @@ from holdfast.mesos.versions import Component, Feature, Version, version_text
 from holdfast.service.changes import resources_path
 from holdfast.service.model import AccessMode, IpcMode, LimitsSpec, PodSpec, ServiceSpec
 
+_NO_LINE = 0
+"""The line number of a problem that is not tied to a line of svc.yml."""
+
 
 @dataclass(frozen=True, slots=True)
 class VersionedKey:
     """A key of svc.yml that a pod sets, with the feature of Mesos that it needs."""
 
     pod_type: str
+    """The pod that sets the key."""
     name: str
     """The path below the pod, such as `host-volumes.logs.mode`."""
     feature: Feature
+    """The feature, with its first version, and whether the master or the agent must have that."""
 
     @property
     def path(self) -> str:
-        """The whole path in svc.yml."""
+        """The complete path in svc.yml."""
         return f"pods.{self.pod_type}.{self.name}"
 
-    def needs(self, found: Mapping[str, Version]) -> str:
-        """Return the words for the version that the key needs, and for those that were found."""
-        have = " and ".join(f"the {who} has {version_text(found[who])}" for who in found)
-        return f"needs {self.feature.requirement}, but {have}"
+    def needs(self, old_versions: Mapping[str, Version]) -> str:
+        """Return a text such as "needs Mesos 1.9.0 or later, but the agent has 1.7.3".
+
+        `old_versions` has the versions that are too old, under the keys `master` and `agent`.
+        """
+        actual = " and ".join(
+            f"the {component} has {version_text(version)}"
+            for component, version in old_versions.items()
+        )
+        return f"needs {self.feature.requirement}, but {actual}"
 
 
 def versioned_keys(*pods: PodSpec) -> tuple[VersionedKey, ...]:
     """Return the keys of the pods that need more than the oldest supported Mesos, each once."""
-    found = (VersionedKey(pod.type, *each) for pod in pods for each in _features(pod))
-    return tuple(dict.fromkeys(found))
+    keys: dict[VersionedKey, None] = {}  # an ordered set
+    for pod in pods:
+        for name, feature in _keys_and_features(pod):
+            keys[VersionedKey(pod.type, name, feature)] = None
+    return tuple(keys)
 
 
-def _features(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
+def _keys_and_features(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
+    """Yield the path of each versioned key that the pod sets, with the feature that it needs."""
     if pod.image is not None:
         yield "image", versions.IMAGES
     if pod.ipc_mode is not None:
@@ -51,14 +70,16 @@ def _features(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
         yield "shm-size", versions.IPC
     for task in pod.tasks:
         if pod.resources(task).limits != LimitsSpec():
-            owner = resources_path(pod, task).removeprefix(f"pods.{pod.type}.")
-            yield f"{owner}.resource-limits", versions.RESOURCE_LIMITS
-    for name, feature in _features_of_task_containers(pod):
+            # The limits are in the section of the task, or in that of its resource set.
+            section = resources_path(pod, task).removeprefix(f"pods.{pod.type}.")
+            yield f"{section}.resource-limits", versions.RESOURCE_LIMITS
+    for name, feature in _task_container_keys(pod):
         # With an image, the executor itself launches the container of each task.
         yield name, feature if pod.image is None else feature.sent_by_executor()
 
 
-def _features_of_task_containers(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
+def _task_container_keys(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
+    """Yield the same for the keys that configure the container in which a task runs."""
     for host_volume in pod.host_volumes:
         if host_volume.mode is AccessMode.RO:
             yield f"host-volumes.{host_volume.name}.mode", versions.READ_ONLY_HOST_VOLUMES
@@ -81,26 +102,28 @@ def _features_of_task_containers(pod: PodSpec) -> Iterator[tuple[str, Feature]]:
 def keys_too_new(
     definition: ServiceSpec, master: Version, known: Iterable[ServiceSpec] = ()
 ) -> tuple[Problem, ...]:
-    """Return a problem for each key that is newer than the master, unless a `known` one has it.
+    """Return an error for each key of the definition that the master's version is too old for.
 
-    Mesos is upgraded master first. So the master's version also rules out a key that only agents
-    need.
+    A key that one of the `accepted_definitions` already has is no error. Mesos is upgraded master
+    first, so an old master also rules out a key that only the agents need.
     """
-    accepted = {key for each in known for key in versioned_keys(*each.pods)}
-    found: dict[str, Version] = {Component.MASTER: master}
+    accepted_keys: set[VersionedKey] = set()
+    for accepted in known:
+        accepted_keys.update(versioned_keys(*accepted.pods))
+    old_versions: dict[str, Version] = {Component.MASTER: master}
     return tuple(
-        Problem(0, key.path, f"{key.needs(found)}. Remove the key, or upgrade Mesos")
+        Problem(_NO_LINE, key.path, f"{key.needs(old_versions)}. Remove the key, or upgrade Mesos")
         for key in versioned_keys(*definition.pods)
-        if key.feature.is_newer_than(master) and key not in accepted
+        if key.feature.is_newer_than(master) and key not in accepted_keys
     )
 
 
 def keys_without_effect(definition: ServiceSpec, master: Version) -> tuple[Problem, ...]:
     """Return a warning for each key that a service already has, and the master is too old for."""
-    found: dict[str, Version] = {Component.MASTER: master}
-    outcome = "It has no effect, and an instance that you add will not start"
+    old_versions: dict[str, Version] = {Component.MASTER: master}
+    consequence = "It has no effect, and an instance that you add will not start"
     return tuple(
-        Problem(0, key.path, f"{key.needs(found)}. {outcome}", kind=Kind.WARNING)
+        Problem(_NO_LINE, key.path, f"{key.needs(old_versions)}. {consequence}", kind=Kind.WARNING)
         for key in versioned_keys(*definition.pods)
         if key.feature.is_newer_than(master)
     )
@@ -109,31 +132,44 @@ def keys_without_effect(definition: ServiceSpec, master: Version) -> tuple[Probl
 def may_run_without(
     key: VersionedKey,
     records: Sequence[Pod],
-    configs: Mapping[str, ServiceSpec],
+    definitions: Mapping[str, ServiceSpec],
     pool: AgentPool,
     master: Version,
     agent: Version,
 ) -> bool:
-    """Return whether the instance may start on this agent, although Mesos is too old for the key.
+    """Return whether an instance may start on the offering agent, although Mesos ignores the key.
 
-    `records` are the instance's present record and those of its retired volumes. The instance must
-    have run with the key before, and Mesos must ignore the key instead of failing the task. Then it
-    may start on an agent that has one of its volumes, also after a restore. It may go to another
-    agent only if the master is too old as well: otherwise a better agent may exist.
+    `records` are the instance's current record, and its earlier records that are kept with old
+    volumes. `definitions` has the stored versions of svc.yml by id. `pool` has the agent's offers.
     """
-    if not set(key.feature.too_old(master, agent)) <= set(key.feature.ignored_by):
+    # Mesos must ignore the key, instead of failing the task.
+    old_components = set(key.feature.too_old(master, agent))
+    if not old_components <= set(key.feature.ignored_by):
         return False
-    reservations = (record.reservation for record in records if record.reservation is not None)
-    is_own_agent = any(
-        held.agent_id == pool.agent_id or held.hostname == pool.hostname for held in reservations
-    )
-    if not is_own_agent and not key.feature.is_newer_than(master):
+    # The instance may use an agent that has one of its volumes, also after a restore. It may go to
+    # another agent only if the master is too old as well. Otherwise a newer agent may exist.
+    has_volume_here = any(_is_on_agent(record, pool) for record in records)
+    if not has_volume_here and not key.feature.is_newer_than(master):
         return False
-    return any(key in _keys_it_ran_with(record, configs) for record in records)
+    # The instance must have run with the key before.
+    return any(key in _keys_it_ran_with(record, definitions) for record in records)
 
 
-def _keys_it_ran_with(pod: Pod, configs: Mapping[str, ServiceSpec]) -> tuple[VersionedKey, ...]:
-    """Return the keys of its last launch, and of the definitions to which recovery may return."""
-    ids = {pod.deployed, *(id_ for task in pod.tasks for id_ in (task.config_id, task.reached))}
-    definitions = (configs[id_] for id_ in ids if id_ is not None and id_ in configs)
-    return versioned_keys(*(s for each in definitions for s in each.pods if s.type == pod.type))
+def _is_on_agent(pod: Pod, pool: AgentPool) -> bool:
+    reservation = pod.reservation
+    if reservation is None:
+        return False
+    return reservation.agent_id == pool.agent_id or reservation.hostname == pool.hostname
+
+
+def _keys_it_ran_with(pod: Pod, definitions: Mapping[str, ServiceSpec]) -> tuple[VersionedKey, ...]:
+    """Return the keys of the last launch, and of the definitions to which recovery may return."""
+    definition_ids = {pod.deployed}
+    for task in pod.tasks:
+        # The definition of the task's last launch, and the last one under which the task worked.
+        definition_ids.update((task.config_id, task.reached))
+    specs: list[PodSpec] = []
+    for definition_id in definition_ids:
+        if definition_id is not None and definition_id in definitions:
+            specs += [spec for spec in definitions[definition_id].pods if spec.type == pod.type]
+    return versioned_keys(*specs)

@@ -1,7 +1,11 @@
-"""Checks placement constraints: may one more instance of a pod type run on this agent?
+"""Checks the placement constraints of svc.yml, such as `hostname:UNIQUE` or `@zone:GROUP_BY:3`.
 
-The operators are Marathon's as dcos-commons reads them. Counts are of pod instances (dcos-commons
-counts tasks, so that a pod of two tasks uses two places).
+A constraint decides whether one more instance of a pod type may run on an agent. It names a *field*
+of the agent: `hostname`, `@zone`, `@region` or an attribute. An attribute can have several values.
+The *peers* are the other instances of the pod type, counted by their agents' values of a field.
+
+The operators are Marathon's, as dcos-commons interprets them. One difference is that Holdfast
+counts pod instances. dcos-commons counts tasks, so a pod with two tasks counts twice there.
 """
 
 import math
@@ -16,117 +20,138 @@ from holdfast.service.model import Constraint, Operator
 from holdfast.service.patterns import PatternError, matches
 
 _NUMBER = re.compile(r"[+-]?[0-9]{1,30}(\.[0-9]*)?([eE][0-9]{1,2})?")
+"""Matches an attribute value that Mesos reads as a number."""
 
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """Why an agent was not taken: the rule that failed first, and the numbers behind it."""
+    """The reason why a pod instance cannot use an agent. Operators see it in `holdfast explain`."""
 
     rule: str
+    """The first rule that the agent failed: a constraint, or a code such as `cpus` or `ports`."""
     detail: str
+    """The explanation for people, such as "needs 2, the agent offers 1"."""
 
     def __str__(self) -> str:
         return f"{self.rule}: {self.detail}"
 
 
 def rule_of(refusal: str) -> str:
-    """Return the rule of a Refusal that was made a string. Rules are codes, and never reworded."""
+    """Return the rule in the string form of a `Refusal`.
+
+    Callers may compare the result with a constant, because rules are codes and are never reworded.
+    """
     return refusal.partition(": ")[0]
 
 
 def first_refusal(
     constraints: Iterable[Constraint], candidate: Place, peers: Peers
 ) -> Refusal | None:
-    """Return the first constraint that forbids the candidate; `peers` are the other instances."""
+    """Return the refusal of the first constraint that forbids the agent. None if all allow it."""
     for constraint in constraints:
         try:
-            why = _forbids(constraint, values_at(candidate, constraint.field), peers)
-        except PatternError as error:  # of a definition stored by a release that took more
+            why = _why_forbidden(constraint, values_at(candidate, constraint.field), peers)
+        except PatternError as error:
+            # An earlier release of Holdfast accepted more patterns, and may have stored this one.
             why = f"{constraint.parameter} cannot be used: {error}; change it in svc.yml"
         if why:
             return Refusal(str(constraint), why)
     return None
 
 
-def preferences(constraints: Iterable[Constraint]) -> list[Constraint]:
-    """Return the rules that forbid nothing, and only say which agents come first."""
-    return [each for each in constraints if each.operator is Operator.SPREAD]
+def spread_rules(constraints: Iterable[Constraint]) -> list[Constraint]:
+    """Return the SPREAD constraints. They forbid no agent, and only prefer some agents."""
+    return [constraint for constraint in constraints if constraint.operator is Operator.SPREAD]
 
 
-def crowding(rules: Iterable[Constraint], place: Place, peers: Peers) -> tuple[float, ...]:
-    """Return for each rule how many `peers` have the place's value of the field; infinity if it
-    has none. The lowest is preferred."""
-    return tuple(
-        max((peers.counts(r.field)[each] for each in values_at(place, r.field)), default=math.inf)
-        for r in rules
-    )
+def crowding(rules: Iterable[Constraint], agent: Place, peers: Peers) -> tuple[float, ...]:
+    """Return, for each SPREAD rule, how many peers share the agent's value of the rule's field.
 
-
-def _forbids(constraint: Constraint, values: tuple[str, ...], peers: Peers) -> str | None:
-    """Return why an agent with those values of the field is forbidden; None when it is not.
-
-    What is asked for must be one of them, and what is excluded none.
+    The agent with the lowest result is preferred. With `@zone:SPREAD`, an agent in a zone with two
+    peers gets `(2,)`. An agent without a zone gets infinity, and so comes last.
     """
-    field, wanted = constraint.field, constraint.parameter
-    has = f"{field} is {' and '.join(values)}"
+    result = []
+    for rule in rules:
+        peer_counts = (peers.counts(rule.field)[value] for value in values_at(agent, rule.field))
+        result.append(max(peer_counts, default=math.inf))
+    return tuple(result)
+
+
+def _why_forbidden(constraint: Constraint, values: tuple[str, ...], peers: Peers) -> str | None:
+    """Return why the constraint forbids an agent with these values of the field, or None.
+
+    With several values, one of them must be the required value, and none may be an excluded value.
+    """
+    field, parameter = constraint.field, constraint.parameter
+    agent_has = f"{field} is {' and '.join(values)}"
     match constraint.operator:
         case Operator.SPREAD:
             return None
-        case Operator.IS_NOT:  # an agent without the field is not it either
-            return has if _is_among(constraint, values) else None
+        case Operator.IS_NOT:
+            return agent_has if _has_parameter_value(constraint, values) else None
         case Operator.UNLIKE:
-            fits = any(matches(wanted, value) for value in values)
-            return f"{has}, which matches {wanted}" if fits else None
-        case _ if not values:
+            is_match = any(matches(parameter, value) for value in values)
+            return f"{agent_has}, which matches {parameter}" if is_match else None
+        case _ if not values:  # Only the operators above allow an agent that lacks the field.
             return f"the agent has no {field}"
         case Operator.LIKE:
-            fits = any(matches(wanted, value) for value in values)
-            return None if fits else f"{has}, which does not match {wanted}"
-        case Operator.IS | Operator.CLUSTER if wanted:
-            return None if _is_among(constraint, values) else f"{has}, not {wanted}"
-    counts = peers.counts(field)
-    match constraint.operator:
-        case Operator.CLUSTER:
-            if not counts or counts.keys() & values:
+            is_match = any(matches(parameter, value) for value in values)
+            return None if is_match else f"{agent_has}, which does not match {parameter}"
+        case Operator.IS | Operator.CLUSTER if parameter:
+            if _has_parameter_value(constraint, values):
                 return None
-            return f"{has}, but the others are in {', '.join(sorted(counts))}"
+            return f"{agent_has}, not {parameter}"
+
+    # The remaining operators depend on where the peers are.
+    peer_counts = peers.counts(field)
+    match constraint.operator:
+        case Operator.CLUSTER:  # Without a parameter, the first instance chooses the value.
+            if not peer_counts or peer_counts.keys() & values:
+                return None
+            return f"{agent_has}, but the others are in {', '.join(sorted(peer_counts))}"
         case Operator.GROUP_BY:
-            return next(filter(None, (_uneven(constraint, each, counts) for each in values)), None)
+            for value in values:
+                if why := _why_uneven(constraint, value, peer_counts):
+                    return why
         case _:  # UNIQUE and MAX_PER
-            return next(
-                (
-                    f"{field} {value} already has {counts[value]} of at most {constraint.limit}"
-                    for value in values
-                    if counts[value] >= constraint.limit
-                ),
-                None,
-            )
+            for value in values:
+                count = peer_counts[value]
+                if count >= constraint.limit:
+                    return f"{field} {value} already has {count} of at most {constraint.limit}"
+    return None
 
 
-def _is_among(constraint: Constraint, values: tuple[str, ...]) -> bool:
-    """Mesos makes numbers of attributes such as `07` and `22.10`, and offers 7 and 22.1."""
-    wanted = constraint.parameter
-    if wanted in values:
+def _has_parameter_value(constraint: Constraint, values: tuple[str, ...]) -> bool:
+    """Return whether one of the agent's values equals the parameter of the constraint.
+
+    Mesos reads attributes such as `07` and `22.10` as numbers, and offers them as 7 and 22.1. So a
+    numeric parameter also equals that form.
+    """
+    parameter = constraint.parameter
+    if parameter in values:
         return True
     is_attribute = constraint.field not in ("hostname", "@zone", "@region")
-    return bool(is_attribute and _NUMBER.fullmatch(wanted) and scalar_text(float(wanted)) in values)
+    if not is_attribute or not _NUMBER.fullmatch(parameter):
+        return False
+    return scalar_text(float(parameter)) in values
 
 
-def _uneven(constraint: Constraint, value: str, counts: Counter[str]) -> str | None:
-    """Return whether one more at `value` would be ahead of the values with the fewest.
+def _why_uneven(constraint: Constraint, value: str, peer_counts: Counter[str]) -> str | None:
+    """Return why GROUP_BY forbids one more instance at this value, or None if it allows that.
 
-    With a number of values, those not seen yet count as having none.
+    A new instance must go to a value with the fewest peers. The parameter, if given, is the number
+    of values. With `@zone:GROUP_BY:3` and peers in two zones, only a third zone is allowed.
     """
-    field = constraint.field
-    if constraint.parameter and len(counts) < int(constraint.parameter):
-        if not counts[value]:
+    field, count = constraint.field, peer_counts[value]
+    if constraint.parameter and len(peer_counts) < int(constraint.parameter):
+        if not count:
             return None
         return (
-            f"{field} {value} already has {counts[value]}, and only {len(counts)} of the "
+            f"{field} {value} already has {count}, and only {len(peer_counts)} of the "
             f"{constraint.parameter} values of {field} have any"
         )
-    fewest = min(counts.values(), default=0)
-    if counts[value] <= fewest:
+    fewest = min(peer_counts.values(), default=0)
+    if count <= fewest:
         return None
-    least = ", ".join(sorted(key for key, count in counts.items() if count == fewest))
-    return f"{field} {value} already has {counts[value]}, while {least} has {fewest}"
+    emptiest_values = ", ".join(sorted(key for key in peer_counts if peer_counts[key] == fewest))
+    return f"{field} {value} already has {count}, while {emptiest_values} has {fewest}"

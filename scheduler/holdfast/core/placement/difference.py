@@ -1,4 +1,14 @@
-"""Computes the operations that turn an agent's offer into the required reservation."""
+"""Computes the UNRESERVE, RESERVE and CREATE operations that give a pod instance its reservation.
+
+A `Reservation` is Holdfast's record of all that one pod instance has reserved on one agent. Its
+cpus, memory, gpus and ports share one `resource_id` label. The disk of each volume has its own.
+
+`evaluate.py` decides which reservation the instance should have. This module compares that *wanted*
+reservation with the parts of it that the agent offers. If 3 cpus are wanted and 2 reserved cpus are
+offered, it reserves 1 cpu more. For a new instance nothing is offered, so all is reserved.
+
+A *stack* is the value of Mesos' `Resource.reservations`: the role, the principal and the labels.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -6,379 +16,359 @@ from operator import is_not
 from typing import Any
 
 from holdfast.core.placement.constraints import Refusal
+from holdfast.core.placement.disks import choose_disks
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
 from holdfast.core.records.pods import Reservation, Seen, Volume
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
-from holdfast.mesos.scalars import scalar_text
-from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import PodSpec, VolumeSpec
 
 Json = dict[str, Any]
+"""A Mesos message in its JSON form."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReservedResources:
-    """The reserved resources of a pod instance as messages, ready to be launched on."""
+    """The reserved resources of a pod instance, as the `Resource` messages that a launch names."""
 
     cpus: Json
+    """The cpus that the launch may divide among the executor and the tasks."""
     mem: Json
+    """The memory that the launch may divide likewise."""
     gpus: Json | None
+    """None if the launch uses no gpus."""
     ports: Json | None
+    """None if the launch uses no ports of the agent."""
     volumes: tuple[Json, ...]
+    """One message for each persistent volume."""
 
     def share(
         self, cpus: float, memory_mb: float, gpus: float = 0.0, ports: Collection[int] = ()
     ) -> list[Json]:
-        """Return so much of them, without the volumes; Mesos refuses a resource of nothing."""
-        of = ((self.cpus, cpus), (self.mem, memory_mb), (self.gpus, gpus))
-        parts = [
-            {**resource, "scalar": {"value": round(amount, 3)}}
-            for resource, amount in of
-            if resource and amount > 0
-        ]
+        """Return the messages for a part of the resources, such as one task's, without volumes.
+
+        An amount of zero gets no message, because Mesos refuses an empty resource.
+        """
+        messages = []
+        for resource, amount in ((self.cpus, cpus), (self.mem, memory_mb), (self.gpus, gpus)):
+            if resource and amount > 0:
+                messages.append({**resource, "scalar": {"value": round(amount, 3)}})
         if self.ports and ports:
-            parts.append(operations.port_portion(self.ports, ports))
-        return parts
+            messages.append(operations.port_portion(self.ports, ports))
+        return messages
 
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """A pod instance that fits: its reservation, and the messages to get there.
+    """The result for a pod instance that fits on an agent.
 
-    `unreserve` are the resources to UNRESERVE, `reserve` those to RESERVE and `create` the volumes
-    to CREATE, in this order and before the launch. `pool` tells which offers to accept for it.
+    The caller sends UNRESERVE, RESERVE and CREATE in this order, and then the launch.
     """
 
     pool: PoolKey
+    """The agent and the role whose offers must be accepted."""
     reservation: Reservation
+    """The record to store for the instance."""
     holding: ReservedResources
+    """The resources that the launch can use after the operations."""
     reserve: Sequence[Json]
+    """The resources to RESERVE."""
     create: Sequence[Json] = ()
+    """The volumes to CREATE."""
     unreserve: Sequence[Json] = ()
+    """The resources to UNRESERVE."""
 
 
-@dataclass(slots=True)
-class _Difference:
-    """One reservation of one pod instance, brought from what is `seen` of it to what is wanted.
-
-    `marks` are the reservations of each resource, by `resource_id`.
-    """
-
-    principal: str
-    pool: AgentPool
-    free: Free
-    wanted: Reservation
-    seen: Seen
-    marks: Mapping[str, list[Json]]
-    reserve: list[Json] = field(default_factory=list)
-    create: list[Json] = field(default_factory=list)
-    unreserve: list[Json] = field(default_factory=list)
-
-    def resources(self) -> dict[str, Json] | Refusal:
-        """The cpus, memory, gpus and ports as messages: what is missing is reserved, and what is
-        too much not any more."""
-        wanted, seen = self.wanted, self.seen
-        amounts = {
-            "cpus": (wanted.cpus, seen.cpus),
-            "mem": (wanted.memory_mb, seen.memory_mb),
-            "gpus": (wanted.gpus, seen.gpus),
-        }
-        lacks = {name: round(amount - have, 3) for name, (amount, have) in amounts.items()}
-        numbers = wanted.host_ports
-        refusal = self.free.take(
-            {name: lack for name, lack in lacks.items() if lack > 0},
-            numbers - seen.ports,
-            more=[name for name, (_, have) in amounts.items() if have],
-        )
-        if refusal is not None:
-            return refusal
-        there = self.pool.reserved.get(wanted.resource_id, [])
-        offered = {r.name: r.raw for r in there if r.new_key == wanted.new_key}
-        ours = {"reservations": self.marks[wanted.resource_id]}
-        found: dict[str, Json] = {}
-        if numbers - seen.ports:
-            self.reserve.append(operations.ports(numbers - seen.ports) | ours)
-        if seen.ports - numbers:
-            extra = operations.port_portion(offered["ports"], seen.ports - numbers)
-            self.unreserve.append(extra)
-        if numbers and "ports" in offered:
-            found["ports"] = operations.port_portion(offered["ports"], numbers)
-        elif numbers:
-            found["ports"] = self.reserve[-1]
-        for name, (amount, _) in amounts.items():
-            lack = lacks[name]
-            if lack > 0:
-                self.reserve.append(operations.scalar(name, lack) | ours)
-            elif lack < 0:
-                self.unreserve.append(operations.portion(offered[name], -lack))
-            if amount:
-                all_new = name not in offered
-                found[name] = (
-                    self.reserve[-1] if all_new else operations.portion(offered[name], amount)
-                )
-        return found
-
-    def volumes(self, spec: PodSpec) -> list[tuple[Volume, Json]] | Refusal:
-        """Every volume with its message; those on offer as they are, the others created."""
-        needs = {volume.path: volume for volume in spec.volumes}
-        lacking = [
-            needs.get(volume.path) or volume.spec
-            for volume in self.wanted.volumes
-            if volume.resource_id not in self.pool.reserved
-        ]
-        disks = choose_disks(lacking, self.free)
-        if isinstance(disks, Refusal):
-            return disks
-        chosen = iter(zip(lacking, disks, strict=True))
-        found: list[tuple[Volume, Json]] = []
-        for volume in self.wanted.volumes:
-            if volume.resource_id in self.pool.reserved:
-                made = self.reserved_volume(volume)
-                if isinstance(made, Refusal):
-                    return made
-                found.append(made)
-            else:
-                found.append(self.new_volume(volume, *next(chosen)))
-        return found
-
-    def new_volume(
-        self, volume: Volume, need: VolumeSpec, disk: Resource | None
-    ) -> tuple[Volume, Json]:
-        if disk is not None:
-            volume = _on(replace(volume, size_mb=need.size_mb), disk)
-        elif volume.source is not None or volume.size_mb != need.size_mb:
-            volume = replace(volume, size_mb=need.size_mb, source=None, provider_id=None)
-        reserved = reserved_disk(volume, self.marks)
-        self.reserve.append(reserved)
-        return volume, self.created(reserved, volume)
-
-    def reserved_volume(self, volume: Volume) -> tuple[Volume, Json] | Refusal:
-        """Return the volume on the disk reserved for it: as it is, or made there now.
-
-        A disk beside it is left of an attempt that was made twice, and given back.
-        """
-        offered = self.pool.reserved[volume.resource_id]
-        there = [r for r in offered if r.persistence_id == volume.id]
-        bare = [r for r in offered if r.persistence_id is None]
-        if there:
-            self.unreserve += [r.raw for r in bare]
-            return _on(sized(volume, self.pool), there[0]), there[0].raw
-        if not bare:
-            others = ", ".join(str(r.persistence_id) for r in offered)
-            return Refusal("disk", f"volume {others} already uses the path of volume {volume.id}")
-        disk = bare[0]
-        volume = _on(volume, disk)
-        self.unreserve += [r.raw for r in bare if r.source != disk.source]
-        have = sum(r.amount for r in bare if r.source == disk.source)
-        lack = round(volume.size_mb - have, 3)
-        if lack > 0:
-            # A disk of its own does not grow.
-            free = self.free if volume.source is None else Free(self.free.role)
-            refusal = free.take({"disk": lack}, more=("disk",))
-            if refusal is not None:
-                return refusal
-            more = replace(volume, size_mb=lack)
-            self.reserve.append(reserved_disk(more, self.marks))
-        elif lack < 0:
-            self.unreserve.append(operations.portion(disk.raw, -lack))
-        return volume, self.created(operations.portion(disk.raw, volume.size_mb), volume)
-
-    def created(self, disk: Json, volume: Volume) -> Json:
-        message = made_on(disk, volume, self.principal)
-        self.create.append(message)
-        return message
-
-
-def marks_on_offer(
-    owner: Owner, name: str, held: Reservation, pool: AgentPool
-) -> dict[str, list[Json]]:
-    """Return the reservations of an instance by `resource_id`; those of its disks as offered.
-
-    Mesos adds to a disk only what has exactly its labels, and release 0.1.0 gave disks fewer.
-    """
-    marks = owner.reservations(name, held)
-    for volume in held.volumes:
-        if disk := pool.leading(volume.resource_id):
-            marks[volume.resource_id] = disk.raw["reservations"]
-    return marks
-
-
-def reserved_disk(volume: Volume, marks: Mapping[str, list[Json]]) -> Json:
-    """Return the reserved disk under a volume of a pod instance; `marks` are its reservations."""
-    disk = operations.disk(volume.size_mb, volume.source, volume.provider_id)
-    return disk | {"reservations": marks[volume.resource_id]}
-
-
-def made_on(disk: Json, volume: Volume, principal: str) -> Json:
-    """Return the volume on its reserved disk."""
-    return operations.volume(
-        disk, persistence_id=volume.id, container_path=volume.path, principal=principal
-    )
-
-
-def sized(volume: Volume, pool: AgentPool) -> Volume:
-    """Return the volume in the size that the agent offers it; it may have grown."""
-    offered = pool.reserved.get(volume.resource_id, ())
-    size = next((disk.amount for disk in offered if disk.persistence_id == volume.id), None)
-    if size is None or size == volume.size_mb:
-        return volume
-    return replace(volume, size_mb=int(size) if size == int(size) else size)
-
-
-def _on(volume: Volume, disk: Resource) -> Volume:
-    """Return the volume with what the offer tells of its disk; a whole disk has the size it has."""
-    if disk.source is None:
-        return volume
-    whole = disk.source.kind == "MOUNT"
-    size = int(disk.amount) if disk.amount == int(disk.amount) else disk.amount
-    return replace(
-        volume,
-        size_mb=size if whole else volume.size_mb,
-        source=disk.source.raw,
-        provider_id=disk.provider_id,
-    )
-
-
-def placement(
+def compute_placement(
     owner: Owner,
     name: str,
     spec: PodSpec,
     wanted: Reservation,
     pool: AgentPool,
     free: Free,
-    seen: Seen,
+    offered: Seen,
 ) -> Placement | Refusal:
-    """Return the way to `wanted`, of which the agent offers what is `seen`.
+    """Return the operations that give the instance `name` the wanted reservation, or a refusal.
 
-    What is missing is taken from `free`, a copy of what the pool has; a refusal leaves the pool as
-    it was.
+    `offered` has the parts of the reservation that the pool (the agent's offers) contains. Missing
+    parts are subtracted from `free`, which is a copy of the pool's free resources. On success, the
+    copy replaces the pool's free resources. A refusal leaves the pool unchanged.
     """
     wanted = pool.with_offered_keys(wanted)
-    marks = marks_on_offer(owner, name, wanted, pool)
-    # Mesos does not add up what has different labels, so parts with the old key are reserved anew.
-    strays = [r for r in pool.reserved.get(wanted.resource_id, ()) if r.new_key != wanted.new_key]
-    if strays:
-        seen = pool.seen(wanted, without=strays)
-        for stray in strays:
-            free.add(stray)
-    difference = _Difference(owner.service.principal, pool, free, wanted, seen, marks)
-    difference.unreserve += [stray.raw for stray in strays]
-    resources = difference.resources()
+    stacks = stacks_for_offer(owner, name, wanted, pool)
+
+    # The id label has a new key and an old key from earlier releases of Holdfast. Mesos does not
+    # merge resources with different labels. So if the offer has both keys, the parts with the old
+    # key are unreserved and reserved again.
+    offered_resources = pool.reserved.get(wanted.resource_id, ())
+    with_old_key = [part for part in offered_resources if part.new_key != wanted.new_key]
+    if with_old_key:
+        offered = pool.seen(wanted, without=with_old_key)
+        for part in with_old_key:
+            free.add(part)
+    change = _Difference(owner.service.principal, pool, free, wanted, offered, stacks)
+    change.unreserve += [part.raw for part in with_old_key]
+
+    resources = change.adjust_resources()
     if isinstance(resources, Refusal):
         return resources
-    volumes = difference.volumes(spec)
-    if isinstance(volumes, Refusal):
-        return volumes
+    volumes_with_messages = change.provide_volumes(spec)
+    if isinstance(volumes_with_messages, Refusal):
+        return volumes_with_messages
     pool.leave(free)
-    held, on_disks = wanted, tuple(volume for volume, _ in volumes)
-    if held.seen is not None or any(map(is_not, on_disks, held.volumes)):
-        held = replace(held, volumes=on_disks, seen=None)
-    is_new = not held.confirmed and pool.reserved.keys().isdisjoint(marks)
+
+    # `replace` is slow, and a new instance usually needs none.
+    reservation = wanted
+    volumes = tuple(volume for volume, _ in volumes_with_messages)
+    has_changed_volume = any(map(is_not, volumes, wanted.volumes))
+    if wanted.seen is not None or has_changed_volume:
+        reservation = replace(wanted, volumes=volumes, seen=None)
+    is_new = not reservation.confirmed and pool.reserved.keys().isdisjoint(stacks)
+    if not is_new:
+        reservation = _with_certain_parts(reservation, offered)
     return Placement(
         pool=pool.key,
-        reservation=held if is_new else _recorded(held, seen),
+        reservation=reservation,
         holding=ReservedResources(
             cpus=resources.get("cpus", {}),
             mem=resources.get("mem", {}),
             gpus=resources.get("gpus"),
             ports=resources.get("ports"),
-            volumes=tuple(message for _, message in volumes),
+            volumes=tuple(message for _, message in volumes_with_messages),
         ),
-        reserve=difference.reserve,
-        create=difference.create,
-        unreserve=difference.unreserve,
+        reserve=change.reserve,
+        create=change.create,
+        unreserve=change.unreserve,
     )
 
 
-def _recorded(held: Reservation, seen: Seen) -> Reservation:
-    """Return the reservation with what is known of it before its operations are carried out."""
-    # A volume that is already there may hold data from now on, whoever made it.
-    confirmed = held.confirmed or bool(seen.volumes)
-    known = held.certain.shared_with(seen)
-    changing = confirmed and known != held.certain
-    return replace(held, confirmed=confirmed, seen=known if changing else None)
+def _with_certain_parts(reservation: Reservation, offered: Seen) -> Reservation:
+    """Return the record with the parts that are certain to exist before the operations run.
 
-
-def choose_disks(volumes: Sequence[VolumeSpec], free: Free) -> list[Resource | None] | Refusal:
-    """A disk for each volume, taken from `free`; None is the root disk.
-
-    A MOUNT volume takes a whole disk, the smallest that is large enough; a PATH volume goes to the
-    disk with the most left. A disk with a profile is only for those who ask for that profile.
+    Mesos may drop an operation, so a later start may only wait for the parts that were offered.
+    The record lists these parts only if they are less than the complete reservation.
     """
-    needed = sum(volume.size_mb for volume in volumes if volume.kind is VolumeKind.ROOT)
-    if (short := free.take({"disk": needed})) is not None:
-        return short
-    found: list[Resource | None] = [None] * len(volumes)
-    if all(volume.kind is VolumeKind.ROOT for volume in volumes):
-        return found
-    whole = [place for place, v in enumerate(volumes) if v.kind is VolumeKind.MOUNT]
-    disks = _matched([volumes[place] for place in whole], _of_kind(VolumeKind.MOUNT, free))
-    if isinstance(disks, VolumeSpec):
-        return _none_fits(disks, free)
-    for place, disk in zip(whole, disks, strict=True):
-        found[place] = disk
-        free.take_disk(disk, disk.amount)
-    shares = [place for place, v in enumerate(volumes) if v.kind is VolumeKind.PATH]
-    for place in sorted(shares, key=lambda place: -volumes[place].size_mb):
-        volume = volumes[place]
-        fitting = [disk for disk in _of_kind(VolumeKind.PATH, free) if _fits(volume, disk)]
-        if not fitting:
-            return _none_fits(volume, free)
-        disk = max(fitting, key=lambda disk: disk.amount)
-        found[place] = disk
-        free.take_disk(disk, volume.size_mb)
-    return found
+    # `confirmed` means that the volumes may hold data. An offered volume may, whoever created it.
+    confirmed = reservation.confirmed or bool(offered.volumes)
+    certain_parts = reservation.certain.shared_with(offered)
+    is_incomplete = confirmed and certain_parts != reservation.certain
+    return replace(reservation, confirmed=confirmed, seen=certain_parts if is_incomplete else None)
 
 
-def _of_kind(kind: VolumeKind, free: Free) -> list[Resource]:
-    return [disk for disk in free.disks if disk.source and disk.source.kind == kind.value]
+@dataclass(slots=True)
+class _Difference:
+    """A collector of the operations that turn the offered parts into the wanted reservation."""
+
+    principal: str
+    """The principal that creates the volumes."""
+    pool: AgentPool
+    """The offers of the agent."""
+    free: Free
+    """A copy of the agent's free resources, from which the missing parts are subtracted."""
+    wanted: Reservation
+    """The reservation that the instance should have."""
+    offered: Seen
+    """The parts of the reservation that the agent offers."""
+    stacks: Mapping[str, list[Json]]
+    """The stack for each `resource_id` of the reservation."""
+    reserve: list[Json] = field(default_factory=list)
+    """The resources to RESERVE."""
+    create: list[Json] = field(default_factory=list)
+    """The volumes to CREATE."""
+    unreserve: list[Json] = field(default_factory=list)
+    """The resources to UNRESERVE."""
+
+    def adjust_resources(self) -> dict[str, Json] | Refusal:
+        """Reserve the missing cpus, memory, gpus and ports, and unreserve any surplus.
+
+        Return the message for the wanted amount of each resource, by the name of the resource.
+        """
+        # This runs for each agent that an instance tries, so it calls no helper methods.
+        wanted, offered = self.wanted, self.offered
+        wanted_amounts = {"cpus": wanted.cpus, "mem": wanted.memory_mb, "gpus": wanted.gpus}
+        offered_amounts = {"cpus": offered.cpus, "mem": offered.memory_mb, "gpus": offered.gpus}
+        increases = {  # negative for a surplus
+            name: round(amount - offered_amounts[name], 3)
+            for name, amount in wanted_amounts.items()
+        }
+        wanted_ports = wanted.host_ports
+        missing_ports = wanted_ports - offered.ports
+        refusal = self.free.take(
+            {name: increase for name, increase in increases.items() if increase > 0},
+            missing_ports,
+            already_held=[name for name, amount in offered_amounts.items() if amount],
+        )
+        if refusal is not None:
+            return refusal
+
+        parts = self.pool.reserved.get(wanted.resource_id, [])
+        offered_messages = {part.name: part.raw for part in parts if part.new_key == wanted.new_key}
+        as_reserved = {"reservations": self.stacks[wanted.resource_id]}
+        messages: dict[str, Json] = {}
+
+        # The ports.
+        if missing_ports:
+            self.reserve.append(operations.ports(missing_ports) | as_reserved)
+        if surplus_ports := offered.ports - wanted_ports:
+            self.unreserve.append(operations.port_portion(offered_messages["ports"], surplus_ports))
+        if wanted_ports and "ports" in offered_messages:
+            messages["ports"] = operations.port_portion(offered_messages["ports"], wanted_ports)
+        elif wanted_ports:
+            messages["ports"] = self.reserve[-1]  # all ports were just reserved
+
+        # The cpus, the memory and the gpus.
+        for name, amount in wanted_amounts.items():
+            increase = increases[name]
+            if increase > 0:
+                self.reserve.append(operations.scalar(name, increase) | as_reserved)
+            elif increase < 0:
+                self.unreserve.append(operations.portion(offered_messages[name], -increase))
+            if amount and name in offered_messages:
+                messages[name] = operations.portion(offered_messages[name], amount)
+            elif amount:
+                messages[name] = self.reserve[-1]  # the complete amount was just reserved
+        return messages
+
+    def provide_volumes(self, spec: PodSpec) -> list[tuple[Volume, Json]] | Refusal:
+        """Return the record and the message of each wanted volume, and create the missing ones."""
+        spec_by_path = {volume.path: volume for volume in spec.volumes}
+        specs_without_disk = [
+            spec_by_path.get(volume.path) or volume.spec
+            for volume in self.wanted.volumes
+            if volume.resource_id not in self.pool.reserved
+        ]
+        disks = choose_disks(specs_without_disk, self.free)
+        if isinstance(disks, Refusal):
+            return disks
+        new_disks = zip(specs_without_disk, disks, strict=True)  # in the order of the loop below
+        result: list[tuple[Volume, Json]] = []
+        for volume in self.wanted.volumes:
+            if volume.resource_id in self.pool.reserved:
+                provided = self.reserved_volume(volume)
+                if isinstance(provided, Refusal):
+                    return provided
+            else:
+                volume_spec, disk = next(new_disks)
+                provided = self._volume_on_new_disk(volume, volume_spec, disk)
+            result.append(provided)
+        return result
+
+    def _volume_on_new_disk(
+        self, volume: Volume, spec: VolumeSpec, disk: Resource | None
+    ) -> tuple[Volume, Json]:
+        """Reserve space on the disk, and create the volume there. None stands for the root disk."""
+        if disk is not None:
+            volume = _with_disk(replace(volume, size_mb=spec.size_mb), disk)
+        elif volume.source is not None or volume.size_mb != spec.size_mb:
+            volume = replace(volume, size_mb=spec.size_mb, source=None, provider_id=None)
+        disk_message = reserved_disk_message(volume, self.stacks)
+        self.reserve.append(disk_message)
+        return volume, self._create_volume(disk_message, volume)
+
+    def reserved_volume(self, volume: Volume) -> tuple[Volume, Json] | Refusal:
+        """Return the record and the message of a volume whose reserved disk space is offered.
+
+        If the volume exists, it is used as it is. Reserved space beside it comes from a RESERVE
+        that was sent twice, and is unreserved. If only the space exists, the volume is created.
+        """
+        parts = self.pool.reserved[volume.resource_id]
+        existing = [part for part in parts if part.persistence_id == volume.id]
+        empty_parts = [part for part in parts if part.persistence_id is None]
+        if existing:
+            self.unreserve += [part.raw for part in empty_parts]
+            return _with_disk(sized(volume, self.pool), existing[0]), existing[0].raw
+        if not empty_parts:
+            others = ", ".join(str(part.persistence_id) for part in parts)
+            return Refusal("disk", f"volume {others} already uses the path of volume {volume.id}")
+        return self._volume_on_empty_space(volume, empty_parts)
+
+    def _volume_on_empty_space(
+        self, volume: Volume, empty_parts: Sequence[Resource]
+    ) -> tuple[Volume, Json] | Refusal:
+        """Create the volume on the disk of the first part, after adjusting the space to its size.
+
+        Parts on other disks are unreserved.
+        """
+        disk = empty_parts[0]
+        volume = _with_disk(volume, disk)
+        self.unreserve += [part.raw for part in empty_parts if part.source != disk.source]
+        reserved_mb = sum(part.amount for part in empty_parts if part.source == disk.source)
+        missing_mb = round(volume.size_mb - reserved_mb, 3)
+        if missing_mb > 0:
+            # Only the root disk can give more space. On another disk, the empty `free` refuses.
+            free = self.free if volume.source is None else Free(self.free.role)
+            refusal = free.take({"disk": missing_mb}, already_held=("disk",))
+            if refusal is not None:
+                return refusal
+            addition = replace(volume, size_mb=missing_mb)
+            self.reserve.append(reserved_disk_message(addition, self.stacks))
+        elif missing_mb < 0:
+            self.unreserve.append(operations.portion(disk.raw, -missing_mb))
+        return volume, self._create_volume(operations.portion(disk.raw, volume.size_mb), volume)
+
+    def _create_volume(self, disk_message: Json, volume: Volume) -> Json:
+        """Add the volume to the CREATE operation, and return the volume's message."""
+        message = volume_message(disk_message, volume, self.principal)
+        self.create.append(message)
+        return message
 
 
-def _fits(volume: VolumeSpec, disk: Resource) -> bool:
-    assert disk.source is not None
-    profile = disk.source.profile
-    suits = profile in volume.profiles if volume.profiles else profile is None
-    return suits and disk.amount >= volume.size_mb
+def stacks_for_offer(
+    owner: Owner, name: str, reservation: Reservation, pool: AgentPool
+) -> dict[str, list[Json]]:
+    """Return the stack for each `resource_id` of the instance. An offered disk keeps its own stack.
 
-
-def _matched(
-    volumes: Sequence[VolumeSpec], disks: Sequence[Resource]
-) -> list[Resource] | VolumeSpec:
-    """A disk of its own for each volume, or a volume for which there is none.
-
-    A matching by augmenting paths (Kuhn): whoever comes later may move others to a larger disk.
+    Mesos adds space to a disk only if the labels are exactly equal, and release 0.1.0 of Holdfast
+    gave disks fewer labels.
     """
-    by_size = sorted(range(len(disks)), key=lambda number: disks[number].amount)
-    user: dict[int, int] = {}
-
-    def give(volume: int, tried: set[int]) -> bool:
-        for disk in by_size:
-            if disk not in tried and _fits(volumes[volume], disks[disk]):
-                tried.add(disk)
-                if disk not in user or give(user[disk], tried):
-                    user[disk] = volume
-                    return True
-        return False
-
-    for volume in range(len(volumes)):
-        if not give(volume, set()):
-            return volumes[volume]
-    disk_of = {volume: disk for disk, volume in user.items()}
-    return [disks[disk_of[volume]] for volume in range(len(volumes))]
+    stacks = owner.reservations(name, reservation)
+    for volume in reservation.volumes:
+        if disk := pool.main_resource(volume.resource_id):
+            stacks[volume.resource_id] = disk.raw["reservations"]
+    return stacks
 
 
-def _none_fits(volume: VolumeSpec, free: Free) -> Refusal:
-    offered = [
-        f"{scalar_text(disk.amount)} at {disk.source.root or disk.source.id or 'an unnamed root'}"
-        + (f" (profile {disk.source.profile})" if disk.source.profile else "")
-        for disk in _of_kind(volume.kind, free)
-        if disk.source
-    ]
-    profile = f" of profile {' or '.join(volume.profiles)}" if volume.profiles else ""
-    what = "a disk" if volume.kind is VolumeKind.MOUNT else "a share of a disk"
-    return Refusal(
-        "disk",
-        f"volume {volume.path} needs {what} of type {volume.kind}{profile} with {volume.size_mb},"
-        f" the agent offers {', '.join(offered) or 'none'}",
+def reserved_disk_message(volume: Volume, stacks: Mapping[str, list[Json]]) -> Json:
+    """Return the `Resource` message for the reserved disk space of a volume, without the volume."""
+    disk = operations.disk(volume.size_mb, volume.source, volume.provider_id)
+    return disk | {"reservations": stacks[volume.resource_id]}
+
+
+def volume_message(disk_message: Json, volume: Volume, principal: str) -> Json:
+    """Return the `Resource` message for a persistent volume on its reserved disk space."""
+    return operations.volume(
+        disk_message, persistence_id=volume.id, container_path=volume.path, principal=principal
     )
+
+
+def sized(volume: Volume, pool: AgentPool) -> Volume:
+    """Return the volume's record with the size that the agent offers. Mesos may have resized it."""
+    for disk in pool.reserved.get(volume.resource_id, ()):
+        if disk.persistence_id != volume.id:
+            continue
+        if disk.amount == volume.size_mb:
+            return volume
+        return replace(volume, size_mb=_as_int_if_integral(disk.amount))
+    return volume
+
+
+def _with_disk(volume: Volume, disk: Resource) -> Volume:
+    """Return the volume's record with the disk that it is on. The root disk needs no entry.
+
+    A volume on a MOUNT disk gets the size of the disk, because it takes the complete disk.
+    """
+    if disk.source is None:
+        return volume
+    is_mount_disk = disk.source.kind == "MOUNT"
+    return replace(
+        volume,
+        size_mb=_as_int_if_integral(disk.amount) if is_mount_disk else volume.size_mb,
+        source=disk.source.raw,
+        provider_id=disk.provider_id,
+    )
+
+
+def _as_int_if_integral(size_mb: float) -> float:
+    """Return 100 for 100.0. Return a size with a fraction unchanged."""
+    return int(size_mb) if size_mb == int(size_mb) else size_mb

@@ -1,10 +1,21 @@
-"""Matches a pod instance with an agent's offer: what to reserve and create, or why not.
+"""Matches a pod instance with one agent's offers, and returns what to reserve or why it cannot.
 
-`place` finds room for a new instance, `resume` finds again what an instance already holds and
-makes it what it shall be now, `join` finds what single tasks of a running instance need.
+A pod instance, such as `db-0`, is one executor with its tasks and volumes. Its `Reservation` is the
+record of all that it has reserved on one agent. There is one function for each kind of launch:
+
+- `place_new_instance`: the instance has no reservation, and needs free resources.
+- `place_on_reservation`: the instance starts again on its reservation and its volumes.
+- `place_in_running_executor`: the executor runs, and more tasks start in it.
+
+Mesos may drop a RESERVE or a CREATE without notice. So the record says which parts of a reservation
+are *certain* to exist, and it is *confirmed* once its volumes exist and may hold data. Mesos offers
+nothing that is in use. So an offer of all certain parts proves that no executor uses them.
+
+A *pool* is the combined offers of one agent to one role. A successful placement subtracts the
+resources that it takes from the pool. Amounts are rounded to three decimals, as in Mesos.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.placement.constraints import Refusal, first_refusal
@@ -12,57 +23,59 @@ from holdfast.core.placement.difference import (
     Json,
     Placement,
     ReservedResources,
-    choose_disks,
-    made_on,
-    marks_on_offer,
-    placement,
-    reserved_disk,
+    compute_placement,
+    reserved_disk_message,
     sized,
+    stacks_for_offer,
+    volume_message,
 )
+from holdfast.core.placement.disks import choose_disks
 from holdfast.core.placement.guardrails import forbidden_place
 from holdfast.core.placement.owner import ExecutorShare, Owner
 from holdfast.core.placement.pool import AgentPool, Free
+from holdfast.core.placement.ports import OWN_ADDRESS_PORTS as OWN_ADDRESS_PORTS  # for `rebuild`
+from holdfast.core.placement.ports import assign_ports
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.index import Peers
 from holdfast.core.records.pods import Port, Reservation, Seen, Volume
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
-from holdfast.service.model import PodSpec, PortRange, PortSpec, TaskSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import PodSpec, TaskSpec, VolumeKind, VolumeSpec
 
-OWN_ADDRESS_PORTS = (1025, 2025)
-"""Where dynamic ports come from when the pod has an address of its own (dcos-commons)."""
-
-NOTHING = Seen(0.0, 0.0, 0.0, frozenset(), frozenset())
+NOTHING_OFFERED = Seen(0.0, 0.0, 0.0, frozenset(), frozenset())
+"""The offered parts of a reservation that does not exist yet."""
 
 
 def place(
     owner: Owner,
-    pod: PodSpec,
+    spec: PodSpec,
     name: str,
     pool: AgentPool,
     peers: Peers,
     home_region: str | None,
     new_id: Callable[[], str],
-    former: Iterable[Port] = (),
+    previous_ports: Iterable[Port] = (),
 ) -> Placement | Refusal:
-    """Room for a new instance on the agent, taken from the pool; or the first rule that forbids it.
+    """Return a new reservation for the instance `name` on the agent, or the first rule that fails.
 
-    Without a constraint on @region an instance stays in `home_region`, the master's own: data
-    does not leave its region unless the service says so. It gets its `former` ports where
-    they are free.
+    `peers` are the locations of the other instances of the pod type. Without a constraint on
+    `@region`, the instance stays in `home_region`, which is by default the master's region: data
+    leaves its region only if the service asks for that. The instance gets its `previous_ports`
+    again where they are free.
     """
     refusal = (
-        forbidden_place(owner.guardrails, pod, pool, peers)
-        or first_refusal(pod.placement, pool, peers)
-        or other_region(pod, pool, owner.guardrails.home(home_region))
+        forbidden_place(owner.guardrails, spec, pool, peers)  # the operator's site policy
+        or first_refusal(spec.placement, pool, peers)  # the constraints in svc.yml
+        or other_region(spec, pool, owner.guardrails.home(home_region))
     )
     if refusal:
         return refusal
-    free = pool.free(pod.pre_reserved_role)
-    ports = _assign(pod, free, [p for p in former if not p.on_host or free.has_port(p.number)])
+    free = pool.free(spec.pre_reserved_role)
+    reusable = [port for port in previous_ports if not port.on_host or free.has_port(port.number)]
+    ports = assign_ports(spec, free, reusable)
     if isinstance(ports, Refusal):
         return ports
-    cpus, memory_mb, gpus = amounts(pod, owner.executor)
+    cpus, memory_mb, gpus = amounts(spec, owner.executor)
     wanted = Reservation(
         resource_id=new_id(),
         agent_id=pool.agent_id,
@@ -74,49 +87,49 @@ def place(
         cpus=cpus,
         memory_mb=memory_mb,
         ports=ports,
-        volumes=_new_volumes(owner, pod, pod.volumes, new_id),
+        volumes=_new_volume_records(owner, spec, spec.volumes, new_id),
         gpus=gpus,
-        pre_reserved_role=pod.pre_reserved_role,
+        pre_reserved_role=spec.pre_reserved_role,
         framework_id=owner.framework_id,
-        new_key=True,
+        new_key=True,  # the current key of the id label; earlier releases wrote another key
     )
-    return placement(owner, name, pod, wanted, pool, free, NOTHING)
+    return compute_placement(owner, name, spec, wanted, pool, free, NOTHING_OFFERED)
 
 
 def resume(
     owner: Owner,
-    pod: PodSpec,
+    spec: PodSpec,
     name: str,
-    held: Reservation,
+    reservation: Reservation,
     pool: AgentPool,
     new_id: Callable[[], str],
 ) -> Placement | Refusal:
-    """Return what the instance holds, found again in the agent's offer and made what `pod` asks for
-    now.
+    """Return the instance's reservation, adjusted to `spec`, or why the instance must wait.
 
-    What is certain of a confirmed reservation must be offered whole: its volumes may hold data, so
-    a missing one is never replaced by an empty one, and nothing is resized while it may be in use.
-    Cpus, memory, gpus and ports follow the pod, volumes are added; those that are there stay as
-    they are, even when the pod does not ask for them any more.
+    The agent must offer all certain parts of a confirmed reservation. The volumes may hold data, so
+    an empty volume never replaces a missing one, and nothing is resized while it may be in use.
+
+    The cpus, memory, gpus and ports become what `spec` asks for, and new volumes are added.
+    Existing volumes stay as they are, even if `spec` no longer has them.
     """
-    seen = pool.seen(held)
-    missing = missing_parts(held, seen)
-    if missing and held.confirmed:
-        return Refusal("reservation", f"waits until the agent offers {', '.join(missing)} again")
-    free = pool.free(held.pre_reserved_role)
-    kept = [
+    offered = pool.seen(reservation)
+    missing = missing_parts(reservation, offered)
+    if missing and reservation.confirmed:
+        return _incomplete_offer_refusal(missing)
+    free = pool.free(reservation.pre_reserved_role)
+    reusable = [
         port
-        for port in held.ports
-        if not port.on_host or port.number in seen.ports or free.has_port(port.number)
+        for port in reservation.ports
+        if not port.on_host or port.number in offered.ports or free.has_port(port.number)
     ]
-    ports = _assign(pod, free, kept)
+    ports = assign_ports(spec, free, reusable)
     if isinstance(ports, Refusal):
         return ports
-    there = {volume.path for volume in held.volumes}
-    added = [volume for volume in pod.volumes if volume.path not in there]
-    cpus, memory_mb, gpus = amounts(pod, owner.executor)
+    existing_paths = {volume.path for volume in reservation.volumes}
+    added = [volume for volume in spec.volumes if volume.path not in existing_paths]
+    cpus, memory_mb, gpus = amounts(spec, owner.executor)
     wanted = replace(
-        held,
+        reservation,
         agent_id=pool.agent_id,
         hostname=pool.hostname,
         ip=pool.ip,
@@ -127,278 +140,254 @@ def resume(
         memory_mb=memory_mb,
         gpus=gpus,
         ports=ports,
-        volumes=(*held.volumes, *_new_volumes(owner, pod, added, new_id)),
+        volumes=(*reservation.volumes, *_new_volume_records(owner, spec, added, new_id)),
     )
-    return placement(owner, name, pod, wanted, pool, free, seen)
-
-
-def grow(
-    owner: Owner, pod: PodSpec, name: str, held: Reservation, pool: AgentPool
-) -> tuple[list[Json], Free] | Refusal:
-    """Return the operations that make the instance's volumes as large as `pod` asks for, none when
-    they are, and what the agent has free after them. The pool stays as it is.
-
-    The volumes must be on offer. They can be used only once the agent offers them in their new
-    size. A reserved disk beside a volume is left of an attempt of which Mesos dropped a part.
-    """
-    marks = marks_on_offer(owner, name, held, pool)
-    free = pool.free(held.pre_reserved_role)
-    result: list[Json] = []
-    for volume, lack in _growing(pod, [sized(volume, pool) for volume in held.volumes]):
-        offered = pool.reserved[volume.resource_id]
-        spare = sum(disk.amount for disk in offered if disk.persistence_id is None)
-        missing = round(lack - spare, 3)
-        if missing > 0:
-            if refusal := _take_disk(free, volume, missing):
-                return refusal
-            more = reserved_disk(replace(volume, size_mb=missing), marks)
-            result.append(operations.reserve([more]))
-        addition = reserved_disk(replace(volume, size_mb=lack), marks)
-        there = next(disk for disk in offered if disk.persistence_id == volume.id)
-        result.append(operations.grow_volume(there.raw, addition))
-    return result, free
-
-
-def _growing(pod: PodSpec, volumes: Iterable[Volume]) -> Iterator[tuple[Volume, float]]:
-    """Yield the volumes that are smaller than asked for, and how much they lack (MB).
-
-    A whole disk (MOUNT) has the size that it has, and only a move gets one.
-    """
-    sizes = {v.path: v.size_mb for v in pod.volumes if v.kind is not VolumeKind.MOUNT}
-    for volume in volumes:
-        lack = round(sizes.get(volume.path, 0) - volume.size_mb, 3)
-        if lack > 0 and volume.kind is not VolumeKind.MOUNT:
-            yield volume, lack
-
-
-def _take_disk(free: Free, volume: Volume, amount: float) -> Refusal | None:
-    """Take more of the disk that the volume is on, or say why not."""
-    if volume.source is None:
-        return free.take({"disk": amount}, more=("disk",))
-    same = [disk for disk in free.disks if disk.source and disk.source.raw == volume.source]
-    if not same or same[0].amount < amount:
-        offers = scalar_text(same[0].amount) if same else "none"
-        text = f"volume {volume.path} needs {scalar_text(amount)} more, its disk offers {offers}"
-        return Refusal("disk", text)
-    free.take_disk(same[0], amount)
-    return None
+    return compute_placement(owner, name, spec, wanted, pool, free, offered)
 
 
 def join(
     owner: Owner,
-    pod: PodSpec,
+    spec: PodSpec,
     name: str,
-    held: Reservation,
+    reservation: Reservation,
     tasks: Sequence[TaskSpec],
     pool: AgentPool,
 ) -> Placement | Refusal:
-    """Return what `tasks` need of the reservation of a pod instance whose executor runs.
+    """Return the reserved resources for starting `tasks` in the running executor, or why they wait.
 
-    The executor itself uses its own share and the volumes, so these are not on offer; they are
-    told as the executor has them, since Mesos wants the same ExecutorInfo again. What is not
-    certain of the reservation, and not on offer, is reserved.
+    The executor uses its own cpus and memory and all volumes, so the offer lacks these. The result
+    still names the volumes, because Mesos requires the same ExecutorInfo for each further task.
     """
-    sets = {of.id: of for of in map(pod.resources, tasks)}.values()
-    seen, certain, free = pool.seen(held), held.certain, pool.free(held.pre_reserved_role)
-    needs = {
-        "cpus": _total(of.cpus for of in sets),
-        "mem": _total(of.memory_mb for of in sets),
-        "gpus": _total(of.gpus for of in sets),
+    # Tasks of one resource set share its resources, so each set counts once.
+    resource_sets = {resources.id: resources for resources in map(spec.resources, tasks)}.values()
+    needed = {
+        "cpus": _rounded_sum(resources.cpus for resources in resource_sets),
+        "mem": _rounded_sum(resources.memory_mb for resources in resource_sets),
+        "gpus": _rounded_sum(resources.gpus for resources in resource_sets),
     }
-    lacks, missing = {}, []
-    for name_of, unit, offered, in_doubt in (
-        ("cpus", "cpus", seen.cpus, held.cpus - certain.cpus),
-        ("mem", "MB of memory", seen.memory_mb, held.memory_mb - certain.memory_mb),
-        ("gpus", "gpus", seen.gpus, held.gpus - certain.gpus),
-    ):
-        lack = round(needs[name_of] - offered, 3)
-        if lack > 0:
-            lacks[name_of] = lack
-            if lack > round(min(in_doubt, free.amounts[name_of]), 3):
-                missing.append(f"{scalar_text(needs[name_of])} {unit}")
-    names = {task.name for task in tasks}
-    numbers = {port.number for port in held.ports if port.on_host and port.task in names}
-    missing += [f"port {number}" for number in sorted(numbers - seen.ports)]
-    if missing:
-        return Refusal("reservation", f"waits until the agent offers {', '.join(missing)} again")
-    marks, principal = owner.reservations(name, held), owner.service.principal
-    ours = {"reservations": marks[held.resource_id]}
-    free.take(lacks)
+    task_names = {task.name for task in tasks}
+    ports = {port.number for port in reservation.ports if port.on_host and port.task in task_names}
+    free = pool.free(reservation.pre_reserved_role)
+    to_reserve = _amounts_to_reserve_again(needed, ports, reservation, pool.seen(reservation), free)
+    if isinstance(to_reserve, Refusal):
+        return to_reserve
+
+    stacks = owner.reservations(name, reservation)  # the role and the labels, by `resource_id`
+    as_reserved = {"reservations": stacks[reservation.resource_id]}
+    free.take(to_reserve)
     pool.leave(free)
-    holding = ReservedResources(
-        cpus=operations.scalar("cpus", needs["cpus"]) | ours,
-        mem=operations.scalar("mem", needs["mem"]) | ours,
-        gpus=operations.scalar("gpus", needs["gpus"]) | ours if needs["gpus"] else None,
-        ports=operations.ports(numbers) | ours if numbers else None,
-        volumes=tuple(made_on(reserved_disk(v, marks), v, principal) for v in held.volumes),
-    )
-    reserve = [operations.scalar(resource, lack) | ours for resource, lack in lacks.items()]
-    return Placement(pool.key, held, holding, reserve)
-
-
-def lacking(executor: ExecutorShare, pod: PodSpec, held: Reservation, free: Free) -> Refusal | None:
-    """Return the first that is not free of what `pod` needs beyond what is held; None when all is.
-
-    That much is taken from `free`, a copy. With nothing free it tells whether the instance grows.
-    """
-    ports = _assign(pod, free, held.ports)
-    if isinstance(ports, Refusal):
-        return ports
-    cpus, memory_mb, gpus = amounts(pod, executor)
-    have = {"cpus": held.cpus, "mem": held.memory_mb, "gpus": held.gpus}
-    wanted = {"cpus": cpus, "mem": memory_mb, "gpus": gpus}
-    there = {volume.path for volume in held.volumes}
-    refusal = free.take(
-        {name: max(0.0, round(wanted[name] - have[name], 3)) for name in wanted},
-        {port.number for port in ports if port.on_host} - held.host_ports,
-        more=[name for name, amount in have.items() if amount],
-    )
-    if refusal is not None:
-        return refusal
-    for volume, lack in _growing(pod, held.volumes):
-        if refusal := _take_disk(free, volume, lack):
-            return refusal
-    disks = choose_disks([volume for volume in pod.volumes if volume.path not in there], free)
-    return disks if isinstance(disks, Refusal) else None
-
-
-def missing_parts(held: Reservation, seen: Seen) -> list[str]:
-    """Return what is certain of the reservation but not offered, in words; empty when all is there.
-
-    All being offered proves that no executor uses it: Mesos offers nothing that is in use.
-    """
-    certain = held.certain
-    return [
-        *(
-            f"{scalar_text(amount)} {unit}"
-            for unit, amount, offered in (
-                ("cpus", certain.cpus, seen.cpus),
-                ("MB of memory", certain.memory_mb, seen.memory_mb),
-                ("gpus", certain.gpus, seen.gpus),
-            )
-            if offered < amount
+    resources = ReservedResources(
+        cpus=operations.scalar("cpus", needed["cpus"]) | as_reserved,
+        mem=operations.scalar("mem", needed["mem"]) | as_reserved,
+        gpus=operations.scalar("gpus", needed["gpus"]) | as_reserved if needed["gpus"] else None,
+        ports=operations.ports(ports) | as_reserved if ports else None,
+        volumes=tuple(
+            volume_message(reserved_disk_message(volume, stacks), volume, owner.service.principal)
+            for volume in reservation.volumes
         ),
-        *(f"port {number}" for number in sorted(certain.ports - seen.ports)),
-        *(f"volume {v.id}" for v in held.volumes if v.id in certain.volumes - seen.volumes),
-    ]
-
-
-def has_volumes(held: Reservation, seen: Seen) -> bool:
-    """Return whether every volume of the reservation is on offer, so that nothing uses them."""
-    return seen.volumes.issuperset(volume.id for volume in held.volumes)
-
-
-def amounts(pod: PodSpec, executor: ExecutorShare) -> tuple[float, float, float]:
-    """Return the cpus, memory (MB) and gpus of a whole instance, its executor included."""
-    sets = pod.reserved_sets
-    return (
-        _total((executor.cpus, *(of.cpus for of in sets))),
-        executor.memory_mb + sum(of.memory_mb for of in sets),
-        _total(of.gpus for of in sets),
     )
+    reserve = [operations.scalar(kind, amount) | as_reserved for kind, amount in to_reserve.items()]
+    return Placement(pool.key, reservation, resources, reserve)
 
 
-def _total(amounts: Iterable[float]) -> float:
-    return round(sum(amounts), 3)
+def _amounts_to_reserve_again(
+    needed: Mapping[str, float],
+    needed_ports: set[int],
+    reservation: Reservation,
+    offered: Seen,
+    free: Free,
+) -> dict[str, float] | Refusal:
+    """Return the amounts that tasks need beyond the offered ones, by resource name, or a refusal.
 
-
-def _new_volumes(
-    owner: Owner, pod: PodSpec, specs: Iterable[VolumeSpec], new_id: Callable[[], str]
-) -> tuple[Volume, ...]:
-    """Return records of volumes that do not exist yet; their disks are chosen later.
-
-    One that svc.yml wants encrypted is so also for an instance that still has a former definition.
+    Only a part that is not certain may be reserved again, because Mesos may have dropped its
+    RESERVE. A certain part that the offer lacks may be in use, so the tasks wait for that part.
     """
-    volumes = []
-    for spec in specs:
-        asked = owner.service.encryption_of(pod.type, spec.path) or spec.encryption
-        its = Encryption(asked.secret, new=True) if asked is not None else None
-        volumes.append(
-            Volume(new_id(), new_id(), spec.path, spec.size_mb, encryption=its, new_key=True)
-        )
-    return tuple(volumes)
+    certain = reservation.certain
+    to_reserve: dict[str, float] = {}
+    missing: list[str] = []
+    for kind, unit, offered_amount, uncertain_amount in (
+        ("cpus", "cpus", offered.cpus, reservation.cpus - certain.cpus),
+        ("mem", "MB of memory", offered.memory_mb, reservation.memory_mb - certain.memory_mb),
+        ("gpus", "gpus", offered.gpus, reservation.gpus - certain.gpus),
+    ):
+        shortfall = round(needed[kind] - offered_amount, 3)
+        if shortfall > 0:
+            to_reserve[kind] = shortfall
+            reservable = round(min(uncertain_amount, free.amounts[kind]), 3)
+            if shortfall > reservable:
+                missing.append(f"{scalar_text(needed[kind])} {unit}")
+    missing += [f"port {number}" for number in sorted(needed_ports - offered.ports)]
+    return _incomplete_offer_refusal(missing) if missing else to_reserve
 
 
-def other_region(pod: PodSpec, pool: AgentPool, home: str | None) -> Refusal | None:
-    """Return the refusal of an agent outside the region in which the pod stays."""
-    if home is None or "@region" in pod.placement_fields:
-        return None
-    if pool.region in (None, home):  # an agent without a domain counts as the master's own
-        return None
-    return Refusal(
-        "@region", f"the agent is in region {pool.region}, but the service stays in {home}"
-    )
+def _incomplete_offer_refusal(missing: Iterable[str]) -> Refusal:
+    return Refusal("reservation", f"waits until the agent offers {', '.join(missing)} again")
 
 
-def _assign(pod: PodSpec, free: Free, kept: Iterable[Port] = ()) -> tuple[Port, ...] | Refusal:
-    """Return the ports of every task; nothing is taken from `free` yet.
+def growth_operations(
+    owner: Owner, spec: PodSpec, name: str, reservation: Reservation, pool: AgentPool
+) -> tuple[list[Json], Free] | Refusal:
+    """Return the RESERVE and GROW_VOLUME operations that give the volumes the sizes in `spec`.
 
-    Static ports first; a dynamic one stays where it is in `kept` if it may, or else is the lowest
-    that is free. Tasks of one resource set share its ports.
+    The list is empty if no volume is too small. The second result is the agent's free resources
+    after the operations; the pool itself is not changed. All volumes must be in the pool. A launch
+    can use them only when the agent offers them again in their new size.
     """
-    wanted = [(of.id, port) for of in pod.reserved_sets for port in of.ports]
-    if not wanted:
-        return ()
-    host = pod.uses_host_ports
-    before = [port for port in kept if port.on_host == host]
-    ours = {port.number for port in before}
-    sets = {task.name: pod.resources(task) for task in pod.tasks}
-    users: dict[str, list[str]] = {}
-    for name, of in sets.items():
-        users.setdefault(of.id, []).append(name)
-    static = {port.port for _, port in wanted if port.port}
-    for number in sorted(static):
-        if host and number not in ours and not free.has_port(number):
-            return Refusal("ports", f"port {number} is not offered")
-    taken = set(static)
-    numbers: dict[tuple[str, str], int] = {}
-    for set_id, port in wanted:
-        number = port.port or _kept(before, users[set_id], port, taken)
-        if number:
-            numbers[set_id, port.name] = number
-            taken.add(number)
-    for set_id, port in wanted:
-        if (set_id, port.name) in numbers:
-            continue
-        found = _lowest(free.ports if host else [OWN_ADDRESS_PORTS], taken, port.ranges)
-        if found is None:
-            within = ", ".join(f"{r.begin}-{r.end}" for r in port.ranges)
-            where = f" in {within}" if within else ""
-            name = f"{users[set_id][0]}.{port.name}"
-            return Refusal("ports", f"no free port{where} for {name}")
-        numbers[set_id, port.name] = found
-        taken.add(found)
-    return tuple(
-        Port(name, port.name, numbers[of.id, port.name], host)
-        for name, of in sets.items()
-        for port in of.ports
-    )
+    stacks = stacks_for_offer(owner, name, reservation, pool)
+    free = pool.free(reservation.pre_reserved_role)
+    volumes = [sized(volume, pool) for volume in reservation.volumes]
+    result: list[Json] = []
+    for volume, growth_mb in _too_small_volumes(spec, volumes):
+        parts = pool.reserved[volume.resource_id]
+        # Reserved space beside the volume remains if Mesos dropped an earlier GROW_VOLUME.
+        reserved_mb = sum(part.amount for part in parts if part.persistence_id is None)
+        missing_mb = round(growth_mb - reserved_mb, 3)
+        if missing_mb > 0:
+            if refusal := _take_space_beside(free, volume, missing_mb):
+                return refusal
+            missing_space = reserved_disk_message(replace(volume, size_mb=missing_mb), stacks)
+            result.append(operations.reserve([missing_space]))
+        addition = reserved_disk_message(replace(volume, size_mb=growth_mb), stacks)
+        offered_volume = next(part for part in parts if part.persistence_id == volume.id)
+        result.append(operations.grow_volume(offered_volume.raw, addition))
+    return result, free
 
 
-def _kept(before: Iterable[Port], tasks: list[str], port: PortSpec, taken: set[int]) -> int:
-    """Return the number the port has, 0 when it has none that may be kept."""
-    for held in before:
-        if (
-            held.task in tasks
-            and held.name == port.name
-            and held.number not in taken
-            and _allowed(held.number, port.ranges)
-        ):
-            return held.number
-    return 0
+def _too_small_volumes(spec: PodSpec, volumes: Iterable[Volume]) -> Iterator[tuple[Volume, float]]:
+    """Yield each volume that is smaller than `spec` asks for, with the difference in MB.
+
+    MOUNT disks are left out. A volume on a MOUNT disk cannot grow, and an existing volume gets a
+    MOUNT disk only by `holdfast pod move`.
+    """
+    wanted_mb = {
+        volume.path: volume.size_mb
+        for volume in spec.volumes
+        if volume.kind is not VolumeKind.MOUNT
+    }
+    for volume in volumes:
+        growth_mb = round(wanted_mb.get(volume.path, 0) - volume.size_mb, 3)
+        if growth_mb > 0 and volume.kind is not VolumeKind.MOUNT:
+            yield volume, growth_mb
 
 
-def _lowest(
-    ranges: Iterable[tuple[int, int]], avoid: Collection[int], within: Sequence[PortRange]
-) -> int | None:
-    """Return the lowest port of the ranges that is not to be avoided; None when there is none."""
-    for begin, end in sorted(ranges):
-        for port in range(begin, end + 1):
-            if port not in avoid and _allowed(port, within):
-                return port
+def _take_space_beside(free: Free, volume: Volume, size_mb: float) -> Refusal | None:
+    """Subtract space on the volume's own disk from `free`. Return a refusal if it lacks that."""
+    if volume.source is None:  # the root disk
+        return free.take({"disk": size_mb}, already_held=("disk",))
+    same_disk = [disk for disk in free.disks if disk.source and disk.source.raw == volume.source]
+    if not same_disk or same_disk[0].amount < size_mb:
+        offered = scalar_text(same_disk[0].amount) if same_disk else "none"
+        text = f"volume {volume.path} needs {scalar_text(size_mb)} more, its disk offers {offered}"
+        return Refusal("disk", text)
+    free.take_disk(same_disk[0], size_mb)
     return None
 
 
-def _allowed(port: int, within: Sequence[PortRange]) -> bool:
-    """Return whether the port is in one of the ranges; it is when there are none."""
-    return not within or any(r.begin <= port <= r.end for r in within)
+def lacking(
+    executor: ExecutorShare, spec: PodSpec, reservation: Reservation, free: Free
+) -> Refusal | None:
+    """Subtract from `free` what `spec` needs beyond the reservation. Return None if all is free.
+
+    Otherwise return a refusal for the first resource that is short. `free` must be a copy. With an
+    empty `free`, a refusal means that the instance must grow.
+    """
+    ports = assign_ports(spec, free, reservation.ports)
+    if isinstance(ports, Refusal):
+        return ports
+    cpus, memory_mb, gpus = amounts(spec, executor)
+    reserved = {"cpus": reservation.cpus, "mem": reservation.memory_mb, "gpus": reservation.gpus}
+    wanted = {"cpus": cpus, "mem": memory_mb, "gpus": gpus}
+    refusal = free.take(
+        {kind: max(0.0, round(wanted[kind] - reserved[kind], 3)) for kind in wanted},
+        {port.number for port in ports if port.on_host} - reservation.host_ports,
+        already_held=[kind for kind, amount in reserved.items() if amount],
+    )
+    if refusal is not None:
+        return refusal
+    for volume, growth_mb in _too_small_volumes(spec, reservation.volumes):
+        if refusal := _take_space_beside(free, volume, growth_mb):
+            return refusal
+    existing_paths = {volume.path for volume in reservation.volumes}
+    added = [volume for volume in spec.volumes if volume.path not in existing_paths]
+    disks = choose_disks(added, free)
+    return disks if isinstance(disks, Refusal) else None
+
+
+def missing_parts(reservation: Reservation, offered: Seen) -> list[str]:
+    """Return a description of each certain part that is not offered, such as "port 5432".
+
+    An empty list proves that no executor uses the reservation.
+    """
+    certain = reservation.certain
+    missing = []
+    for unit, certain_amount, offered_amount in (
+        ("cpus", certain.cpus, offered.cpus),
+        ("MB of memory", certain.memory_mb, offered.memory_mb),
+        ("gpus", certain.gpus, offered.gpus),
+    ):
+        if offered_amount < certain_amount:
+            missing.append(f"{scalar_text(certain_amount)} {unit}")
+    for number in sorted(certain.ports - offered.ports):
+        missing.append(f"port {number}")
+    missing_volume_ids = certain.volumes - offered.volumes
+    for volume in reservation.volumes:
+        if volume.id in missing_volume_ids:
+            missing.append(f"volume {volume.id}")
+    return missing
+
+
+def has_volumes(reservation: Reservation, offered: Seen) -> bool:
+    """Return whether all volumes of the reservation are offered, so that nothing uses them."""
+    return offered.volumes.issuperset(volume.id for volume in reservation.volumes)
+
+
+def amounts(spec: PodSpec, executor: ExecutorShare) -> tuple[float, float, float]:
+    """Return the cpus, the memory in MB and the gpus of one instance, including its executor."""
+    resource_sets = spec.reserved_sets
+    cpus = _rounded_sum((executor.cpus, *(resources.cpus for resources in resource_sets)))
+    memory_mb = executor.memory_mb + sum(resources.memory_mb for resources in resource_sets)
+    gpus = _rounded_sum(resources.gpus for resources in resource_sets)
+    return cpus, memory_mb, gpus
+
+
+def _rounded_sum(values: Iterable[float]) -> float:
+    return round(sum(values), 3)
+
+
+def _new_volume_records(
+    owner: Owner, spec: PodSpec, volume_specs: Iterable[VolumeSpec], new_id: Callable[[], str]
+) -> tuple[Volume, ...]:
+    """Return the records of volumes that do not exist yet. Their disks are chosen later.
+
+    `spec` may come from a previous version of svc.yml. If the current version asks for encryption,
+    the new volume is encrypted all the same.
+    """
+    volumes = []
+    for wanted in volume_specs:
+        requested = owner.service.encryption_of(spec.type, wanted.path) or wanted.encryption
+        encryption = Encryption(requested.secret, new=True) if requested is not None else None
+        volume = Volume(
+            id=new_id(),
+            resource_id=new_id(),
+            path=wanted.path,
+            size_mb=wanted.size_mb,
+            encryption=encryption,
+            new_key=True,
+        )
+        volumes.append(volume)
+    return tuple(volumes)
+
+
+def other_region(spec: PodSpec, pool: AgentPool, home_region: str | None) -> Refusal | None:
+    """Return a refusal if the agent is outside `home_region`, unless a constraint names regions.
+
+    A `home_region` of None allows all regions. An agent without a fault domain is always allowed,
+    because it counts as being in the master's region.
+    """
+    if home_region is None or "@region" in spec.placement_fields:
+        return None
+    if pool.region in (None, home_region):
+        return None
+    return Refusal(
+        "@region", f"the agent is in region {pool.region}, but the service stays in {home_region}"
+    )

@@ -1,4 +1,13 @@
-"""Applies the operator's policy to a new place of an instance. No order overrules it."""
+"""Checks whether the operator's site policy allows a pod instance to keep data on an agent.
+
+The site policy (the file of `--policy`) gives a service a *data class*. The rules of the class are
+the service's *guardrails*: the allowed regions and kinds of storage, required encryption, and the
+least number of agents or zones with a copy. A `Breach` names the rule that would be broken.
+
+All code that gives an instance a new location calls this module: the first placement, a move, a
+restore, and the adoption of another scheduler's instance. No operator command overrides a breach.
+Each check returns None if the policy allows the location.
+"""
 
 from collections.abc import Iterable, Iterator
 
@@ -15,79 +24,108 @@ from holdfast.service.policy.guardrails import Guardrails
 def forbidden_location(
     rails: Guardrails, region: str | None, volumes: Iterable[Volume | ReplicatedVolume] = ()
 ) -> Breach | None:
-    """Return why no data may come to an agent of that region, or to the `volumes` that exist there.
+    """Return the breach if data may not go to an agent in the region, or into existing `volumes`.
 
-    Every place that an instance gets is judged here. An agent without a region is refused if the
-    class has `regions`, and every agent is refused while the class is unknown.
+    Every location that an instance gets passes this check. If the class lists regions, an agent
+    without a region is refused. While the class is unknown, every agent is refused.
     """
     return forbidden_plain(rails, volumes) or rails.region(region)
 
 
-def forbidden_place(rails: Guardrails, spec: PodSpec, at: Place, peers: Peers) -> Refusal | None:
-    """Return why the instance must not begin to keep data there; `peers` are the others."""
+def forbidden_place(rails: Guardrails, spec: PodSpec, agent: Place, peers: Peers) -> Refusal | None:
+    """Return a refusal if an instance of the pod may not begin to keep data on the agent.
+
+    `peers` are the locations of the other instances of the pod type.
+    """
     if not rails.applies:
         return None
     breach = (
-        forbidden_location(rails, at.region)
+        forbidden_location(rails, agent.region)
         or forbidden_anywhere(rails, spec)
-        or _crowds(rails, spec, at, peers)
+        or _spread_breach(rails, spec, agent, peers)
     )
     return as_refusal(breach) if breach else None
 
 
-def forbidden_reservation(rails: Guardrails, held: Reservation) -> Breach | None:
-    """Return why no data may come to these volumes, which exist already."""
-    return forbidden_location(rails, held.region, held.volumes)
+def forbidden_reservation(rails: Guardrails, reservation: Reservation) -> Breach | None:
+    """Return the breach if data may not go into the existing volumes of the reservation."""
+    return forbidden_location(rails, reservation.region, reservation.volumes)
 
 
 def forbidden_plain(
     rails: Guardrails, volumes: Iterable[Volume | ReplicatedVolume]
 ) -> Breach | None:
-    """Return the breach if one of them lacks the encryption that is required."""
-    if rails.rules.encryption_at_rest and any(each.encryption is None for each in volumes):
+    """Return the breach if the class requires encryption, and one of the volumes is unencrypted."""
+    if rails.rules.encryption_at_rest and any(volume.encryption is None for volume in volumes):
         text = f"class {rails.class_name} requires encryption, which the volume there lacks"
         return Breach(Rule.ENCRYPTION_AT_REST, text)
     return None
 
 
 def as_refusal(breach: Breach) -> Refusal:
+    """Return the breach as the refusal of an agent, in the form that `holdfast explain` shows."""
     return Refusal(f"guardrail {breach.rule}", breach.message)
 
 
 def no_new_volumes(rails: Guardrails, spec: PodSpec) -> Breach | None:
-    """Return why no instance of the pod gets new volumes, on whichever agent."""
-    return rails.unknown or next(of_stores(rails, spec), None)
+    """Return the breach if instances of the pod may not get new volumes on any agent.
+
+    That is so if the class is unknown, or if the pod asks for storage that the class forbids.
+    """
+    if rails.unknown:
+        return rails.unknown
+    storage_breaches = of_stores(rails, spec)
+    return next(storage_breaches, None)
 
 
 def forbidden_anywhere(rails: Guardrails, spec: PodSpec) -> Breach | None:
-    """Return why no instance of the pod gets a new place, on whichever agent.
+    """Return the breach if instances of the pod may not get a new reservation on any agent.
 
-    Replicated volumes are judged when they are created: a failover leaves them where they are.
+    Replicated volumes are images in Ceph, and stay there when the instance changes its agent. They
+    are checked when they are created. So for such a pod only the drivers of external volumes count.
     """
-    if not spec.data_outlives_agent:
+    has_replicated_volumes = spec.data_outlives_agent
+    if not has_replicated_volumes:
         return no_new_volumes(rails, spec)
-    drivers = (each for each in of_stores(rails, spec) if each.rule is Rule.VOLUME_DRIVERS)
-    return rails.unknown or next(drivers, None)
+    if rails.unknown:
+        return rails.unknown
+    for breach in of_stores(rails, spec):
+        if breach.rule is Rule.VOLUME_DRIVERS:
+            return breach
+    return None
 
 
 def spreads(rails: Guardrails, spec: PodSpec) -> Iterator[tuple[Rule, str, int]]:
-    """Yield over how many values of which field the instances of the pod must be spread."""
+    """Yield each rule that spreads the pod's instances, its agent field, and its least count.
+
+    For example, `(Rule.MIN_ZONES, "@zone", 2)` requires instances in two zones. These rules apply
+    only to pods with local persistent volumes.
+    """
     rules = rails.rules
-    for rule, field, least in (
+    for rule, field, least_count in (
         (Rule.MIN_COPIES, "hostname", rules.min_copies),
         (Rule.MIN_ZONES, "@zone", rules.min_zones),
     ):
-        if least and spec.volumes:
-            yield rule, field, least
+        if least_count and spec.volumes:
+            yield rule, field, least_count
 
 
-def _crowds(rails: Guardrails, spec: PodSpec, at: Place, peers: Peers) -> Breach | None:
-    """Until the others are spread far enough, only an agent fits that adds to that."""
-    for rule, field, least in spreads(rails, spec):
-        used, own = peers.counts(field), values_at(at, field)
-        if len(used) < least and all(value in used for value in own):
-            within, kind = ("on", "agent") if field == "hostname" else ("in", "zone")
-            there = f"{kind} {own[0]} has one already" if own else "the agent has no zone"
-            asked = f"class {rails.class_name} requires instances {within} {least} {kind}s"
-            return Breach(rule, f"{asked}, and {there}")
+def _spread_breach(rails: Guardrails, spec: PodSpec, agent: Place, peers: Peers) -> Breach | None:
+    """Return the breach if the peers cover too few hosts or zones, and the agent adds none."""
+    for rule, field, least_count in spreads(rails, spec):
+        covered_values = peers.counts(field)
+        agent_values = values_at(agent, field)
+        if len(covered_values) >= least_count:
+            continue
+        if any(value not in covered_values for value in agent_values):
+            continue
+        preposition, unit = ("on", "agent") if field == "hostname" else ("in", "zone")
+        if agent_values:
+            problem = f"{unit} {agent_values[0]} has one already"
+        else:
+            problem = "the agent has no zone"
+        required = (
+            f"class {rails.class_name} requires instances {preposition} {least_count} {unit}s"
+        )
+        return Breach(rule, f"{required}, and {problem}")
     return None

@@ -1,4 +1,12 @@
-"""Measures how far the places of a pod type are from what a placement rule asks for."""
+"""Measures how far the running instances of a pod type are from satisfying a placement constraint.
+
+Constraints are enforced only when an instance gets its agent. Later the instances can violate a
+constraint, for example after svc.yml has changed. The planner for rebalancing
+(`moves/rebalance.py`) then compares possible layouts by their *distance*, and proposes the moves
+that reduce it. A layout is the list of the instances' locations.
+
+A constraint names a *field* of the agent: `hostname`, `@zone`, `@region` or an attribute.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable
@@ -7,61 +15,95 @@ from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.records.index import Peers, Place, values_at
 from holdfast.service.model import Constraint, Operator
 
-_COUNTING = (Operator.UNIQUE, Operator.MAX_PER, Operator.GROUP_BY, Operator.SPREAD)
-_EVEN = (Operator.GROUP_BY, Operator.SPREAD)
+_LIMITING_OPERATORS = (Operator.UNIQUE, Operator.MAX_PER)
+"""The operators that limit the number of instances for each value of the field."""
+
+_BALANCING_OPERATORS = (Operator.GROUP_BY, Operator.SPREAD)
+"""The operators that ask for equally many instances for each value of the field."""
+
+_SHOWN_AT_EACH_END = 3
+"""How many of the fullest values, and how many of the emptiest, a description lists."""
 
 
 class Spread:
-    """One rule. `open_places` are the agents that instances could go to: GROUP_BY and SPREAD
-    count their values, too."""
+    """One placement constraint, with the measure of how well a layout satisfies it."""
 
-    def __init__(self, rule: Constraint, open_places: Iterable[Place]) -> None:
+    def __init__(self, rule: Constraint, usable_agents: Iterable[Place]) -> None:
         self.rule = rule
-        self._values = {value for place in open_places for value in values_at(place, rule.field)}
-        self._forbidden: dict[tuple[str, ...], bool] = {}
+        """The constraint."""
+        self._usable_values = {
+            value for agent in usable_agents for value in values_at(agent, rule.field)
+        }
+        """The field's values on the agents to which instances could move. GROUP_BY and SPREAD count
+        these values too, so an empty zone makes a layout uneven."""
+        self._is_forbidden: dict[tuple[str, ...], bool] = {}
+        """The cached results of `forbids`, by the agent's values of the field."""
 
-    def forbids(self, place: Place) -> bool:
-        """Return whether no instance may be there, wherever the others are."""
-        values = values_at(place, self.rule.field)
+    def forbids(self, agent: Place) -> bool:
+        """Return whether the constraint rules out the agent, wherever the other instances are.
+
+        For SPREAD, that is an agent without the field, provided that a usable agent has the field.
+        """
+        values = values_at(agent, self.rule.field)
         if self.rule.operator is Operator.SPREAD:
-            return bool(self._values) and not values
-        if values not in self._forbidden:
-            self._forbidden[values] = first_refusal([self.rule], place, Peers()) is not None
-        return self._forbidden[values]
+            return bool(self._usable_values) and not values
+        if values not in self._is_forbidden:
+            no_other_instances = Peers()
+            refusal = first_refusal([self.rule], agent, no_other_instances)
+            self._is_forbidden[values] = refusal is not None
+        return self._is_forbidden[values]
 
-    def counts(self, places: Iterable[Place]) -> Counter[str]:
-        """Return how many of the places have each value."""
-        return Counter(value for place in places for value in values_at(place, self.rule.field))
+    def counts(self, layout: Iterable[Place]) -> Counter[str]:
+        """Return the number of instances for each value of the field."""
+        return Counter(value for agent in layout for value in values_at(agent, self.rule.field))
 
-    def kind(self, place: Place, counts: Counter[str]) -> object:
-        """Return what is equal for places between which the rule makes no difference."""
-        values = values_at(place, self.rule.field)
+    def kind(self, agent: Place, instance_counts: Counter[str]) -> object:
+        """Return a key that is equal for agents that this constraint treats alike.
+
+        Hostnames all differ. So two hosts count as alike if both are allowed, or both forbidden,
+        and have equally many instances.
+        """
+        values = values_at(agent, self.rule.field)
         if self.rule.field != "hostname":
             return values
-        return self.forbids(place), counts[values[0]]
+        return self.forbids(agent), instance_counts[values[0]]
 
-    def distance(self, places: Collection[Place]) -> int:
-        """Return 0 if the rule holds. Each move that brings it nearer makes the number smaller."""
-        allowed = [place for place in places if not self.forbids(place)]
-        misplaced, counts = len(places) - len(allowed), self.counts(allowed)
+    def distance(self, layout: Collection[Place]) -> int:
+        """Return 0 if the layout satisfies the constraint. Each useful move lowers the result."""
+        allowed = [agent for agent in layout if not self.forbids(agent)]
+        on_forbidden_agents = len(layout) - len(allowed)
+        counts = self.counts(allowed)
         operator = self.rule.operator
         if operator is Operator.CLUSTER and not self.rule.parameter:
-            return len(places) - max(counts.values(), default=0)
-        if operator not in _COUNTING:
-            return misplaced
-        if operator not in _EVEN:
-            return misplaced + sum(max(0, count - self.rule.limit) for count in counts.values())
-        groups = max(len(self._values | counts.keys()), int(self.rule.parameter or 1))
-        each, more = divmod(counts.total(), groups)
-        even = more * (each + 1) ** 2 + (groups - more) * each**2
-        return misplaced * len(places) + (sum(n * n for n in counts.values()) - even) // 2
+            # All instances must join the largest group.
+            return len(layout) - max(counts.values(), default=0)
+        if operator in _LIMITING_OPERATORS:
+            above_limit = sum(max(0, count - self.rule.limit) for count in counts.values())
+            return on_forbidden_agents + above_limit
+        if operator in _BALANCING_OPERATORS:
+            # The weight makes leaving a forbidden agent a gain, even if it adds imbalance.
+            return on_forbidden_agents * len(layout) + self._imbalance(counts)
+        return on_forbidden_agents
 
-    def state(self, places: Collection[Place]) -> str:
-        """Return where the instances are, in the terms of the rule."""
-        counts = self.counts(places)
+    def _imbalance(self, counts: Counter[str]) -> int:
+        """Return half of the amount by which the sum of the squared counts exceeds its minimum.
+
+        An even distribution has the minimum. Four instances in two zones give 4 for the counts
+        (4, 0), 1 for (3, 1), and 0 for (2, 2).
+        """
+        declared_groups = int(self.rule.parameter or 1)  # the 3 in `@zone:GROUP_BY:3`
+        groups = max(len(self._usable_values | counts.keys()), declared_groups)
+        size, larger_groups = divmod(counts.total(), groups)
+        minimum = larger_groups * (size + 1) ** 2 + (groups - larger_groups) * size**2
+        return (sum(count * count for count in counts.values()) - minimum) // 2
+
+    def state(self, layout: Collection[Place]) -> str:
+        """Return the counts as a text for operators, such as "zone-a has 3, zone-b has 0"."""
+        counts = self.counts(layout)
         if self.rule.operator is Operator.GROUP_BY:
-            counts.update(dict.fromkeys(self._values, 0))
-        ranked = sorted(counts.items(), key=lambda each: (-each[1], each[0]))
-        shown = ranked if len(ranked) <= 6 else [*ranked[:3], *ranked[-3:]]
-        told = ", ".join(f"{value} has {count}" for value, count in shown)
-        return told or f"no agent of its instances has {self.rule.field}"
+            counts.update(dict.fromkeys(self._usable_values, 0))  # also list the empty values
+        shown = sorted(counts.items(), key=lambda item: (-item[1], item[0]))  # the fullest first
+        if len(shown) > 2 * _SHOWN_AT_EACH_END:
+            shown = [*shown[:_SHOWN_AT_EACH_END], *shown[-_SHOWN_AT_EACH_END:]]
+        description = ", ".join(f"{value} has {count}" for value, count in shown)
+        return description or f"no agent of its instances has {self.rule.field}"
