@@ -29,8 +29,10 @@ from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.plans import waiters
 from holdfast.core.plans.by_name import PlansByName
 from holdfast.core.plans.claims import is_recoverys, turn_shares
-from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
-from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
+from holdfast.core.plans.coordinator import PlanCoordinator
+from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
+from holdfast.core.plans.derive_all import all_plans
+from holdfast.core.plans.derive_decommission import steps_to_launch
 from holdfast.core.plans.due_stops import DueStops
 from holdfast.core.plans.progress import Share
 from holdfast.core.plans.work_queue import Rank, WorkQueue
@@ -71,7 +73,7 @@ class ForgetfulAgenda(PlanCoordinator):
     def _in_turn(self, plan: Plan, now: float) -> list[Step]:
         """The candidates, and what phases at work have for broken instances."""
         if plan.name == DECOMMISSION:
-            return launched_to_leave(plan)
+            return steps_to_launch(plan)
         steps = [step for step in plan.candidates() if not self._is_recoverys(plan, step)]
         taken = {step.pod for step in steps}
         for phase in plan.candidate_phases() if plan.name == DEPLOY else ():
@@ -79,7 +81,7 @@ class ForgetfulAgenda(PlanCoordinator):
                 pod = self._ledger.pods.get(step.pod)
                 if self._is_recoverys(plan, step):
                     continue
-                broken = pod is not None and self._comes_first(pod, now)
+                broken = pod is not None and self._failing_first.comes_first(pod, now)
                 if broken and step.pod not in taken:
                     steps.append(step)
                     taken.add(step.pod)

@@ -29,7 +29,7 @@ from holdfast.core.placement.evaluate import join, resume
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.plans import actions as moves
 from holdfast.core.plans import claims as jobs
-from holdfast.core.plans import coordinator, derive, progress, start_order, stopping
+from holdfast.core.plans import derive_recovery, failing_first, progress, start_order, stopping
 from holdfast.core.records import configs, plan, step_status, writers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import Canary
@@ -231,7 +231,7 @@ def takes_all_for_essential(patch: pytest.MonkeyPatch) -> None:
     def unwell(spec: PodSpec, *others: Any) -> tuple[str, ...]:
         return honest_unwell(all_essential(spec), *others)
 
-    patch.setattr(derive, "unwell", unwell)
+    patch.setattr(derive_recovery, "unwell", unwell)
     patch.setattr(moves, "_in_the_way", in_the_way)
 
 
@@ -283,7 +283,7 @@ def never_acknowledges_ends(patch: pytest.MonkeyPatch) -> None:
 
 
 def launches_at_once_what_is_replaced(patch: pytest.MonkeyPatch) -> None:
-    for module in (derive, jobs, availability):
+    for module in (derive_recovery, jobs, availability):
         patch.setattr(module, "replace_steps", lambda service, pod: ())
 
 
@@ -389,7 +389,7 @@ def gives_back_an_empty_volume(patch: pytest.MonkeyPatch) -> None:
 
 def starts_what_fails_as_it_was(patch: pytest.MonkeyPatch) -> None:
     """An instance that crashes keeps the definition with which it does, however svc.yml changed."""
-    patch.setattr(coordinator, "fails_as_it_is", lambda *others: False)
+    patch.setattr(failing_first, "fails_as_it_is", lambda *others: False)
 
 
 def takes_every_driver_to_fence(patch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,7 @@ from holdfast.api.routes.exec import _running
 from holdfast.core.adoption.runner import SURVEY_SECONDS
 from holdfast.core.adoption.status import in_adoption
 from holdfast.core.conditions.codes import Code
-from holdfast.core.plans.derive import _open_step
+from holdfast.core.plans.derive_backup import _open_step
 from holdfast.discovery.names import names_of
 from holdfast.service.update_preview import preview_update
 from tests.simulation.parts.adoption.old_schedulers import Marathon, Refused

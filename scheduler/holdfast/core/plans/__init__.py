@@ -1,4 +1,9 @@
-"""Plans, phases and steps, derived from the service and its records, and what is to be done next.
+"""Derives the plans of a service, and decides the next action for each pod instance.
 
-`Core` calls `coordinator` once a step. It stops tasks itself; what is to start waits for an offer.
+As in dcos-commons, a plan has phases and a phase has steps. But Holdfast does not store plans. It
+derives them from svc.yml, the records of the instances, and the overrides of operators, such as a
+pause. The modules whose names begin with `derive` do that.
+
+The core calls `coordinator.py` in each of its steps. The coordinator stops tasks itself. Tasks that
+must start become requirements, which the core then matches with offers.
 """

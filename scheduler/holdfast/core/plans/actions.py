@@ -1,11 +1,20 @@
-"""Decides the next action for one pod instance. Pure: a record and some work in, one action out."""
+"""Decides the next action for one pod instance: start tasks, stop tasks, or wait.
 
-from collections.abc import Iterable
+A plan step names some tasks of an instance, which must reach their goal (RUNNING, FINISH or ONCE).
+`next_action` compares these tasks with the record of the instance (`Pod`), and changes nothing.
+The caller carries the action out, and asks again when the record has changed.
+
+The main rule is that live tasks which are in the way stop before anything starts. For example,
+after a change of the command of `server`, the first action stops `server`. The second action waits
+until Mesos reports the end of the task. The third action starts `server` again.
+"""
+
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from holdfast.core.launch.executor_release import lacks_in_words
-from holdfast.core.plans.older_executor import Lack, executor_lack
+from holdfast.core.plans.older_executor import MissingFeatures, executor_lack
 from holdfast.core.records.causes import RESIZES, Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
@@ -15,268 +24,404 @@ from holdfast.service.changes import executor_changed
 from holdfast.service.model import Goal, PodSpec
 
 NEW_CONFIGURATION = Cause(CauseCode.NEW_CONFIGURATION, "the pod gets a new configuration")
+"""Why all tasks of an instance stop when the instance needs a new executor."""
+
 TASK_REMOVED = Cause(CauseCode.TASK_REMOVED, "svc.yml has no such task any more")
+"""Why a task stops that the new definition of the pod does not have."""
+
 RELAUNCH = Cause(CauseCode.RELAUNCH, "it is being restarted")
+"""Why a live task stops that a plan step launches again."""
+
 FOR_BACKUP = Cause(CauseCode.FOR_BACKUP, "its volumes are backed up while it is stopped")
+"""Why the other tasks stop before a backup that needs a stopped instance."""
 
 
 @dataclass(frozen=True, slots=True)
-class Start:
-    """Launch these tasks as soon as an offer fits. `waits_for` ends "it waits until ...".
-
-    `join` them to the executor that runs; otherwise a new one starts, with the whole reservation.
-    """
+class StartTasks:
+    """The action that launches tasks as soon as an offer fits."""
 
     tasks: tuple[str, ...]
+    """The names of the tasks."""
     join: bool = False
+    """Whether the tasks join the running executor. Otherwise a new executor starts, with the
+    complete reservation of the instance."""
     waits_for: str = "an offer fits"
+    """The end of the sentence "it waits until ...", which operators see until the launch."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stop:
-    """Kill these live tasks before anything else."""
+    """The action that kills live tasks."""
 
     tasks: tuple[str, ...]
+    """The names of the tasks."""
     reason: Cause
+    """Why the tasks stop. It is stored with each task."""
 
 
 @dataclass(frozen=True, slots=True)
-class Wait:
-    """Nothing can be done yet. `until` is a time in seconds since the epoch, when it is known."""
+class KeepWaiting:
+    """The action that does nothing, because no task can start or stop yet."""
 
     reason: str
+    """The explanation for operators."""
     until: float | None = None
+    """When the wait ends, in seconds since the epoch. None if that is not known."""
 
 
-Move = Start | Stop | Wait | None
+Move = StartTasks | Stop | KeepWaiting | None
+"""The next action. None means that all tasks have reached their goal, or are on their way."""
 
 
 @dataclass(frozen=True, slots=True)
 class Work:
-    """Some tasks of a pod instance that a plan wants brought to their goal.
-
-    `spec` is the pod under the configuration they should have. The work of the recovery plan is
-    about what runs, not about what was reached once (`recovers`). `restart` says why tasks that
-    run as they should are restarted all the same.
-    """
+    """The tasks of one instance that a plan step must bring to their goal."""
 
     spec: PodSpec
+    """The pod in the definition that the tasks must run with."""
     tasks: tuple[str, ...]
+    """The names of the tasks. `spec` may lack some of them."""
     aim: Aim
-    recovers: bool = False
-    restart: Cause | None = None
+    """Says under which definition, and in which run of a plan, a task counts as done."""
+    is_recovery: bool = False
+    """Whether the work belongs to the plan `recovery` or `decommission`. These plans need their
+    tasks to run now. For other plans it is enough that a task has reached its goal once."""
+    restart_cause: Cause | None = None
+    """Why the tasks must restart even if they run correctly, for example to resize a volume."""
 
     @property
-    def known(self) -> tuple[str, ...]:
-        """The tasks that the pod has under that configuration."""
+    def defined_tasks(self) -> tuple[str, ...]:
+        """The names in `tasks` that `spec` has."""
+        # This is read for each instance of a deployment, and `filter` is cheaper than a loop.
         return tuple(filter(self.spec.set_ids.__contains__, self.tasks))
 
-    def restarts_by(self, move: Move) -> bool:
-        """Return whether the move is the stop that `restart` asks for."""
-        return isinstance(move, Stop) and has_code(self.restart, move.reason.code)
+    def is_pending_restart(self, stop: Stop) -> bool:
+        """Return whether `stop` is the stop that `restart_cause` asks for."""
+        return has_code(self.restart_cause, stop.reason.code)
 
 
-def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -> Move:
-    """Return the next move for the work; None when all of it is under way or done.
+def next_action(work: Work, pod: Pod | None, launched_as: PodSpec | None, now: float) -> Move:
+    """Return the next action for the work, or None if all of the work is under way or done.
 
-    `former` is the pod as its live tasks were launched.
+    `pod` is None if the instance has no record yet. `launched_as` is the pod in the definition that
+    its tasks were launched with, or None if it has no tasks.
     """
-    if pod is not None and pod.spared and not work.recovers:
-        # They have no record, but their work is in the data, as after a restore.
-        spared = [n for n in work.known if is_spared(work.spec.task(n), pod, work.aim)]
-        work = replace(work, tasks=tuple(n for n in work.tasks if pod.task(n) or n not in spared))
+    if pod is not None and pod.spared and not work.is_recovery:
+        work = _without_spared_tasks(work, pod)
     if pod is None or not pod.tasks:
-        return _start(work, pod, work.known, now) if work.known else None
+        tasks = work.defined_tasks
+        return _start_action(work, pod, tasks, now) if tasks else None
     if any(task.uncertain for task in pod.tasks):
-        return _unreachable(work, pod, now)
-    open_ = [name for name in work.known if not _is_settled(work, pod.task(name), name)]
-    if not open_ and work.restart:
-        return _stop(_ended_by_restart(work, pod), work.restart)
-    if not open_:
+        return _action_while_unreachable(work, pod, now)
+
+    to_launch = [name for name in work.defined_tasks if not _is_settled(work, pod.task(name), name)]
+    if not to_launch:
+        if work.restart_cause:
+            return _stop_action(_tasks_to_restart(work, pod), work.restart_cause)
         return None
-    lack = executor_lack(pod, former, work.spec, open_, work.aim.run, work.recovers)
-    open_ = [name for name in open_ if name not in lack.held]
-    if not open_:
-        held = ", ".join(lack.held)
-        return Wait(f"{held} cannot start, because {lacks_in_words(pod, lack.features)}")
-    in_the_way = _in_the_way(work, pod, former, open_, lack)
-    if in_the_way:
-        return in_the_way
-    if any((task := pod.task(name)) and task.live for name in open_):
-        messages = (task.message.text for task in pod.tasks if task.live and task.stopping)
-        hanging = next(filter(None, messages), "")
-        return Wait(f"its tasks are being stopped{hanging and f': {hanging}'}")
-    return _start(work, pod, tuple(open_), now)
+
+    missing = executor_lack(pod, launched_as, work.spec, to_launch, work.aim.run, work.is_recovery)
+    to_launch = [name for name in to_launch if name not in missing.blocked_tasks]
+    if not to_launch:
+        blocked = ", ".join(missing.blocked_tasks)
+        why = lacks_in_words(pod, missing.features)
+        return KeepWaiting(f"{blocked} cannot start, because {why}")
+
+    before_launch = _in_the_way(work, pod, launched_as, to_launch, missing)
+    if before_launch is not None:
+        return before_launch
+    for name in to_launch:
+        task = pod.task(name)
+        if task is not None and task.live:
+            return _wait_for_kills(pod)
+    return _start_action(work, pod, tuple(to_launch), now)
 
 
-def _ended_by_restart(work: Work, pod: Pod) -> list[Task]:
-    """Return the tasks that the pending restart stops.
+def _without_spared_tasks(work: Work, pod: Pod) -> Work:
+    """Return the work without the tasks that count as done although they have no record.
 
-    A volume is resized only when no task uses it. The gate decides whether one-off tasks may stop.
+    The result of such a task is already in the volumes, for example after a restore.
     """
-    live = [task for task in pod.tasks if task.live]
-    own = [task for task in live if task.name in work.known]
-    resizes = work.restart is not None and work.restart.code in RESIZES
-    return live if own and resizes else own
+    spared = [name for name in work.defined_tasks if is_spared(work.spec.task(name), pod, work.aim)]
+    remaining = tuple(name for name in work.tasks if pod.task(name) or name not in spared)
+    return replace(work, tasks=remaining)
 
 
-def _executor_changed(former: PodSpec, spec: PodSpec) -> bool:
-    return former is not spec and _compared(_Same(former), _Same(spec))
+def _is_settled(work: Work, task: Task | None, name: str) -> bool:
+    """Return whether the task needs no launch, because it is at its goal or on its way there."""
+    if task is None:
+        return False
+    task_spec = work.spec.task(name)
+    if not work.is_recovery:
+        return is_done(task_spec, task, work.aim) or is_under_way(task, work.aim)
+    is_one_off = task_spec.goal is not Goal.RUNNING
+    if is_one_off and work.aim.run and task.run != work.aim.run:
+        return False  # Another plan has launched the task, so this plan must launch it again.
+    if task.live and task.stopping is None:
+        return True
+    return is_one_off and task.reached is not None
+
+
+def _tasks_to_restart(work: Work, pod: Pod) -> list[Task]:
+    """Return the live tasks that the restart for `work.restart_cause` stops.
+
+    A resize stops all tasks, because no task may use a volume while it is resized. The caller
+    still checks whether a one-off task may be interrupted.
+    """
+    live_tasks = [task for task in pod.tasks if task.live]
+    tasks_of_work = [task for task in live_tasks if task.name in work.defined_tasks]
+    is_resize = work.restart_cause is not None and work.restart_cause.code in RESIZES
+    return live_tasks if tasks_of_work and is_resize else tasks_of_work
+
+
+def _wait_for_kills(pod: Pod) -> KeepWaiting:
+    """Return the wait for tasks that are being killed, with the first message that one has."""
+    text = "its tasks are being stopped"
+    for task in pod.tasks:
+        if task.live and task.stopping and task.message.text:
+            return KeepWaiting(f"{text}: {task.message.text}")
+    return KeepWaiting(text)
+
+
+# -- live tasks that are in the way of a launch ---------------------------------------------------
+
+
+def _in_the_way(
+    work: Work,
+    pod: Pod,
+    launched_as: PodSpec | None,
+    to_launch: Sequence[str],
+    missing: MissingFeatures,
+) -> Stop | KeepWaiting | None:
+    """Return the action for live tasks that must end before the tasks `to_launch` can start.
+
+    Return None if no further task must be stopped.
+    """
+    executor_differs = (
+        launched_as is not None and pod.has_live_tasks and _executor_differs(launched_as, work.spec)
+    )
+    if executor_differs:
+        return _stop_for_new_executor(work, pod, to_launch, NEW_CONFIGURATION)
+    if missing.restarts_instance:
+        text = f"its definition needs a later executor ({', '.join(missing.features)})"
+        cause = Cause(CauseCode.NEW_CONFIGURATION, text)
+        return _stop_for_new_executor(work, pod, to_launch, cause)
+
+    live_tasks = [task for task in pod.tasks if task.live]
+    if not live_tasks:
+        return None
+    return (
+        _stop_removed_tasks(work, live_tasks)
+        or _stop_for_relaunch(live_tasks, to_launch)
+        or _stop_for_backup(work, live_tasks, to_launch)
+        or _stop_after_essential_failure(work, pod, to_launch)
+        or _stop_for_resource_sets(work, live_tasks, to_launch)
+    )
+
+
+def _stop_for_new_executor(
+    work: Work, pod: Pod, to_launch: Sequence[str], cause: Cause
+) -> Stop | KeepWaiting | None:
+    """Return the stop of all live tasks, so that a new executor can start.
+
+    A one-off task that prepares or migrates data finishes first, unless the task itself must be
+    launched again. If it were stopped halfway, it could leave data that nothing can use.
+    """
+    for task in pod.tasks:
+        prepares_data = work.spec.ends(task.name) and not task.run and not task.paused
+        if prepares_data and task.name not in to_launch and is_under_way(task, work.aim):
+            return KeepWaiting(
+                f"{task.name} is preparing data and must finish first. To stop it anyway, type"
+                f" `holdfast pod restart {pod.name}`"
+            )
+    return _stop_action([task for task in pod.tasks if task.live], cause)
+
+
+def _stop_removed_tasks(work: Work, live_tasks: Sequence[Task]) -> Stop | None:
+    """Return the stop of the tasks that `work.spec` does not have."""
+    removed = [task for task in live_tasks if task.name not in work.spec.set_ids]
+    return _stop_action(removed, TASK_REMOVED)
+
+
+def _stop_for_relaunch(live_tasks: Sequence[Task], to_launch: Sequence[str]) -> Stop | None:
+    """Return the stop of the previous launches of the tasks `to_launch`."""
+    return _stop_action([task for task in live_tasks if task.name in to_launch], RELAUNCH)
+
+
+def _stop_for_backup(
+    work: Work, live_tasks: Sequence[Task], to_launch: Sequence[str]
+) -> Stop | KeepWaiting | None:
+    """Return the stop of all other tasks, if the work is a backup that needs a stopped instance."""
+    plan_name = work.aim.run.rpartition("/")[0]  # A run is named PLAN/NUMBER.
+    if not work.spec.stops_for(plan_name):
+        return None
+    other_tasks = [task for task in live_tasks if task.name not in to_launch]
+    for task in other_tasks:
+        # A one-off task may have started since the backup chose this instance.
+        if work.spec.ends(task.name) and not task.paused and not task.stopping:
+            return KeepWaiting(f"a stop for its backup would break off its task {task.name}")
+    return _stop_action(other_tasks, FOR_BACKUP)
+
+
+def _stop_after_essential_failure(work: Work, pod: Pod, to_launch: Sequence[str]) -> Stop | None:
+    """Return the stop of the work's other tasks, if recovery launches an essential task again.
+
+    A task that was launched after the failure needs no restart.
+    """
+    if not work.is_recovery:
+        return None
+    essential = [name for name in to_launch if work.spec.task(name).essential]
+    if not essential:
+        return None
+    failed_at = max((task.since for task in pod.tasks if task.name in essential), default=0.0)
+    older_tasks = [
+        task
+        for task in pod.tasks
+        if task.live and task.name in work.tasks and task.launched <= failed_at
+    ]
+    text = f"essential task {essential[0]} failed"
+    return _stop_action(older_tasks, Cause(CauseCode.ESSENTIAL_FAILED, text, essential[0]))
+
+
+def _stop_for_resource_sets(
+    work: Work, live_tasks: Sequence[Task], to_launch: Sequence[str]
+) -> Stop | None:
+    """Return the stop of other tasks that run on a resource set which the launch needs."""
+    set_ids = work.spec.set_ids
+    needed_sets = {set_ids[name] for name in to_launch}
+    occupants = [
+        task
+        for task in live_tasks
+        if task.name not in to_launch and set_ids.get(task.name) in needed_sets
+    ]
+    if not occupants:
+        return None
+    text = f"its resources are needed by {to_launch[0]}"
+    return _stop_action(occupants, Cause(CauseCode.RESOURCES_NEEDED, text))
+
+
+def _stop_action(tasks: Iterable[Task], reason: Cause) -> Stop | None:
+    """Return the stop of the tasks that are not being killed yet, or None if there are none."""
+    names = tuple(task.name for task in tasks if task.stopping is None)
+    return Stop(names, reason) if names else None
+
+
+def _executor_differs(launched_as: PodSpec, spec: PodSpec) -> bool:
+    """Return whether `spec` needs another executor than `launched_as`."""
+    if launched_as is spec:
+        return False
+    return _cached_executor_differs(_SpecByIdentity(launched_as), _SpecByIdentity(spec))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class _Same:
-    """A key of a cache. To hash or compare a whole pod would cost too much."""
+class _SpecByIdentity:
+    """A cache key that compares by identity. To hash or compare a `PodSpec` costs too much."""
 
     spec: PodSpec
+    """The key holds the object, so that no other object can get its `id`."""
 
     def __hash__(self) -> int:
         return id(self.spec)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Same) and other.spec is self.spec
+        return isinstance(other, _SpecByIdentity) and other.spec is self.spec
 
 
 @lru_cache(maxsize=64)
-def _compared(former: _Same, new: _Same) -> bool:
-    """An update asks the same of each instance."""
-    return executor_changed(former.spec, new.spec)
+def _cached_executor_differs(old: _SpecByIdentity, new: _SpecByIdentity) -> bool:
+    """Compare the executors once. An update asks the same question for each instance."""
+    return executor_changed(old.spec, new.spec)
 
 
-def _is_settled(work: Work, task: Task | None, name: str) -> bool:
-    """Nothing is to be done for the task now: it is where it should be, or on the way."""
-    if task is None:
-        return False
-    if work.recovers:
-        done = work.spec.task(name).goal is not Goal.RUNNING and task.reached is not None
-        if not work.aim.run:
-            return (task.live and task.stopping is None) or done
-        of_run = task.run == work.aim.run or work.spec.task(name).goal is Goal.RUNNING
-        return of_run and ((task.live and task.stopping is None) or done)
-    return is_done(work.spec.task(name), task, work.aim) or is_under_way(task, work.aim)
+# -- launches -------------------------------------------------------------------------------------
 
 
-def _in_the_way(
-    work: Work, pod: Pod, former: PodSpec | None, open_: Iterable[str], lack: Lack
-) -> Stop | Wait | None:
-    """Return the live tasks that must go before the open ones can be launched.
+def _action_while_unreachable(work: Work, pod: Pod, now: float) -> Move:
+    """Return the action for an instance with a task that may run on an unreachable agent.
 
-    One that prepares or migrates data, and may go on as it is, is waited for: stopped halfway, it
-    could leave data that nothing can use.
+    The instance starts again only when its complete reservation is offered. Mesos offers nothing
+    that is in use, so that offer proves that the task has ended.
     """
-    opened = list(open_)
-    changed = former is not None and pod.has_live_tasks and _executor_changed(former, work.spec)
-    if changed or lack.restarts:
-        for task in pod.tasks:
-            ends = work.spec.ends(task.name) and not (task.run or task.paused)
-            if ends and task.name not in opened and is_under_way(task, work.aim):
-                return Wait(
-                    f"{task.name} is preparing data and must finish first. To stop it anyway, type"
-                    f" `holdfast pod restart {pod.name}`"
-                )
-        text = f"its definition needs a later executor ({', '.join(lack.features)})"
-        cause = NEW_CONFIGURATION if changed else Cause(CauseCode.NEW_CONFIGURATION, text)
-        return _stop([t for t in pod.tasks if t.live], cause)
-    has = work.spec.set_ids
-    gone = [t for t in pod.tasks if t.live and t.stopping is None and t.name not in has]
-    if gone:
-        return _stop(gone, TASK_REMOVED)
-    outdated = [t for t in pod.tasks if t.live and t.name in opened]
-    if outdated and not all(task.stopping for task in outdated):
-        return _stop(outdated, RELAUNCH)
-    if work.spec.stops_for(work.aim.run.rpartition("/")[0]):
-        others = [t for t in pod.tasks if t.live and t.name not in opened]
-        for task in others:  # it may have started since the instance got its turn
-            if work.spec.ends(task.name) and not (task.paused or task.stopping):
-                return Wait(f"a stop for its backup would break off its task {task.name}")
-        if (stop := _stop(others, FOR_BACKUP)) is not None:
-            return stop
-    essential = [name for name in opened if work.spec.task(name).essential]
-    if work.recovers and essential:
-        # What was launched after the failure is fresh already.
-        down = max((t.since for t in pod.tasks if t.name in essential), default=0.0)
-        others = [
-            t
-            for t in pod.tasks
-            if t.live and t.name in work.tasks and t.stopping is None and t.launched <= down
-        ]
-        if others:
-            text = f"essential task {essential[0]} failed"
-            return _stop(others, Cause(CauseCode.ESSENTIAL_FAILED, text, essential[0]))
-    sets = {work.spec.set_ids[name] for name in opened}
-    same_set = [
-        task
-        for task in pod.tasks
-        if task.live
-        and task.stopping is None
-        and task.name not in opened
-        and task.name in has
-        and work.spec.set_ids[task.name] in sets
-    ]
-    if not same_set:
-        return None
-    text = f"its resources are needed by {opened[0]}"
-    return _stop(same_set, Cause(CauseCode.RESOURCES_NEEDED, text))
-
-
-def _stop(tasks: Iterable[Task], reason: Cause) -> Stop | None:
-    names = tuple(task.name for task in tasks if task.stopping is None)
-    return Stop(names, reason) if names else None
-
-
-def _unreachable(work: Work, pod: Pod, now: float) -> Move:
-    """Some task may run where the master cannot see it: only its whole place on offer helps."""
     if pod.has_live_tasks:
-        return Wait("one of its tasks is on an unreachable agent")
-    names = tuple(name for name in work.known if not _is_settled(work, pod.task(name), name))
-    if not names:
+        return KeepWaiting("one of its tasks is on an unreachable agent")
+    tasks = tuple(n for n in work.defined_tasks if not _is_settled(work, pod.task(n), n))
+    if not tasks:
         return None
-    held = pod.reservation
-    where = held.hostname if held else "?"
-    which = "has its data and is unreachable" if held and held.volumes else "is unreachable"
-    if any(t.message.code is CauseCode.BACK_AS_ANOTHER for t in pod.tasks if t.uncertain):
-        waits_for = f"agent {where}, which is back with another id, offers its volumes again"
-    elif any(task.state is TaskState.UNREACHABLE for task in pod.tasks):
-        waits_for = f"agent {where}, which {which}, is back"
-    else:
-        waits_for = f"agent {where}, whose tasks Mesos lost, offers the reservation again"
-    return _delayed(work, pod, names, now) or Start(names, waits_for=waits_for)
+    backoff = _wait_for_backoff(work, pod, tasks, now)
+    if backoff is not None:
+        return backoff
+    return StartTasks(tasks, waits_for=_describe_awaited_agent(pod))
 
 
-def _start(work: Work, pod: Pod | None, tasks: tuple[str, ...], now: float) -> Move:
-    if pod is not None and work.recovers:
-        # What must run does not wait for what need not.
-        ready = [n for n in tasks if work.spec.task(n).essential or not _pauses(work, pod, n, now)]
-        tasks = tuple(ready) or tasks
-    delayed = _delayed(work, pod, tasks, now)
-    if delayed is not None or pod is None or pod.reservation is None:
-        return delayed or Start(tasks)
-    where = pod.reservation.hostname
+def _describe_awaited_agent(pod: Pod) -> str:
+    """Return `StartTasks.waits_for` for an instance whose tasks are unreachable or lost."""
+    reservation = pod.reservation
+    host = reservation.hostname if reservation else "?"
+    if any(task.uncertain and task.message.code is CauseCode.BACK_AS_ANOTHER for task in pod.tasks):
+        return f"agent {host}, which is back with another id, offers its volumes again"
+    if any(task.state is TaskState.UNREACHABLE for task in pod.tasks):
+        has_data = reservation and reservation.volumes
+        state = "has its data and is unreachable" if has_data else "is unreachable"
+        return f"agent {host}, which {state}, is back"
+    return f"agent {host}, whose tasks Mesos lost, offers the reservation again"
+
+
+def _start_action(
+    work: Work, pod: Pod | None, tasks: tuple[str, ...], now: float
+) -> StartTasks | KeepWaiting:
+    """Return the start of the tasks, or a wait for their backoff or for other tasks to end."""
+    if pod is None:
+        return StartTasks(tasks)
+    if work.is_recovery:
+        # Essential tasks do not wait for the backoff of a task that is not essential.
+        startable = [
+            name
+            for name in tasks
+            if work.spec.task(name).essential or not _is_in_backoff(work, pod.task(name), now)
+        ]
+        tasks = tuple(startable) or tasks
+    backoff = _wait_for_backoff(work, pod, tasks, now)
+    if backoff is not None:
+        return backoff
+    if pod.reservation is None:
+        return StartTasks(tasks)
+
+    host = pod.reservation.hostname
     if pod.drained:
-        return Start(tasks, waits_for=f"agent {where}, which Mesos drained, is reactivated")
+        return StartTasks(tasks, waits_for=f"agent {host}, which Mesos drained, is reactivated")
     if not pod.has_live_tasks:
-        return Start(tasks, waits_for=f"agent {where} offers its reservation again")
-    if any(t.live and t.stopping and not _is_given_up(work, t, now) for t in pod.tasks):
-        return Wait("other tasks of it are being stopped")
-    return Start(tasks, join=True, waits_for=f"agent {where} offers its resources again")
+        return StartTasks(tasks, waits_for=f"agent {host} offers its reservation again")
+    for task in pod.tasks:
+        if task.live and task.stopping and not _is_hanging_backup(work, task, now):
+            return KeepWaiting("other tasks of it are being stopped")
+    return StartTasks(tasks, join=True, waits_for=f"agent {host} offers its resources again")
 
 
-def _is_given_up(work: Work, task: Task, now: float) -> bool:
-    """Return whether it is the task of a backup that was killed long ago, and does not end."""
+def _is_hanging_backup(work: Work, task: Task, now: float) -> bool:
+    """Return whether a killed backup task has not ended in time, so that no start waits for it.
+
+    For such a task, `not_before` is the time until which other tasks wait for its end.
+    """
     is_backup = any(spec.name == task.name and spec.backup for spec in work.spec.tasks)
     return is_backup and bool(task.run) and 0.0 < task.not_before <= now
 
 
-def _pauses(work: Work, pod: Pod, name: str, now: float) -> bool:
-    task = pod.task(name)
+def _is_in_backoff(work: Work, task: Task | None, now: float) -> bool:
+    """Return whether the task has failed, and the pause before its next launch is not over."""
     return task is not None and is_delayed(task, work.aim, now)
 
 
-def _delayed(work: Work, pod: Pod | None, tasks: Iterable[str], now: float) -> Wait | None:
-    """Return the pause after a failure. The tasks of a launch wait for each other."""
-    paused = [name for name in tasks if pod and _pauses(work, pod, name, now)]
-    failed = [task for name in paused if pod and (task := pod.task(name))]
-    if not failed:
+def _wait_for_backoff(work: Work, pod: Pod, names: Iterable[str], now: float) -> KeepWaiting | None:
+    """Return the wait for the longest backoff among the tasks, or None if no task has a backoff.
+
+    The tasks are launched together, so they wait for each other.
+    """
+    delayed = []
+    for name in names:
+        task = pod.task(name)
+        if task is not None and is_delayed(task, work.aim, now):
+            delayed.append(task)
+    if not delayed:
         return None
-    worst = max(failed, key=lambda task: task.not_before)
-    return Wait(f"{how_failed(worst)} and is retried after a pause", worst.not_before)
+    latest = max(delayed, key=lambda task: task.not_before)
+    return KeepWaiting(f"{how_failed(latest)} and is retried after a pause", latest.not_before)

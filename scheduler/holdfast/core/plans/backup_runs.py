@@ -1,4 +1,9 @@
-"""Shows a run of a backup, or of its test restores, as the steps of a plan."""
+"""Turns the stored results of a backup run into statuses and messages for operators.
+
+A *run* is one execution of a backup, or of its test restores. The runs of a backup are numbered.
+In a run each pod instance gets a *turn*, in which its backup task is launched, and ends with a
+`Result`. The API shows these results directly, and `derive_backup.py` shows them as plan steps.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
@@ -8,10 +13,10 @@ from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import AllResults, Result, ResultCode, Run, RunLog
 from holdfast.core.records.turns import RunId
 
-_FOLLOWED = (ResultCode.BUSY, ResultCode.SUPERSEDED)
-"""An instance with these results gets its turn in the next run."""
+_POSTPONED = (ResultCode.BUSY, ResultCode.SUPERSEDED)
+"""An instance with one of these results has had no turn. It gets its turn in the next run."""
 
-_WORDS = {
+_RESULT_MESSAGES = {
     ResultCode.VERIFIED: "its test restore has passed",
     ResultCode.LEFT: "it is left to another instance",
     ResultCode.FAILED: "it failed",
@@ -23,6 +28,7 @@ _WORDS = {
     ResultCode.SUPERSEDED: "the next run began before its turn",
     ResultCode.CANCELLED: "it was cancelled",
 }
+"""The beginning of the message for each result. The message for MADE names the backup instead."""
 
 CAVEAT_WORDS = {
     Caveat.OTHER: "something is amiss",
@@ -44,91 +50,129 @@ CAVEAT_WORDS = {
     Caveat.RESTORED_NOTHING: "`restore` has brought NO data back",
     Caveat.OTHER_HOSTNAME: "the host name has changed, so a server such as RabbitMQ starts EMPTY",
 }
-"""They do not depend on the last line of the task, which may be cut or masked."""
+"""The message for each caveat. A caveat is a warning about a backup or restore that succeeded.
+
+The messages are fixed here, because the last line of the task's output may be cut or masked.
+"""
 
 
-def warning_words(bits: int, details: str) -> str:
-    """Return the caveats of a success for people, each with its code."""
-    each = (f"WARNING {caveat.code}: {CAVEAT_WORDS[caveat]}" for caveat in caveats_in(bits))
-    return ". ".join(filter(None, (*each, details.removesuffix("."))))
+def warning_words(caveat_bits: int, details: str) -> str:
+    """Return a warning for each caveat in the bit mask, followed by the task's own `details`."""
+    sentences = [
+        f"WARNING {caveat.code}: {CAVEAT_WORDS[caveat]}" for caveat in caveats_in(caveat_bits)
+    ]
+    last_sentence = details.removesuffix(".")
+    if last_sentence:
+        sentences.append(last_sentence)
+    return ". ".join(sentences)
 
 
 def result_words(result: Result) -> str:
-    """Return the result for people; "" while there is nothing to say."""
-    lead = _WORDS.get(result.code, "")
+    """Return the message for a result. It is "" while the instance waits or its task runs."""
+    details = result.words
+    summary = _RESULT_MESSAGES.get(result.code, "")
     if result.code is ResultCode.MADE:
-        lead = f"backup {result.backup_id}" if result.backup_id else "its backup was made"
-    if result.code.is_good and result.caveats:
-        return f"{lead}. {warning_words(result.caveats, result.words)}"
-    has_reason = lead and result.words and not result.code.is_good
-    has_reason = has_reason and result.code is not ResultCode.FORCED
-    return f"{lead}: {result.words}" if has_reason else lead
+        summary = f"backup {result.backup_id}" if result.backup_id else "its backup was made"
+    if result.code.is_good:
+        if result.caveats:
+            return f"{summary}. {warning_words(result.caveats, details)}"
+        return summary
+    if summary and details and result.code is not ResultCode.FORCED:
+        return f"{summary}: {details}"
+    return summary
 
 
 class RunOutcome(NamedTuple):
-    """The `results` by instance. It is `over` when nothing more can come of it, and `successful`
-    if then every instance has succeeded, or one for all."""
+    """The summary of the results of all instances in one run."""
 
     results: Mapping[str, Result]
+    """The result of each instance, by its name."""
     over: bool
+    """Whether the outcome is final: the run has succeeded, or no instance can still succeed."""
     successful: bool
+    """Whether all instances have succeeded, or one instance whose backup has the data of all."""
 
     def missing(self) -> Iterator[tuple[str, Result]]:
-        """Yield the instances that are why it has failed."""
-        if self.over and not self.successful:
-            bad = {name: each for name, each in self.results.items() if not each.code.is_good}
-            own = {name: each for name, each in bad.items() if each.code is not ResultCode.LEFT}
-            yield from (own or bad).items()
+        """Yield the name and result of each instance that has made the run fail.
+
+        An instance that left the backup to another instance is only named if no other has failed.
+        """
+        if not self.over or self.successful:
+            return
+        failed = [(name, res) for name, res in self.results.items() if not res.code.is_good]
+        failed_itself = [(name, res) for name, res in failed if res.code is not ResultCode.LEFT]
+        yield from failed_itself or failed
 
 
 def outcome(results: Mapping[str, Result], for_all: bool) -> RunOutcome:
-    """Return what these results amount to."""
-    good = [result.code.is_good for result in results.values()]
-    successful = any(good) if for_all else all(good)
-    over = successful or not any(result.code.is_open for result in results.values())
-    return RunOutcome(results, over, successful)
+    """Summarize the results of a run.
+
+    `for_all` means that the backup of one instance has the data of all, so one success is enough.
+    """
+    successes = [result.code.is_good for result in results.values()]
+    successful = any(successes) if for_all else all(successes)
+    is_over = successful or not any(result.code.is_open for result in results.values())
+    return RunOutcome(results, is_over, successful)
 
 
 def result_since(log: RunLog, results: AllResults, number: int, name: str) -> Result | None:
-    """Return what the instance has done in the run with that `number`, or in a later one that took
-    its place; None if it is not in the run.
+    """Return the result of the instance `name` in the run `number`, or in a later run instead.
 
-    A test restore of one named backup stands for nothing else, and nothing else for it.
+    A client that waits for a run polls this. A later success counts as a success. If the instance
+    had no turn in the run, its next turn counts. Return None if the run omits the instance.
+
+    A test restore of one named backup is an exception. It never counts for another run, and no
+    other run counts for it.
     """
-    known, first = results.get((log.plan, name)), log.run(number)
-    if first is not None and not first.covers(name):
+    history = results.get((log.plan, name))
+    run = log.run(number)  # None if the run is too old to be in the log.
+    if run is not None and not run.covers(name):
         return None
-    if first is not None and first.only:
-        return first.result(known)
-    own = known.of_run(number) if known is not None else None
-    if own is not None and own.code.is_good:
-        return own
-    if known is not None and known.good is not None and known.good.run >= number:
-        return known.good
-    found = own or (first.result(known) if first else Result(number, ResultCode.SUPERSEDED))
-    if first is None and known is not None and known.last and known.last.run > number:
-        found = known.last if found.code in _FOLLOWED else found
-    for run in log.runs:
-        if found.code in _FOLLOWED and run.number > found.run and run.covers(name):
-            found = run.result(known) if not run.backup_id else found
-    return found
+    if run is not None and run.only:
+        return run.result(history)
+
+    result = history.of_run(number) if history is not None else None
+    if result is not None and result.code.is_good:
+        return result
+    last_success = history.good if history is not None else None
+    if last_success is not None and last_success.run >= number:
+        return last_success
+    if result is None:
+        result = run.result(history) if run is not None else Result(number, ResultCode.SUPERSEDED)
+
+    if run is None and result.code in _POSTPONED:
+        last_try = history.last if history is not None else None
+        if last_try is not None and last_try.run > number:
+            result = last_try
+    for later_run in log.runs:
+        if result.code not in _POSTPONED:
+            break
+        if later_run.number > result.run and later_run.covers(name) and not later_run.backup_id:
+            result = later_run.result(history)
+    return result
 
 
-def step_of(run: Run, result: Result, over: RunOutcome) -> tuple[Status | None, str]:
-    """Return the status and the message of a step; no status while its task decides that."""
-    words = result_words(result)
-    if result.code.is_good or result.code is ResultCode.FORCED or over.successful:
-        return Status.COMPLETE, words or _WORDS[ResultCode.LEFT]
+def step_state(run: Run, result: Result, summary: RunOutcome) -> tuple[Status | None, str]:
+    """Return the status and the message of the plan step for one instance's result.
+
+    The status is None if the instance waits for its turn or has its turn. The result alone does not
+    determine the status then.
+    """
+    message = result_words(result)
+    if result.code.is_good or result.code is ResultCode.FORCED or summary.successful:
+        return Status.COMPLETE, message or _RESULT_MESSAGES[ResultCode.LEFT]
     if result.code in (ResultCode.RUNNING, ResultCode.WAITING):
         return None, ""
     if result.code is ResultCode.CANCELLED and run.rest is ResultCode.CANCELLED:
-        return Status.PENDING, words
-    if result.code is ResultCode.LEFT and not over.over:
-        return Status.COMPLETE, words
-    # A plan with a step in ERROR has ended for those who watch it.
-    return Status.ERROR if over.over else Status.DELAYED, words
+        return Status.PENDING, message  # The run itself was cancelled.
+    if result.code is ResultCode.LEFT and not summary.over:
+        return Status.COMPLETE, message
+    # A client that watches a plan takes a step in ERROR for the end of the plan. So a failed step
+    # is DELAYED until the run is over.
+    status = Status.ERROR if summary.over else Status.DELAYED
+    return status, message
 
 
 def run_id(plan: str, result: Result) -> str:
-    """Return `Task.run` of the try."""
+    """Return the `Task.run` that marks the task of the result's latest try."""
     return str(RunId(plan, result.run, result.tries))

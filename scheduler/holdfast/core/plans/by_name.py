@@ -1,4 +1,7 @@
-"""Gives a command the plans that it asks for, without the cost of the others."""
+"""Gives an operator's command the plans by name, and builds only the plans that it reads.
+
+A plan of a large service has thousands of steps, and most commands need only one plan.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 
@@ -7,44 +10,57 @@ from holdfast.core.plans.derive import (
     DEPLOY,
     RECOVERY,
     PlanInputs,
-    custom_plan,
     custom_specs,
-    decommission_plan,
-    has_runs,
+    is_backup_plan,
 )
+from holdfast.core.plans.derive_backup import backup_plan
+from holdfast.core.plans.derive_decommission import decommission_plan
 from holdfast.core.records.plan import Plan
 
 
 class PlansByName(Mapping[str, Plan]):
-    """The plans of `all_plans`, in that order. Each is made when it is first read. Messages of
-    steps may be missing."""
+    """The same plans as `all_plans` returns, in the same order, each built when it is first read.
+
+    The messages of steps may be missing.
+    """
 
     def __init__(
-        self, situation: PlanInputs, someone_leaves: bool, kept: Callable[[str], Plan]
+        self, inputs: PlanInputs, has_leaving_instance: bool, tracked_plan: Callable[[str], Plan]
     ) -> None:
-        """`kept` returns a plan whose steps `Progress` keeps."""
-        self._situation, self._kept = situation, kept
-        self._custom = {spec.name: spec for spec in custom_specs(situation.service)}
-        have_left = situation.finished.under(situation.target_id).decommission
-        decommission = (DECOMMISSION,) if someone_leaves or have_left else ()
-        self._names = (DEPLOY, RECOVERY, *decommission, *self._custom)
-        self._plans: dict[str, Plan] = {}
+        """`has_leaving_instance` says that an instance exists which svc.yml no longer asks for."""
+        self._inputs = inputs
+        """The snapshot of the service that the plans are derived from."""
+        self._tracked_plan = tracked_plan
+        """Builds a plan from the steps that `ProgressTracker` has cached. That works for all plans
+        except those of backups and `decommission`."""
+        self._custom_specs = {spec.name: spec for spec in custom_specs(inputs.service)}
+        """The plans of svc.yml that are not built in, by name."""
+
+        names = [DEPLOY, RECOVERY]
+        if has_leaving_instance or inputs.finished.under(inputs.target_id).decommission:
+            names.append(DECOMMISSION)
+        self._names = (*names, *self._custom_specs)
+        """The names of all plans. `decommission` only exists while it has a phase to show."""
+        self._built: dict[str, Plan] = {}
+        """The plans that have been read, by name."""
 
     def __getitem__(self, name: str) -> Plan:
         if name not in self._names:
             raise KeyError(name)
-        if name not in self._plans:
-            self._plans[name] = self._make(name)
-        return self._plans[name]
+        if name not in self._built:
+            self._built[name] = self._build(name)
+        return self._built[name]
 
-    def _make(self, name: str) -> Plan:
+    def _build(self, name: str) -> Plan:
         if name == DECOMMISSION:
-            return decommission_plan(self._situation)
-        if name in self._custom and has_runs(self._custom[name]):
-            return custom_plan(self._situation, self._custom[name])
-        return self._kept(name)
+            return decommission_plan(self._inputs)
+        spec = self._custom_specs.get(name)
+        if spec is not None and is_backup_plan(spec):
+            return backup_plan(self._inputs, spec)
+        return self._tracked_plan(name)
 
     def __contains__(self, name: object) -> bool:
+        # The inherited method would build the plan.
         return name in self._names
 
     def __iter__(self) -> Iterator[str]:

@@ -1,4 +1,11 @@
-"""Finds the instances that serve, and are still to stop. Their leader waits for them."""
+"""Tracks the pod instances that still serve, and are due to be stopped.
+
+The *leader* of a pod type is the instance that accepts the service's writes. It stops after its
+followers, so that the lead changes only once. Before the coordinator stops a leader, it asks here
+which instances must still stop for the same reason, such as an update or the maintenance of a host.
+
+The answer is cached, because a pod type may have thousands of instances.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
@@ -7,7 +14,8 @@ from sortedcontainers import SortedSet
 
 from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.disruption.gate import Action
-from holdfast.core.plans.progress import Progress
+from holdfast.core.plans.progress import ProgressTracker
+from holdfast.core.plans.work_queue import wanted_pod
 from holdfast.core.records.causes import RESIZES
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -15,45 +23,58 @@ from holdfast.service.instance_names import type_and_index, type_of
 
 
 class DueStops:
-    """A change only marks an instance. `catch_up` files it, or else the next question does."""
+    """The instances that are due to be stopped, by pod type and by the reason for the stop."""
 
-    def __init__(self, ledger: Ledger, progress: Progress, down: DownInstances) -> None:
-        self._ledger, self._progress, self._down = ledger, progress, down
-        self._changed: set[str] = set()
+    def __init__(self, ledger: Ledger, progress: ProgressTracker, down: DownInstances) -> None:
+        self._ledger = ledger
+        """The records of the service."""
+        self._progress = progress
+        """Knows which instances the deploy plan updates next."""
+        self._down = down
+        """Knows which instances do not serve."""
+        self._outdated: set[str] = set()
+        """The instances whose entries in `_due` may be wrong."""
         self._due: dict[tuple[str, Action], SortedSet[str]] = defaultdict(
             lambda: SortedSet(key=type_and_index)
         )
+        """The names of the due instances, sorted by index, for each pod type and reason."""
 
     def changed(self, names: Iterable[str]) -> None:
-        """Note that the records of these instances have changed, or whether they have a turn."""
-        self._changed.update(names)
+        """Mark instances whose record, or whose turn in the deploy plan, has changed.
 
-    def of(self, pod_type: str, action: Action) -> Collection[str]:
-        """Return the instances of the type that are to stop for that reason, by index."""
-        self.catch_up(list(self._changed))
-        return self._due[pod_type, action]
+        Their entries are recomputed by `refresh`, or else before the next answer.
+        """
+        self._outdated.update(names)
 
-    def catch_up(self, names: Iterable[str]) -> None:
-        """File these instances as they are now."""
+    def of(self, pod_type: str, reason: Action) -> Collection[str]:
+        """Return the instances of the type that are due to stop for that reason, by index."""
+        self.refresh(list(self._outdated))
+        return self._due[pod_type, reason]
+
+    def refresh(self, names: Iterable[str]) -> None:
+        """Recompute the entries of these instances."""
         for name in names:
-            self._changed.discard(name)
-            pod = self._ledger.pods.get(name) if self._ledger.rank(name) is not None else None
-            actions = tuple(self._actions(pod)) if pod is not None else ()
-            for (_, action), due in self._due.items():
-                if action not in actions:
-                    due.discard(name)
-            for action in actions:
-                self._due[type_of(name), action].add(name)
+            self._outdated.discard(name)
+            pod = wanted_pod(self._ledger, name)
+            reasons = tuple(self._reasons_to_stop(pod)) if pod is not None else ()
+            for (_, reason), due_names in self._due.items():
+                if reason not in reasons:
+                    due_names.discard(name)
+            for reason in reasons:
+                self._due[type_of(name), reason].add(name)
 
-    def _actions(self, pod: Pod) -> Iterator[Action]:
+    def _reasons_to_stop(self, pod: Pod) -> Iterator[Action]:
+        """Yield each reason for which a leader must wait for the stop of this instance."""
         if not pod.has_live_tasks or pod.stops_serving or self._down.fails(pod.name):
             return
         if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
-            yield Action.CORDON
+            yield Action.CORDON  # Its host is in maintenance, so no plan works on the instance.
             return
         if self._progress.is_next_to_deploy(pod.type, pod.index):
             yield Action.UPDATE
         if pod.restart is not None:
+            # The resize of a leader waits for each pending restart. Other restarts of a leader do
+            # not wait for a resize, because a resize may wait for free space for ever.
             yield Action.RESIZE
-            if pod.restart.code not in RESIZES:  # a resize may wait for room for ever
+            if pod.restart.code not in RESIZES:
                 yield Action.PENDING_RESTART

@@ -1,4 +1,12 @@
-"""Explains why pod instances wait. The text is made when somebody reads it."""
+"""Explains to operators why pod instances wait, for `holdfast explain` and the steps of plans.
+
+`WaitingInstances` records the coordinator's reason for each waiting instance, and the *refusals*:
+for each agent, the first rule that has kept the instance from using the agent's offer.
+
+The core builds an immutable *view* of the service for the API. Most views are never read, and a
+service may have thousands of instances. So the other classes here are lazy, read-only mappings over
+a snapshot. They compose a text only when the API reads it, which may happen in another thread.
+"""
 
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -12,7 +20,8 @@ from holdfast.core.instances.requirement import Reason, WorkResult
 from holdfast.core.offers.quotas import QuotaLimits
 from holdfast.core.offers.revive import Demand
 from holdfast.core.placement.constraints import Refusal, first_refusal, rule_of
-from holdfast.core.plans.derive import PlanInputs, all_plans
+from holdfast.core.plans.derive import PlanInputs
+from holdfast.core.plans.derive_all import all_plans
 from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Status
@@ -22,201 +31,344 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
 UNREACHABLE = Refusal("agent", "it is unreachable")
+"""The refusal of an agent that satisfies the placement rules, but makes no offers."""
 
 RECENT_SECONDS = 24 * 3600.0
-"""For so long an agent that has left the cluster may be the one that is missed."""
+"""For this long, explanations mention an agent that has left the cluster."""
+
+SHOWN_HOSTS = 10
+"""How many unreachable agents an explanation names."""
+
+SHOWN_RULES = 3
+"""How many different refusals the one-line reason of an instance names."""
+
+Refusals = Mapping[str, str]
+"""The first refusal of each agent, as the text "RULE: DETAILS", by hostname."""
+
+DownDescriptions = Mapping[str, Mapping[str, str]]
+"""The result of `describe_down_instances`: a phrase by pod type and by the name of an instance."""
+
+_NO_REFUSALS: Refusals = {}
+"""One object for all instances without refusals. Caches are keyed by the `id` of such mappings."""
 
 
 @dataclass(frozen=True, slots=True)
 class Explanation:
-    """Why a pod instance is not running yet: what it waits for, and each agent's first refusal."""
+    """The explanation of why one instance waits."""
 
     reason: str
-    agents: Mapping[str, str]
+    """What the instance waits for, in one line."""
+    agents: Refusals
+    """Why each agent does not fit."""
+
+
+@dataclass(frozen=True, slots=True)
+class WaitEntry:
+    """The facts about one waiting instance, from which its explanation is composed."""
+
+    reason: Reason
+    """The coordinator's reason."""
+    refusals: Refusals
+    """Why each agent does not fit. Many instances share one such mapping."""
+    needs_resources: bool = False
+    """Whether the instance waits for an offer, or for more room on its agent."""
+    tasks: tuple[str, ...] = ()
+    """The tasks that start as soon as an offer fits."""
+    since: float | None = None
+    """When the instance began to wait for that offer, or to become ready, in seconds since the
+    epoch. None if it only waits for its turn."""
+
+
+class Waits:
+    """The record of why instances wait. It also reports which instances need offers."""
+
+    def __init__(self, ledger: Ledger, demand: Demand) -> None:
+        self._ledger = ledger
+        """The records of the service."""
+        self._demand = demand
+        """Revives and suppresses offers, according to the needs that it is given."""
+        self._entries: Map[str, WaitEntry] = Map()
+        """The entry of each waiting instance. The map is immutable, so views can share it."""
+
+    def note(self, name: str, result: WorkResult, now: float) -> None:
+        """Record the coordinator's latest decision on the instance."""
+        if result.reason is None:
+            self.goes_on(name)
+            return
+        requirement = result.wanted
+        previous = self._entries.get(name)
+        refusals = previous.refusals if previous is not None else _NO_REFUSALS
+        needs_resources = requirement is not None or result.reason.needs_room
+        tasks = requirement.tasks if requirement is not None else ()
+        if not tasks:
+            since = result.reason.since
+        elif previous is not None and previous.tasks == tasks and previous.since:
+            since = previous.since
+        else:
+            since = now
+        entry = WaitEntry(result.reason, refusals, needs_resources, tasks, since)
+        self._entries = self._entries.set(name, entry)
+
+        if requirement is None:
+            self._demand.need(name, None)
+            return
+        # A new key causes a REVIVE. So the key changes with each launch, and with the reason.
+        pod = self._ledger.pods.get(name)
+        last_launch = max((task.launched for task in pod.tasks), default=0.0) if pod else 0.0
+        key = f"{name} {','.join(tasks)} @{last_launch}: {result.reason.text}"
+        # An instance with replicated volumes may be failing over to another agent.
+        self._demand.need(name, key, urgent=requirement.spec.data_outlives_agent)
+
+    def refused(self, refusals_by_instance: Mapping[str, Refusals]) -> None:
+        """Add the refusals from the latest offers to the entries of the waiting instances."""
+        # Thousands of instances may share one old and one new mapping, and then share the merged
+        # mapping too. The value also holds the old mapping, so that its `id` is not reused.
+        cache: dict[tuple[int, int], tuple[Refusals, Refusals]] = {}
+        for name, new in refusals_by_instance.items():
+            entry = self._entries.get(name)
+            if entry is None:
+                continue
+            old = entry.refusals
+            key = (id(old), id(new))
+            if key not in cache:
+                replaces_all = old.keys() <= new.keys()
+                cache[key] = (old, new if replaces_all else {**old, **new})
+            _, merged = cache[key]
+            self._entries = self._entries.set(name, replace(entry, refusals=merged))
+
+    def goes_on(self, name: str) -> None:
+        """Record that the instance no longer waits."""
+        if name in self._entries:
+            self._entries = self._entries.delete(name)
+        self._demand.need(name, None)
+
+    def nobody_waits(self) -> None:
+        """Record that no instance waits any more."""
+        for name in list(self._entries):
+            self.goes_on(name)
+
+    def explanations(
+        self,
+        down: DownDescriptions,
+        now: float,
+        quotas: QuotaLimits,
+        absent: "AbsentAgents",
+        make_room: Callable[[Refusals], str],
+    ) -> "Explanations":
+        """Return a snapshot of all explanations. `Explanations` describes the arguments."""
+        return Explanations(self._entries, down, now, quotas, absent, make_room)
+
+    def starting(self) -> Mapping[str, float]:
+        """Return a snapshot of `WaitEntry.since` for the instances that are trying to start."""
+        return _StartingSince(self._entries)
+
+    def sought(self) -> Mapping[str, Collection[str]]:
+        """Return a snapshot of `WaitEntry.tasks` for all waiting instances."""
+        return _TasksAwaitingOffer(self._entries)
 
 
 class AbsentAgents:
-    """The agents out of reach at one moment; safe from any thread.
+    """A snapshot of the agents that make no offers because they are unreachable or gone.
 
-    Mesos tells nothing of them, so only those are known that the service has something on, and the
-    hosts that have `left` the cluster since they made offers.
+    Mesos reports nothing about such agents. So the snapshot only has the agents on which the
+    service has a reservation, and the hosts that have left the cluster since they made offers.
     """
 
     def __init__(
         self,
         service: ServiceSpec,
         pods: Mapping[str, Pod],
-        away: Map[str, float],
-        left: Map[str, float],
+        unreachable: Map[str, float],
+        departed: Map[str, float],
     ) -> None:
         self._service = service
+        """The definition of the service."""
         self._pods = pods
-        self._away = away
-        self._left = left
-        self._by_type: dict[str, dict[str, Refusal | None]] = {}
+        """The record of each instance."""
+        self._unreachable = unreachable
+        """Since when each agent is unreachable, by agent id."""
+        self._departed = departed
+        """When each host left the cluster, by hostname."""
+        self._refusals_by_type: dict[str, dict[str, Refusal | None]] = {}
+        """The cached results of `refusals`, by pod type."""
 
-    def departures(self, now: float) -> str:
-        """Return which agents have left the cluster of late; "" if none has."""
-        since = {host: at for host, at in self._left.items() if now - at < RECENT_SECONDS}
-        if not since:
+    def describe_departures(self, now: float) -> str:
+        """Return a phrase about the agents that have recently left the cluster, or ""."""
+        recent = {host: at for host, at in self._departed.items() if now - at < RECENT_SECONDS}
+        if not recent:
             return ""
-        last = max(since, key=lambda host: since[host])
-        others = f", and {len(since) - 1} more before" if len(since) > 1 else ""
-        return f"agent {last} left the cluster {duration(now - since[last])} ago{others}"
+        latest = max(recent, key=lambda host: recent[host])
+        others = f", and {len(recent) - 1} more before" if len(recent) > 1 else ""
+        return f"agent {latest} left the cluster {duration(now - recent[latest])} ago{others}"
 
-    def has_no_place(self, name: str) -> bool:
-        """Return whether the instance may start on any agent that fits."""
+    def is_unplaced(self, name: str) -> bool:
+        """Return whether the instance has no reservation, so that any fitting agent would do."""
         pod = self._pods.get(name)
         return pod is None or pod.reservation is None
 
     def refusals(self, name: str) -> Mapping[str, Refusal | None]:
-        """By hostname, the rule that keeps the instance off each of them; None if none does."""
+        """Return the placement rule that keeps the instance off each unreachable host.
+
+        The value is None for a host that the placement rules allow.
+        """
         pod_type = type_of(name)
-        if self._away and pod_type not in self._by_type:
-            self._by_type[pod_type] = self._refusals(pod_type)
-        return self._by_type.get(pod_type, {})
+        if self._unreachable and pod_type not in self._refusals_by_type:
+            self._refusals_by_type[pod_type] = self._check_placement(pod_type)
+        return self._refusals_by_type.get(pod_type, {})
 
-    def _refusals(self, pod_type: str) -> dict[str, Refusal | None]:
-        places = {
-            name: pod.reservation
-            for name, pod in self._pods.items()
-            if pod.reservation is not None
-            and all(task.state is not TaskState.GONE_BY_OPERATOR for task in pod.tasks)
+    def _check_placement(self, pod_type: str) -> dict[str, Refusal | None]:
+        """Apply the placement rules to the agents' attributes that the reservations have stored."""
+        reservations = {}
+        for name, pod in self._pods.items():
+            is_gone = any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
+            if pod.reservation is not None and not is_gone:
+                reservations[name] = pod.reservation
+        peers = Peers({name: at for name, at in reservations.items() if type_of(name) == pod_type})
+        # A host may be back under another agent id.
+        reachable_hosts = {
+            reservation.hostname
+            for reservation in reservations.values()
+            if reservation.agent_id not in self._unreachable
         }
-        peers = Peers({name: at for name, at in places.items() if type_of(name) == pod_type})
-        # An agent may be back under another id.
-        there = {place.hostname for place in places.values() if place.agent_id not in self._away}
         constraints = self._service.pod(pod_type).placement
-        found = {}
-        for place in places.values():
-            if place.hostname not in there and place.hostname not in found:
-                found[place.hostname] = first_refusal(constraints, place, peers)
-        return found
-
-
-SHOWN_HOSTS = 10
-SHOWN_RULES = 3
-"""How many of the rules that agents fail are told where there is one line for an instance."""
-
-
-@dataclass(frozen=True, slots=True)
-class Waiting:
-    """Why an instance waits, and the first refusal of each agent by hostname.
-
-    `tasks` are those that start once an offer fits. `since` is when it began to wait for that, or
-    to get ready; None if others come first.
-    """
-
-    reason: Reason
-    agents: Mapping[str, str]
-    for_resources: bool = False
-    tasks: tuple[str, ...] = ()
-    since: float | None = None
+        refusals = {}
+        for reservation in reservations.values():
+            host = reservation.hostname
+            if host not in reachable_hosts and host not in refusals:
+                refusals[host] = first_refusal(constraints, reservation, peers)
+        return refusals
 
 
 class Explanations(Mapping[str, Explanation]):
-    """The explanation of every instance that waits, in words as of one moment."""
+    """A snapshot of the explanation of each waiting instance, by the name of the instance."""
 
     def __init__(
         self,
-        waiting: Map[str, Waiting],
-        down: Mapping[str, Mapping[str, str]],
+        entries: Map[str, WaitEntry],
+        down: DownDescriptions,
         now: float,
         quotas: QuotaLimits,
         absent: AbsentAgents,
-        make_room: Callable[[Mapping[str, str]], str],
+        make_room: Callable[[Refusals], str],
     ) -> None:
-        self._quotas = quotas
-        self._make_room = make_room
-        self._waiting = waiting
+        self._entries = entries
+        """The facts about each waiting instance."""
         self._down = down
-        self._absent = absent
+        """Describes the instances that others wait for because of `max-unavailable`."""
         self._now = now
-        self._no_agent: dict[tuple[int, str], Explanation] = {}
+        """The time of the snapshot, in seconds since the epoch."""
+        self._quotas = quotas
+        """Knows whether the quota of the Mesos role keeps offers from an instance."""
+        self._absent = absent
+        """The agents that make no offers."""
+        self._make_room = make_room
+        """Returns advice on how to free resources on the agents with these refusals, or ""."""
+        self._placement_cache: dict[tuple[int, str], Explanation] = {}
+        """The results of `_explain_placement`, by the `id` of the refusals and by pod type. The
+        instances of a type usually share their refusals, of which there may be hundreds."""
 
     def __getitem__(self, name: str) -> Explanation:
-        waiting = self._waiting[name]
-        reason, agents = waiting.reason.words(self._down, name, self._now), waiting.agents
-        quota = self._quotas.hold_up(name) if waiting.for_resources else None
-        if quota:
-            return Explanation(f"{reason}; {quota}", agents)
-        if waiting.tasks and self._absent.has_no_place(name):
-            # Instances of a type share the refusals of agents, often hundreds.
-            shared = id(agents), type_of(name)
-            if shared not in self._no_agent:
-                self._no_agent[shared] = self._why_no_agent(name, agents)
-            why = self._no_agent[shared]
-            return Explanation(reason + why.reason, why.agents)
-        return Explanation(reason, agents)
+        entry = self._entries[name]
+        reason = entry.reason.words(self._down, name, self._now)
+        why_quota_blocks = self._quotas.hold_up(name) if entry.needs_resources else None
+        if why_quota_blocks:
+            return Explanation(f"{reason}; {why_quota_blocks}", entry.refusals)
+        if entry.tasks and self._absent.is_unplaced(name):
+            key = (id(entry.refusals), type_of(name))
+            if key not in self._placement_cache:
+                self._placement_cache[key] = self._explain_placement(name, entry.refusals)
+            placement = self._placement_cache[key]
+            return Explanation(reason + placement.reason, placement.agents)
+        return Explanation(reason, entry.refusals)
 
-    def _why_no_agent(self, name: str, agents: Mapping[str, str]) -> Explanation:
-        """What to add to the reason of an instance that may start on any agent that fits."""
-        absent = self._absent.refusals(name)
-        agents = {**agents, **{host: str(rule or UNREACHABLE) for host, rule in absent.items()}}
-        could = sorted(host for host, rule in absent.items() if rule is None)
-        if could:
-            more = f" and {len(could) - SHOWN_HOSTS} more" if could[SHOWN_HOSTS:] else ""
-            hosts = ", ".join(could[:SHOWN_HOSTS]) + more
-            return Explanation(f"; it could start on {hosts}, which is unreachable", agents)
-        if not agents:
-            return Explanation("", agents)
-        reasons = (
-            _most_common(agents.values()),
-            self._absent.departures(self._now),
-            self._make_room(agents),
+    def _explain_placement(self, name: str, offer_refusals: Refusals) -> Explanation:
+        """Explain why an instance without a reservation finds no agent.
+
+        The result has a suffix for the reason, and the refusals including unreachable agents.
+        """
+        refusals = dict(offer_refusals)
+        allowed_hosts = []
+        for host, refusal in self._absent.refusals(name).items():
+            refusals[host] = str(refusal or UNREACHABLE)
+            if refusal is None:
+                allowed_hosts.append(host)
+        if allowed_hosts:
+            hosts = ", ".join(sorted(allowed_hosts)[:SHOWN_HOSTS])
+            if len(allowed_hosts) > SHOWN_HOSTS:
+                hosts += f" and {len(allowed_hosts) - SHOWN_HOSTS} more"
+            return Explanation(f"; it could start on {hosts}, which is unreachable", refusals)
+        if not refusals:
+            return Explanation("", refusals)
+        phrases = (
+            _summarize_refusals(refusals.values()),
+            self._absent.describe_departures(self._now),
+            self._make_room(refusals),
         )
-        return Explanation(f"; no agent fits: {'; '.join(filter(None, reasons))}", agents)
+        details = "; ".join(phrase for phrase in phrases if phrase)
+        return Explanation(f"; no agent fits: {details}", refusals)
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._waiting)
+        return iter(self._entries)
 
     def __len__(self) -> int:
-        return len(self._waiting)
+        return len(self._entries)
 
 
-def _most_common(refusals: Iterable[str]) -> str:
-    """Return the refusals that agents have in common, one for each rule.
+def _summarize_refusals(refusals: Iterable[str]) -> str:
+    """Return one example of a refusal for each rule, the most frequent rule first.
 
-    Those come first that have all the constraints fulfilled, such as `rack:IS:r1`.
+    Placement constraints, such as `rack:IS:r1`, come after all other rules. An agent that satisfies
+    the constraints and only lacks resources is the more useful hint.
     """
     by_rule: dict[str, list[str]] = {}
     for refusal in refusals:
         by_rule.setdefault(rule_of(refusal), []).append(refusal)
-    found = sorted(by_rule.items(), key=lambda each: (":" in each[0], -len(each[1])))
-    told = [
-        f"{same[0]} (one of {len(same)} such agents)" if len(same) > 1 else same[0]
-        for _, same in found
-    ]
-    more = f"; {len(told) - SHOWN_RULES} more" if len(told) > SHOWN_RULES else ""
-    return "; ".join(told[:SHOWN_RULES]) + more
+
+    def sort_key(rule: str) -> tuple[bool, int]:
+        is_constraint = ":" in rule
+        return is_constraint, -len(by_rule[rule])
+
+    phrases = []
+    for rule in sorted(by_rule, key=sort_key)[:SHOWN_RULES]:
+        example = by_rule[rule][0]
+        count = len(by_rule[rule])
+        phrases.append(f"{example} (one of {count} such agents)" if count > 1 else example)
+    more = f"; {len(by_rule) - SHOWN_RULES} more" if len(by_rule) > SHOWN_RULES else ""
+    return "; ".join(phrases) + more
 
 
 def first_down(
     down: Mapping[str, Sequence[str]],
     serves: Mapping[str, bool],
     pods: Mapping[str, Pod],
-    silent: Container[str],
-) -> dict[str, dict[str, str]]:
-    """By pod type the first two instances that count as down, each with the words that say so: one
-    of them may be the instance that waits.
+    silent_agents: Container[str],
+) -> DownDescriptions:
+    """Describe the first two instances of each pod type that count as down.
 
-    `serves` tells of those that are, and not only may be soon, whether they serve all the same;
-    `silent` are the agents that Mesos reports nothing about.
+    The phrases complete the reason "at most 1 may be down at a time, and ...". Two are needed,
+    because one of them may be the waiting instance itself.
+
+    `down` has the names by pod type. `serves` has those that are really down, with True if they
+    already serve again. The others only count as down because of their agent. `silent_agents` has
+    the ids of the agents that Mesos reports nothing about.
     """
 
-    def how(name: str) -> str:
+    def describe(name: str) -> str:
         if name in serves:
             return f"{name} has just been restarted" if serves[name] else f"{name} is"
-        held = pods[name].reservation
-        if held is not None and held.agent_id in silent:
+        reservation = pods[name].reservation
+        if reservation is not None and reservation.agent_id in silent_agents:
             return f"Mesos reports nothing about the agent of {name}"
         return f"{name} may be soon, with its agent (`holdfast maintenance show`)"
 
-    return {pod_type: {name: how(name) for name in names[:2]} for pod_type, names in down.items()}
+    descriptions = {}
+    for pod_type, names in down.items():
+        descriptions[pod_type] = {name: describe(name) for name in names[:2]}
+    return descriptions
 
 
 class Reasons(Mapping[str, str]):
-    """The same without the agents."""
+    """The one-line reason of each waiting instance, without the refusals of the agents."""
 
     def __init__(self, explanations: Explanations) -> None:
         self._explanations = explanations
@@ -231,31 +383,32 @@ class Reasons(Mapping[str, str]):
         return len(self._explanations)
 
 
-class Sought(Mapping[str, Collection[str]]):
-    """The tasks of every instance that start once an offer fits."""
+class _TasksAwaitingOffer(Mapping[str, Collection[str]]):
+    """The tasks of each waiting instance that start as soon as an offer fits."""
 
-    def __init__(self, waiting: Map[str, Waiting]) -> None:
-        self._waiting = waiting
+    def __init__(self, entries: Map[str, WaitEntry]) -> None:
+        self._entries = entries
 
     def __getitem__(self, name: str) -> Collection[str]:
-        return self._waiting[name].tasks
+        return self._entries[name].tasks
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._waiting)
+        return iter(self._entries)
 
     def __len__(self) -> int:
-        return len(self._waiting)
+        return len(self._entries)
 
 
-class Starting(Mapping[str, float]):
-    """The instances that have no place yet or are not ready, each since when."""
+class _StartingSince(Mapping[str, float]):
+    """Since when each instance waits for an offer or to become ready. Others are left out."""
 
-    def __init__(self, waiting: Map[str, Waiting]) -> None:
-        self._waiting = waiting
+    def __init__(self, entries: Map[str, WaitEntry]) -> None:
+        self._entries = entries
 
     @cached_property
     def _since(self) -> Mapping[str, float]:
-        return {name: each.since for name, each in self._waiting.items() if each.since is not None}
+        entries = self._entries.items()
+        return {name: entry.since for name, entry in entries if entry.since is not None}
 
     def __getitem__(self, name: str) -> float:
         return self._since[name]
@@ -267,99 +420,15 @@ class Starting(Mapping[str, float]):
         return len(self._since)
 
 
-_NOBODY: Mapping[str, str] = {}
-
-
-class Waits:
-    """Remembers why instances wait, and tells whom offers are wanted for."""
-
-    def __init__(self, ledger: Ledger, demand: Demand) -> None:
-        self._ledger = ledger
-        self._demand = demand
-        self._waiting: Map[str, Waiting] = Map()
-
-    def note(self, name: str, outcome: WorkResult, now: float) -> None:
-        """Remember why the instance waits, and whether for an offer: each need has a key."""
-        if outcome.reason is None:
-            self.goes_on(name)
-            return
-        before = self._waiting.get(name)
-        agents = before.agents if before else _NOBODY
-        for_resources = outcome.wanted is not None or outcome.reason.needs_room
-        tasks = outcome.wanted.tasks if outcome.wanted else ()
-        since = outcome.reason.since
-        if tasks:
-            since = before.since if before and before.tasks == tasks and before.since else now
-        waiting = Waiting(outcome.reason, agents, for_resources, tasks, since)
-        self._waiting = self._waiting.set(name, waiting)
-        need = None
-        if outcome.wanted is not None:
-            record = self._ledger.pods.get(name)
-            attempt = max((t.launched for t in record.tasks), default=0.0) if record else 0.0
-            need = f"{name} {','.join(tasks)} @{attempt}: {outcome.reason.text}"
-        attaches = outcome.wanted is not None and outcome.wanted.spec.data_outlives_agent
-        self._demand.need(name, need, urgent=attaches)
-
-    def refused(self, refusals: Mapping[str, Mapping[str, str]]) -> None:
-        """Take in, by instance, the first refusal of each of these agents by hostname.
-
-        Instances that were refused the same share what is kept of it.
-        """
-        shared: dict[tuple[int, int], tuple[Mapping[str, str], Mapping[str, str]]] = {}
-        for name, new in refusals.items():
-            known = self._waiting.get(name)
-            if known is None:
-                continue
-            key = id(known.agents), id(new)
-            if key not in shared:
-                replaced = known.agents.keys() <= new.keys()
-                merged = new if replaced else {**known.agents, **new}
-                shared[key] = known.agents, merged  # both are kept, and so are their ids
-            self._waiting = self._waiting.set(name, replace(known, agents=shared[key][1]))
-
-    def goes_on(self, name: str) -> None:
-        """The instance does not wait any more."""
-        if name in self._waiting:
-            self._waiting = self._waiting.delete(name)
-        self._demand.need(name, None)
-
-    def nobody_waits(self) -> None:
-        """All that instances waited for is void."""
-        for name in list(self._waiting):
-            self.goes_on(name)
-
-    def explanations(
-        self,
-        down: Mapping[str, Mapping[str, str]],
-        now: float,
-        quotas: QuotaLimits,
-        absent: AbsentAgents,
-        make_room: Callable[[Mapping[str, str]], str],
-    ) -> Explanations:
-        """In words as of now; `down` says by pod type how the first ones are down.
-
-        `make_room` returns advice for the refusals of agents.
-        """
-        return Explanations(self._waiting, down, now, quotas, absent, make_room)
-
-    def starting(self) -> "Starting":
-        """Return who tries to start, and since when; never changed once handed out."""
-        return Starting(self._waiting)
-
-    def sought(self) -> Sought:
-        """Return what is to start; never changed once handed out."""
-        return Sought(self._waiting)
-
-
 class LazyPlans(Sequence[Plan]):
-    """The plans of a situation, derived when they are first read; safe from any thread."""
+    """All plans of a snapshot, the deploy plan first. They are derived when they are first read."""
 
-    def __init__(self, situation: PlanInputs) -> None:
-        self._situation = situation
+    def __init__(self, inputs: PlanInputs) -> None:
+        self._inputs = inputs
 
     @cached_property
     def _plans(self) -> tuple[Plan, ...]:
-        return all_plans(self._situation)
+        return all_plans(self._inputs)
 
     @overload
     def __getitem__(self, index: int) -> Plan: ...
@@ -373,23 +442,31 @@ class LazyPlans(Sequence[Plan]):
 
 
 class InTurn(Mapping[str, Explanation]):
-    """The explanations of those that wait, and of those whose turn in the plan comes after them."""
+    """The explanations, including the instances that only wait for their turn in the deploy plan.
 
-    def __init__(self, waiting: Mapping[str, Explanation], plans: Sequence[Plan]) -> None:
-        self._waiting = waiting
+    The coordinator has no reason for such an instance, so the message of its plan step is used.
+    """
+
+    def __init__(self, explanations: Mapping[str, Explanation], plans: Sequence[Plan]) -> None:
+        self._explanations = explanations
+        """The explanations of the instances for which the coordinator has a reason."""
         self._plans = plans
+        """All plans, the deploy plan first."""
 
     @cached_property
-    def _all(self) -> Mapping[str, Explanation]:
-        steps = (step for step in self._plans[0].steps() if step.status is Status.PENDING)
-        later = {step.pod: Explanation(step.message, {}) for step in steps if step.message}
-        return {**later, **self._waiting}
+    def _combined(self) -> Mapping[str, Explanation]:
+        combined = {}
+        for step in self._plans[0].steps():
+            if step.status is Status.PENDING and step.message:
+                combined[step.pod] = Explanation(step.message, {})
+        combined.update(self._explanations)
+        return combined
 
     def __getitem__(self, name: str) -> Explanation:
-        return self._all[name]
+        return self._combined[name]
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._all)
+        return iter(self._combined)
 
     def __len__(self) -> int:
-        return len(self._all)
+        return len(self._combined)

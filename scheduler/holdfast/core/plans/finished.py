@@ -1,7 +1,10 @@
-"""Keeps finished phases of recovery and decommission, so that their plans still show them.
+"""Keeps the finished phases of the plans `recovery` and `decommission`, only to show them.
 
-As in dcos-commons it is forgotten when the scheduler ends, and when the service gets another
-definition. Nothing is decided by it.
+Plans are derived from the current records. Without this module, the phase of a pod instance would
+vanish as soon as the instance is recovered or removed. No decision depends on these phases.
+
+As in dcos-commons, they are forgotten when the scheduler ends, and when the service gets another
+definition.
 """
 
 from collections.abc import Mapping
@@ -12,29 +15,29 @@ from holdfast.core.records.plan import Phase, Status
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """The phases under one configuration, the one with the id `about`.
+    """The phases that have finished under one definition of the service."""
 
-    Those of `recovery` are by pod instance: only the last of each stays.
-    """
-
-    about: str = ""
+    config_id: str = ""
+    """The id of that definition."""
     recovery: Mapping[str, Phase] = field(default_factory=dict)
+    """The phase of the latest recovery of each instance, by the name of the instance."""
     decommission: tuple[Phase, ...] = ()
+    """The phase of each instance that was removed, the oldest first."""
 
     def under(self, target_id: str) -> "Finished":
-        """Return the same, or nothing when it is about another configuration than that."""
-        return self if self.about == target_id else Finished(target_id)
+        """Return these phases if they belong to that definition. Otherwise return no phases."""
+        return self if self.config_id == target_id else Finished(target_id)
 
     def recovered(self, name: str, phase: Phase) -> "Finished":
-        """Return the same once the instance is recovered, however it was recovered before."""
-        return replace(self, recovery={**self.recovery, name: complete(phase)})
+        """Return a copy with the recovery of the instance, in place of its previous recovery."""
+        return replace(self, recovery={**self.recovery, name: _as_complete(phase)})
 
     def decommissioned(self, phase: Phase) -> "Finished":
-        """Return the same once an instance is gone."""
-        return replace(self, decommission=(*self.decommission, complete(phase)))
+        """Return a copy with the phase of one more instance that was removed."""
+        return replace(self, decommission=(*self.decommission, _as_complete(phase)))
 
 
-def complete(phase: Phase) -> Phase:
-    """Return the phase as it is at its end."""
-    steps = (replace(s, status=Status.COMPLETE, message="", held=False) for s in phase.steps)
+def _as_complete(phase: Phase) -> Phase:
+    """Return the phase with all steps complete, without messages and pauses."""
+    steps = (replace(step, status=Status.COMPLETE, message="", held=False) for step in phase.steps)
     return replace(phase, steps=tuple(steps), interrupted=False)

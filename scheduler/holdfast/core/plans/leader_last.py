@@ -1,18 +1,22 @@
-"""Puts leaders at the end of an update, so that the lead changes once.
+"""Moves leaders to the end of an update, so that the lead changes only once.
 
-The order is stored, and an instance only ever moves back, before the update has touched it. So the
-instance that is being updated keeps its turn when the leader or the scheduler changes.
+The *leader* of a pod type is the instance that accepts the service's writes. If `db-0` leads, an
+update takes `db-1`, `db-2` and then `db-0`.
+
+The coordinator stores the list of the instances that come last. An instance only ever moves towards
+the end, and only before the update has touched it. So the instance that is being updated keeps its
+turn when another instance becomes the leader, or when another scheduler takes over.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping, Sequence
 
 from holdfast.core.instances.availability import is_down
 from holdfast.core.plans.derive import (
     PlanInputs,
-    aim_of,
     deploy_orders,
     deploy_spec,
     instance_steps,
+    phase_aim,
 )
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Status
@@ -20,44 +24,63 @@ from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import PhaseSpec
 
 
-def leaders_last(
-    ledger: Ledger, situation: PlanInputs, weights: Mapping[str, int]
-) -> tuple[str, ...]:
-    """Return the instances that the update takes last. `weights` has those that may lead."""
-    last = list(situation.last)
+def leaders_last(ledger: Ledger, inputs: PlanInputs, weights: Mapping[str, int]) -> tuple[str, ...]:
+    """Return the names of the instances that the update takes last, in that order.
+
+    `weights` has each instance that leads or may lead. An instance with a higher weight is more
+    likely to lead, and is updated later.
+    """
+    updated_last = list(inputs.updated_last)
     for name in sorted(weights, key=lambda name: (weights[name], type_and_index(name))):
-        after = last[last.index(name) + 1 :] if name in last else ()
-        peers = (weights.get(other, 0) for other in after if type_of(other) == type_of(name))
-        in_place = name in last and all(weight >= weights[name] for weight in peers)
-        if not in_place and _may_move(ledger, situation, name):
-            last = [*(other for other in last if other != name), name]
-    return tuple(last)
+        if _is_late_enough(name, updated_last, weights) or not _may_postpone(ledger, inputs, name):
+            continue
+        updated_last = [other for other in updated_last if other != name]
+        updated_last.append(name)
+    return tuple(updated_last)
 
 
-def _may_move(ledger: Ledger, situation: PlanInputs, name: str) -> bool:
-    """Return whether the update has work with the instance, and has not begun it."""
-    pod = ledger.pods.get(name)
-    if pod is None or not pod.tasks or ledger.rank(name) is None or is_down(ledger, pod):
-        return False
-    plan = deploy_spec(situation.service, situation.updating)
-    phases = [phase for phase in plan.phases if phase.pod == pod.type]
-    if any(map(keeps_its_order, phases)):
-        return False
-    # Operators let canaries go by their number, so those stay the first steps.
-    canaries = deploy_orders(situation).canaries
-    if any(canaries[phase.name].held for phase in phases if phase.name in canaries):
-        return False
-    return set(_statuses(situation, phases, pod.index)) - {Status.COMPLETE} == {Status.PENDING}
+def has_fixed_order(phase: PhaseSpec) -> bool:
+    """Return whether svc.yml gives single instances their own steps in the phase.
 
-
-def keeps_its_order(phase: PhaseSpec) -> bool:
-    """Return whether the phase has steps for single instances, on which later ones may rely."""
+    Later instances may rely on those steps, so the order of such a phase never changes.
+    """
     return any(entry.instance is not None for entry in phase.steps)
 
 
-def _statuses(situation: PlanInputs, phases: list[PhaseSpec], index: int) -> Iterator[Status]:
-    orders = deploy_orders(situation)
+def _is_late_enough(name: str, updated_last: Sequence[str], weights: Mapping[str, int]) -> bool:
+    """Return whether the instance is in the list, and no lighter one of its type comes after it."""
+    if name not in updated_last:
+        return False
+    later_names = updated_last[updated_last.index(name) + 1 :]
+    later_peers = [other for other in later_names if type_of(other) == type_of(name)]
+    return all(weights.get(peer, 0) >= weights[name] for peer in later_peers)
+
+
+def _may_postpone(ledger: Ledger, inputs: PlanInputs, name: str) -> bool:
+    """Return whether the instance serves, and its steps of the update may move to the end."""
+    pod = ledger.pods.get(name)
+    is_wanted = ledger.rank(name) is not None
+    if pod is None or not pod.tasks or not is_wanted or is_down(ledger, pod):
+        return False
+    plan = deploy_spec(inputs.service, inputs.updating)
+    phases = [phase for phase in plan.phases if phase.pod == pod.type]
+    if any(has_fixed_order(phase) for phase in phases):
+        return False
+    # An operator releases the canaries of a phase one by one, so they must stay its first steps.
+    canaries = deploy_orders(inputs).canaries
+    if any(canaries[phase.name].held for phase in phases if phase.name in canaries):
+        return False
+    # The update must have work for the instance, and none of that work may be under way.
+    return _open_statuses(inputs, phases, pod.index) == {Status.PENDING}
+
+
+def _open_statuses(inputs: PlanInputs, phases: Sequence[PhaseSpec], index: int) -> set[Status]:
+    """Return the statuses other than COMPLETE that the instance's steps have in these phases."""
+    overrides = deploy_orders(inputs)
+    statuses = set()
     for phase in phases:
-        spec, aim = situation.service.pod(phase.pod), aim_of(situation, phase, orders, run=False)
-        for step in instance_steps(situation, phase, spec, orders, aim, index):
-            yield step.status
+        spec = inputs.service.pod(phase.pod)
+        aim = phase_aim(inputs, phase, overrides, is_custom=False)
+        for step in instance_steps(inputs, phase, spec, overrides, aim, index):
+            statuses.add(step.status)
+    return statuses - {Status.COMPLETE}

@@ -1,7 +1,11 @@
-"""Decides what becomes of tasks that need more than the running executor of their instance has.
+"""Decides what happens to tasks that need features which the running executor lacks.
 
-They never join it. An update, or the recovery of a task without which the instance does not serve,
-restarts the whole instance. Other work waits for the operator.
+Each pod instance has one Holdfast executor. That executor keeps running when the scheduler is
+upgraded, so it may be of an older release. A task that needs a newer feature never joins it:
+
+- An update restarts the instance with a new executor.
+- So does the recovery of a task without which the instance does not serve.
+- Other work, such as a backup, waits until an operator restarts the instance.
 """
 
 from collections.abc import Sequence
@@ -13,47 +17,69 @@ from holdfast.service.model import PodSpec
 
 
 @dataclass(frozen=True, slots=True)
-class Lack:
-    """The `features` that the executor lacks, and whether the instance is restarted for them.
-
-    If it is not, the tasks `held` wait.
-    """
+class MissingFeatures:
+    """The features that a running executor lacks for a launch, and the consequence."""
 
     features: tuple[str, ...] = ()
-    restarts: bool = False
-    held: tuple[str, ...] = ()
+    """The names of the features, sorted."""
+    restarts_instance: bool = False
+    """Whether all tasks of the instance stop, so that a new executor starts."""
+    blocked_tasks: tuple[str, ...] = ()
+    """The tasks that must wait, if the instance does not restart."""
 
 
-NO_LACK = Lack()
+NO_LACK = MissingFeatures()
+"""The result for a launch that the executor does not hinder."""
 
 
 def executor_lack(
-    pod: Pod, former: PodSpec | None, spec: PodSpec, tasks: Sequence[str], run: str, recovers: bool
-) -> Lack:
-    """Return what keeps `tasks` of `spec` from joining the executor.
+    pod: Pod,
+    launched_as: PodSpec | None,
+    spec: PodSpec,
+    tasks: Sequence[str],
+    run: str,
+    is_recovery: bool,
+) -> MissingFeatures:
+    """Return which missing features keep the `tasks` of `spec` from joining the running executor.
 
-    `run` is that of a custom plan; without it and without `recovers`, the deploy plan is at work.
+    `launched_as` is the pod in the definition that the live tasks were launched with. `run` is
+    PLAN/NUMBER if a custom plan or a backup launches the tasks. It is "" for the deploy plan and
+    for the recovery plan.
     """
     if not pod.has_live_tasks or release_of(pod.executor).lacks_nothing:
         return NO_LACK
-    lacking = {name: found for name in tasks if (found := lacks_for(pod, former, spec, name))}
-    if not lacking:
+    missing_by_task = {}
+    for name in tasks:
+        missing = lacks_for(pod, launched_as, spec, name)
+        if missing:
+            missing_by_task[name] = missing
+    if not missing_by_task:
         return NO_LACK
-    features = tuple(sorted({name for found in lacking.values() for name in found}))
-    if not run and (not recovers or not spec.vital_tasks.isdisjoint(tasks)):
-        return Lack(features, restarts=True)
-    if not _outlives(pod, spec, tasks, run):
-        return NO_LACK
-    return Lack(features, held=tuple(tasks if run else lacking))
+    features = tuple(sorted(set().union(*missing_by_task.values())))
+
+    if not run:
+        is_update = not is_recovery
+        if is_update or not spec.vital_tasks.isdisjoint(tasks):
+            return MissingFeatures(features, restarts_instance=True)
+    if not _executor_survives(pod, spec, tasks, run):
+        return NO_LACK  # The tasks get a new executor anyway.
+    # The tasks of a step in a run start together. Recovery starts each task that it can.
+    blocked_tasks = tuple(tasks) if run else tuple(missing_by_task)
+    return MissingFeatures(features, blocked_tasks=blocked_tasks)
 
 
-def _outlives(pod: Pod, spec: PodSpec, tasks: Sequence[str], run: str) -> bool:
-    """Return whether the executor still has a task after all that `tasks` displace are stopped."""
-    if spec.stops_for(run.rpartition("/")[0]):
+def _executor_survives(pod: Pod, spec: PodSpec, tasks: Sequence[str], run: str) -> bool:
+    """Return whether the executor still has a task after the stops that the launch causes.
+
+    A launch stops the tasks on the resource sets that it needs. Some backups stop all tasks.
+    """
+    plan_name = run.rpartition("/")[0]
+    if spec.stops_for(plan_name):
         return False
-    sets = spec.set_ids
-    needed = {sets[name] for name in tasks}
-    return any(
-        task.live and task.stopping is None and task.name in sets and sets[task.name] not in needed
-        for task in pod.tasks
-    )
+    set_ids = spec.set_ids
+    needed_sets = {set_ids[name] for name in tasks}
+    for task in pod.tasks:
+        keeps_running = task.live and task.stopping is None and task.name in set_ids
+        if keeps_running and set_ids[task.name] not in needed_sets:
+            return True
+    return False

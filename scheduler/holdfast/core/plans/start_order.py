@@ -1,4 +1,16 @@
-"""Holds back the start of an instance until data that is, or was, elsewhere allows it."""
+"""Delays the start of a pod instance because of its predecessors or of a restore.
+
+When an instance is replaced or restored, it gets a new reservation. Its old reservation is then
+*retired*: Holdfast keeps the volumes, and kills the tasks there. Those tasks are the instance's
+*predecessor*. Before an instance starts with a new executor, these rules must hold:
+
+- An instance that is half restored from an unknown backup does not start at all.
+- The instance's own predecessor has ended.
+- If the instances of a pod type hold copies of each other's data and get older data, the
+  predecessors of all instances have ended. Otherwise the old and the new members would meet. This
+  applies to a restore from a backup, and to a common return to retired volumes.
+- If the first instance gets a backup that has the data of all, the other instances wait for it.
+"""
 
 from collections.abc import Collection
 
@@ -14,62 +26,76 @@ from holdfast.service.model import PodSpec
 
 
 class StartOrder:
-    """Remembers who waits until another instance of its type is restored, or may be."""
+    """The check of these rules. It remembers which instances wait for others of their type."""
 
     def __init__(self, ledger: Ledger, unreachable: UnreachableAgents) -> None:
         self._ledger = ledger
+        """The records of the service."""
         self._unreachable = unreachable
+        """Knows the agents about which the Mesos master reports nothing."""
         self._waiting: set[str] = set()
+        """The instances that may wait for a change of another instance of their type."""
 
-    def affected_by(self, types: Collection[str]) -> list[str]:
-        """Return the instances that may wait for one of these pod types."""
-        return sorted(name for name in self._waiting if type_of(name) in types)
+    def waiting_instances(self, pod_types: Collection[str]) -> list[str]:
+        """Return the instances that may be able to start after a change in these pod types."""
+        return sorted(name for name in self._waiting if type_of(name) in pod_types)
 
     def awaits_data(self, name: str, spec: PodSpec) -> Reason | None:
-        """Return why an instance must not begin yet because of data that is, or was, elsewhere.
-
-        Instances with copies of each other's data are restored once all former ones have ended:
-        they must not meet them. If the first gets a backup that has the data of all, the others
-        wait for it. Those that return to former data together must not meet the newer ones either.
-        """
+        """Return why the instance must not start yet, or None if it may start."""
         self._waiting.discard(name)
-        own, first = map(self._ledger.pods.get, (name, f"{spec.type}-0"))
-        if own and own.source and not own.source.snapshot and is_half_restored(own):
+        pod = self._ledger.pods.get(name)
+        backup = pod.source if pod is not None else None  # Set while the instance is restored.
+        if pod is not None and backup and not backup.snapshot and is_half_restored(pod):
             return Reason("it does not start without all of its data")
-        restored = own is not None and own.source is not None
-        first_fills_others = (
-            first is not None
-            and first.source is not None
-            and first.source.fills_others(spec)
-            and is_down(self._ledger, first)
-        )
-        together = first_fills_others or (restored and spec.min_serving_copies is not None)
-        if not together and not self._ledger.index.superseded[spec.type]:
+
+        first_name = f"{spec.type}-0"
+        first_is_restored_for_all = self._is_being_restored_for_all(first_name, spec)
+        is_restored_with_peers = backup is not None and spec.min_serving_copies is not None
+        is_common_restore = first_is_restored_for_all or is_restored_with_peers
+        # The index also lists the tasks whose data the pod type has given up for older volumes.
+        if not is_common_restore and not self._ledger.index.superseded[spec.type]:
             return self._predecessor(name)
-        names = [f"{spec.type}-{index}" for index in range(spec.count)]
-        reason = self._predecessor(name) or next(
-            filter(None, (self._predecessor(each, f"the former {each}") for each in names)), None
-        )
-        if reason is None and first_fills_others and name != names[0]:
-            reason = Reason(f"{names[0]} is being restored first, and then has its data")
+
+        reason = self._predecessor(name) or self._why_any_predecessor_may_run(spec)
+        if reason is None and first_is_restored_for_all and name != first_name:
+            reason = Reason(f"{first_name} is being restored first, and then has its data")
         if reason is not None:
             self._waiting.add(name)
         return reason
 
-    def _predecessor(self, name: str, called: str = "its former instance") -> Reason | None:
-        """A task of an earlier incarnation that may not have stopped yet."""
-        for id_ in self._ledger.index.alive_of(name):
-            left = self._ledger.retired[id_]
-            fails_over = left.reason.code is CauseCode.FAILED_OVER
-            if fails_over and not may_write(self._ledger, left.former):
-                continue  # the next attach cuts it off
-            held = left.reservation
-            former = f"{called} on {held.hostname}"
-            if held.agent_id not in self._unreachable.silent:
-                return Reason(f"{former} is still being stopped")
+    def _is_being_restored_for_all(self, name: str, spec: PodSpec) -> bool:
+        """Return whether the instance gets a backup with the data of all, and is not up yet."""
+        pod = self._ledger.pods.get(name)
+        if pod is None or pod.source is None:
+            return False
+        return pod.source.fills_others(spec) and is_down(self._ledger, pod)
+
+    def _why_any_predecessor_may_run(self, spec: PodSpec) -> Reason | None:
+        """Return the reason for the first instance of the pod type whose predecessor may run."""
+        for index in range(spec.count):
+            name = f"{spec.type}-{index}"
+            reason = self._predecessor(name, f"the former {name}")
+            if reason is not None:
+                return reason
+        return None
+
+    def _predecessor(self, name: str, subject: str = "its former instance") -> Reason | None:
+        """Return why a predecessor of the instance may still run, or None if all have ended.
+
+        `subject` is how the message refers to the predecessor.
+        """
+        for retired_id in self._ledger.index.alive_of(name):
+            retired = self._ledger.retired[retired_id]
+            is_failover = retired.reason.code is CauseCode.FAILED_OVER
+            if is_failover and not may_write(self._ledger, retired.former):
+                continue  # The next attach of its replicated volumes fences the predecessor.
+            reservation = retired.reservation
+            predecessor = f"{subject} on {reservation.hostname}"
+            if reservation.agent_id not in self._unreachable.silent:
+                return Reason(f"{predecessor} is still being stopped")
             return Reason(
-                f"{former} may still run: a new Mesos master leads and has no contact with that"
-                " agent yet. It continues when the agent is back or Mesos marks it as lost,"
+                f"{predecessor} may still run: a new Mesos master leads and has no contact with"
+                " that agent yet. It continues when the agent is back or Mesos marks it as lost,"
                 " after ten minutes (agent_reregister_timeout)"
             )
         return None

@@ -1,4 +1,12 @@
-"""Stops tasks, for an action or because no plan needs them any more."""
+"""Stops tasks, and removes the pod instances that svc.yml no longer asks for.
+
+To stop a task, this module stores the reason in the task's record (`Task.stopping`). Another part
+of the core sends and repeats the kills. So a stop survives a restart of the scheduler.
+
+The *gate* decides whether an instance may be stopped on purpose. The callers of `TaskStopper.stop`
+have asked the gate already. For tasks and instances that svc.yml no longer has, this module asks
+the gate itself.
+"""
 
 from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
@@ -10,7 +18,8 @@ from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.actions import Stop
-from holdfast.core.plans.derive import DECOMMISSION, leaving_steps
+from holdfast.core.plans.derive import DECOMMISSION
+from holdfast.core.plans.derive_decommission import leaving_steps
 from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -20,131 +29,193 @@ from holdfast.core.records.step_status import any_plan_tasks
 from holdfast.core.volumes.grow import follow_sizes
 
 UNPLANNED = Cause(CauseCode.UNPLANNED, "no plan needs it any more")
+"""Why a task stops that no plan of svc.yml launches any more."""
+
 LEAVING = Cause(CauseCode.DECOMMISSIONED, "it is being decommissioned")
+"""Why the tasks of an instance stop that svc.yml no longer asks for."""
+
 DECOMMISSIONED = Cause(CauseCode.DECOMMISSIONED, "the instance was decommissioned")
+"""Why the volumes of a removed instance are no longer used."""
 
 
 class TaskStopper:
-    """Stops tasks of the ledger's pod instances, and gives up the places of those that leave."""
+    """The part of the core that marks tasks to be killed, and removes surplus instances."""
 
-    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str], gate: Gate) -> None:
+    def __init__(
+        self, ledger: Ledger, outbox: Outbox, new_id: Callable[[], str], gate: Gate
+    ) -> None:
         self._ledger = ledger
-        self._out = out
+        """The records of the service."""
+        self._outbox = outbox
+        """Takes the log lines."""
         self._new_id = new_id
+        """Returns a unique id, for the record of a retired reservation."""
         self._gate = gate
-        self._held_up: dict[str, Reason] = {}
+        """Decides whether an instance may be stopped."""
+        self._denials: dict[str, Reason] = {}
+        """Why the gate has denied the stop of unneeded tasks, by the name of the instance."""
 
-    def held_up(self, name: str) -> Reason | None:
-        """Return why something of the instance still runs that nobody wants any more."""
-        return self._held_up.get(name)
+    def why_unneeded_tasks_run(self, name: str) -> Reason | None:
+        """Return why the instance still runs tasks that no plan needs, or None if it runs none."""
+        return self._denials.get(name)
 
     def stop(self, pod: Pod, stop: Stop) -> None:
-        """Have those of its tasks killed that run and are not being stopped yet."""
-        fresh = [t.name for t in pod.tasks if t.name in stop.tasks and t.live and not t.stopping]
-        if fresh:
-            what = f"{', '.join(fresh)} of {pod.name}"
-            self._out.log(f"stopping {what}: {stop.reason}")
-            tasks = tuple(
-                replace(t, stopping=stop.reason) if t.name in fresh else t for t in pod.tasks
-            )
-            self._gate.checks.done(pod.name)
-            restart = None if has_code(pod.restart, stop.reason.code) else pod.restart
-            self._ledger.put_pod(replace(pod, tasks=tasks, restart=restart))
-            if stop.reason.code is CauseCode.PEER_REPLACED:  # a resize may have stood back for it
-                follow_sizes(self._ledger, self._ledger.pods[pod.name])
+        """Mark the tasks in `stop` to be killed. Skip tasks that are dead or already marked."""
+        names = [
+            task.name
+            for task in pod.tasks
+            if task.name in stop.tasks and task.live and not task.stopping
+        ]
+        if not names:
+            return
+        self._outbox.log(f"stopping {', '.join(names)} of {pod.name}: {stop.reason}")
+        tasks = tuple(
+            replace(task, stopping=stop.reason) if task.name in names else task
+            for task in pod.tasks
+        )
+        # The permission of the service's `disruption-check` is valid for one stop only.
+        self._gate.checks.done(pod.name)
+        is_the_pending_restart = has_code(pod.restart, stop.reason.code)
+        pending_restart = None if is_the_pending_restart else pod.restart
+        self._ledger.put_pod(replace(pod, tasks=tasks, restart=pending_restart))
+        if stop.reason.code is CauseCode.PEER_REPLACED:
+            # An instance has only one pending restart. A resize may have waited for that slot.
+            follow_sizes(self._ledger, self._ledger.pods[pod.name])
 
-    def end_unplanned(self, names: Iterable[str], leaving: Pod | None, now: float) -> bool:
-        """Stop running tasks that no plan has any more, and the instance that leaves next.
+    # -- tasks that no plan launches any more -----------------------------------------------------
 
-        Tasks are looked for in the instances of these names. True when a place was given up.
+    def stop_unplanned_tasks(self, names: Iterable[str], now: float) -> None:
+        """In these instances, stop the tasks that no plan of svc.yml launches any more.
+
+        svc.yml must still ask for the instances.
         """
         ledger = self._ledger
         for name in names:
-            self._held_up.pop(name, None)
+            self._denials.pop(name, None)
             pod = ledger.pods.get(name)
             if pod is None or not pod.tasks:
                 continue
             if any(task.run == LEAVE for task in pod.tasks):
-                pod = self._stays(pod)
+                pod = self._cancel_decommission(pod)
             planned = any_plan_tasks(ledger.service, pod.type, pod.index)
-            extra = {t.name for t in pod.tasks if t.name not in planned}
-            if not extra or not ledger.asks_as_target(pod.type)(pod.launched_with):
+            unplanned = {task.name for task in pod.tasks if task.name not in planned}
+            if not unplanned:
                 continue
-            finished = ledger.configs.finished(pod)
-            if any(
-                t.name in extra and (t.live or (t.reached and t.name not in finished))
-                for t in pod.tasks
-            ):
-                self._end(pod, extra, now)
-        if leaving is None:
+            # An instance with an older definition keeps its tasks until the update reaches it.
+            runs_target = ledger.asks_as_target(pod.type)(pod.launched_with)
+            if runs_target and self._needs_cleanup(pod, unplanned):
+                self._stop_for_good(pod, unplanned, now)
+
+    def _cancel_decommission(self, pod: Pod) -> Pod:
+        """Reset an instance that began to leave and is wanted again. Return its new record.
+
+        The tasks that the plan `decommission` has launched lose their mark, so that the plan runs
+        them again if the instance leaves later.
+        """
+        spec = self._ledger.spec_of(pod)
+        tasks = []
+        for task in pod.tasks:
+            if task.run == LEAVE:
+                if task.dead and spec.ends(task.name):
+                    task = replace(task, failures=0, failed=None)  # No plan retries this task.
+                task = replace(task, run="")
+            tasks.append(task)
+        reset_pod = replace(pod, tasks=tuple(tasks))
+        self._ledger.put_pod(reset_pod)
+        return reset_pod
+
+    def _needs_cleanup(self, pod: Pod, unplanned: Container[str]) -> bool:
+        """Return whether `_stop_for_good` would stop or reset one of the unplanned tasks."""
+        finished = self._ledger.configs.finished(pod)
+        for task in pod.tasks:
+            counts_as_deployed = task.reached and task.name not in finished
+            if task.name in unplanned and (task.live or counts_as_deployed):
+                return True
+        return False
+
+    def _stop_for_good(self, pod: Pod, unplanned: Container[str], now: float) -> None:
+        """Stop the unplanned tasks, and forget that they have reached their goal.
+
+        If a later svc.yml has the tasks again, they are then deployed again. One-off tasks that
+        have finished stay done, because a second run would overwrite their result on the volumes.
+        """
+        ledger = self._ledger
+        live_names = tuple(task.name for task in pod.tasks if task.live and task.name in unplanned)
+        stop = Stop(live_names, UNPLANNED)
+        if not self._ask_gate(pod, Action.UNPLANNED_TASK, stop, now):
+            return
+        finished = ledger.configs.finished(pod)
+        tasks = []
+        for task in pod.tasks:
+            if task.name in unplanned and task.name not in finished:
+                task = replace(task, reached=None)
+            tasks.append(task)
+        new_pod = replace(pod, tasks=tuple(tasks), deployed=None)
+        if ledger.configs.is_deployed(new_pod, ledger.target_id):
+            new_pod = replace(new_pod, deployed=ledger.target_id)
+        if new_pod != pod:
+            ledger.put_pod(new_pod)
+        self.stop(new_pod, stop)
+
+    def _ask_gate(self, pod: Pod, action: Action, stop: Stop, now: float) -> bool:
+        """Return True if the gate allows the stop. Otherwise remember the gate's reason."""
+        names = [
+            task.name for task in pod.tasks if task.name in stop.tasks and task.stopping is None
+        ]
+        denial = self._gate.denial(StopRequest(action, pod, names, stop.reason), now)
+        if denial is not None:
+            self._denials[pod.name] = denial.reason
+        return denial is None
+
+    # -- instances that svc.yml no longer asks for ------------------------------------------------
+
+    def decommission(self, pod: Pod, now: float) -> bool:
+        """Take the next step to remove a surplus instance. Return True if it is removed now.
+
+        First the instance completes its steps of svc.yml's plan `decommission`, which the
+        coordinator launches. Then this method kills its tasks. A later call removes its record.
+        """
+        ledger = self._ledger
+        overrides = ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
+        # The phase of an instance has the instance's name.
+        is_paused = overrides.interrupted or pod.name in overrides.phases
+        if is_paused:
             return False
-        orders = ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
-        if orders.interrupted or leaving.name in orders.phases:
-            return False
-        steps = leaving_steps(ledger.service, ledger.spec_of, leaving, orders, now)
+        steps = leaving_steps(ledger.service, ledger.spec_of, pod, overrides, now)
         if any(step.status is not Status.COMPLETE for step in steps):
             return False
-        return self._decommission(leaving, now)
 
-    def _stays(self, pod: Pod) -> Pod:
-        """It is wanted again after all: what it ran in order to leave is not done for next time."""
-        spec, tasks = self._ledger.spec_of(pod), []
-        for task in pod.tasks:
-            if task.run == LEAVE and task.dead and spec.ends(task.name):
-                task = replace(task, failures=0, failed=None)  # nothing tries it again
-            tasks.append(replace(task, run="") if task.run == LEAVE else task)
-        stays = replace(pod, tasks=tuple(tasks))
-        self._ledger.put_pod(stays)
-        return stays
-
-    def _end(self, pod: Pod, names: Container[str], now: float) -> None:
-        """Stop tasks for good; should a plan have them again, they are deployed anew.
-
-        Not those that have finished: their work is on the volumes, and would be done over it.
-        """
-        live = tuple(t.name for t in pod.tasks if t.live and t.name in names)
-        stop = Stop(live, UNPLANNED)
-        if self._must_stay(pod, Action.UNPLANNED_TASK, stop, now):
-            return
-        finished = self._ledger.configs.finished(pod)
-        tasks = tuple(
-            replace(t, reached=None) if t.name in names and t.name not in finished else t
-            for t in pod.tasks
-        )
-        ended = replace(pod, tasks=tasks, deployed=None)
-        if self._ledger.configs.is_deployed(ended, self._ledger.target_id):
-            ended = replace(ended, deployed=self._ledger.target_id)
-        if ended != pod:
-            self._ledger.put_pod(ended)
-        self.stop(ended, stop)
-
-    def _must_stay(self, pod: Pod, action: Action, stop: Stop, now: float) -> bool:
-        """Return whether the gate keeps tasks running that nobody wants any more."""
-        fresh = [t.name for t in pod.tasks if t.name in stop.tasks and t.stopping is None]
-        if denial := self._gate.denial(StopRequest(action, pod, fresh, stop.reason), now):
-            self._held_up[pod.name] = denial.reason
-        return denial is not None
-
-    def _decommission(self, pod: Pod, now: float) -> bool:
-        """Kill its tasks, then give its place back; its volumes stay until destroyed by name."""
-        self._held_up.pop(pod.name, None)
-        stop = Stop(tuple(t.name for t in pod.tasks if not t.dead), LEAVING)
-        if self._must_stay(pod, Action.DECOMMISSION, stop, now):
+        self._denials.pop(pod.name, None)
+        stop = Stop(tuple(task.name for task in pod.tasks if not task.dead), LEAVING)
+        if not self._ask_gate(pod, Action.DECOMMISSION, stop, now):
             return False
         if pod.has_live_tasks:
             self.stop(pod, stop)
             return False
-        self._gate.checks.done(pod.name)
-        reason = noting_peers(self._ledger, pod, DECOMMISSIONED)
-        if pod.reservation is not None:
-            self._ledger.put_retired(Retired(self._new_id(), pod, reason, now))
-        kept = what_is_kept(self._ledger, pod, reason)
-        self._ledger.drop_pod(pod.name, leaves=reason)
-        orders = self._ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
-        forced = frozenset(each for each in orders.forced if each[0] != pod.name)
-        if forced != orders.forced:
-            self._ledger.put_orders(replace(orders, forced=forced))
-        text = f"{pod.name} is being decommissioned"
-        again = f". {kept}. For that, svc.yml must ask for {pod.name} again" if kept else ""
-        self._out.log(text + again)
+        self._remove(pod, now)
         return True
+
+    def _remove(self, pod: Pod, now: float) -> None:
+        """Drop the record of the instance, and retire its reservation.
+
+        The volumes of a retired reservation are kept until an operator destroys them by name.
+        """
+        ledger = self._ledger
+        self._gate.checks.done(pod.name)
+        # The cause also records whether other instances serve copies of the data.
+        cause = noting_peers(ledger, pod, DECOMMISSIONED)
+        if pod.reservation is not None:
+            ledger.put_retired(Retired(self._new_id(), pod, cause, now))
+        about_kept_data = what_is_kept(ledger, pod, cause)
+        ledger.drop_pod(pod.name, leaves=cause)
+
+        # Steps that an operator has forced must not stay forced for a later instance of that name.
+        overrides = ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
+        forced = frozenset((phase, step) for phase, step in overrides.forced if phase != pod.name)
+        if forced != overrides.forced:
+            ledger.put_orders(replace(overrides, forced=forced))
+
+        text = f"{pod.name} is being decommissioned"
+        if about_kept_data:
+            text += f". {about_kept_data}. For that, svc.yml must ask for {pod.name} again"
+        self._outbox.log(text)

@@ -1,6 +1,18 @@
-"""Remembers which instances wait for others, and enqueues them when they may be able to go on."""
+"""Remembers what blocked pod instances wait for, and enqueues them when that may have changed.
+
+The coordinator decides on an instance again when the instance's own record changes. That is not
+enough if the instance waits for something else. The *gate* is the list of rules that must hold
+before an instance is stopped on purpose. When a rule denies a stop, this module files the instance
+under that rule. For example, `db-1` must not stop while `db-0` fails its readiness check. When the
+set of unready instances changes, `db-1` is enqueued for a new decision.
+
+To decide on thousands of instances at each such change would take seconds. So only a few instances
+wait for each common cause. The others join the work queue's `stop_line`, which releases them one by
+one.
+"""
 
 from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
@@ -9,53 +21,89 @@ from holdfast.core.plans.work_queue import Rank, WorkQueue
 from holdfast.core.records.pods import Pod
 
 FEW = 20
-"""So many wait for Mesos, or for doubted instances, with that as their reason. The others wait in
-line: to decide on thousands again at each change would take seconds."""
+"""How many instances wait for each of the `_COMMON_RULES`, and show it as their reason."""
 
 MOST_POLLED = 10
-"""While no more stops than these are denied, each step asks the gate again, so that operators see
-the first obstacle as it is now. With more, an instance keeps its reason until that one is gone."""
+"""While at most this many stops are denied, each step asks the gate again for all of them. So
+operators see the current first obstacle. With more denied stops, an instance keeps its reason until
+that obstacle is gone."""
 
-_OF_MANY = (Rule.READY, Rule.RECONCILED, Rule.ECHO)
+_COMMON_RULES = (Rule.READY, Rule.RECONCILED, Rule.ECHO)
+"""The rules that can deny the stops of very many instances at once."""
 
-ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
-"""Who may not serve, who is down, and which agents are being serviced."""
+
+class ReadinessBasis(NamedTuple):
+    """The facts by which the gate's `Rule.READY` decides."""
+
+    doubts: Doubts
+    """The *doubted* instances: they run, but are no longer ready or have missed a report. This is
+    the same object as long as they do not change."""
+    down: Mapping[str, bool]
+    """The keys are the instances that count as down."""
+    serviced_agents: frozenset[str]
+    """The ids of the agents whose instances count as down, as during maintenance."""
 
 
 class Waiters:
-    """The instances of which their own record does not tell when they can go on."""
+    """The instances that wait for something other than a change of their own record.
+
+    All sets hold names of instances.
+    """
 
     def __init__(self, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
-        """Those that wait for their storage are added to `for_storage`."""
-        self._queue, self._gate, self._for_storage = queue, gate, for_storage
+        self._queue = queue
+        """Takes the instances that need a new decision."""
+        self._gate = gate
+        """Decides whether an instance may be stopped."""
         self._denied: set[str] = set()
-        self.for_writers: set[str] = set()
-        """Those that wait until another task has left their external volumes."""
-        self.for_others: set[str] = set()
-        """Those that must not be stopped before Mesos has told all, or while an update fails."""
-        self._for_echo: set[str] = set()
-        self._for_image: set[str] = set()
-        """Those whose next image is unchecked. They go on once another instance runs with it."""
-        self._types_that_ran: frozenset[str] = frozenset()
-        self._for_ready: set[str] = set()
-        """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
-        self._ready_by: ReadinessBasis | None = None
-        self._types_for_ready: set[str] = set()
-        self._serving_in_line: set[str] = set()
-        self._for_leaders: set[str] = set()
-        """Those that wait for a role or a switchover, or as leaders for their followers."""
-        self._weights: Mapping[str, int] = {}
+        """All instances whose stop the gate has denied."""
 
-    def denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> Reason:
-        """Note when to ask the gate again about the stop of the instance; return why it waits."""
+        self._for_storage = for_storage
+        """They wait for the storage of their replicated volumes. The part of the core that watches
+        the storage owns this set, and wakes them."""
+        self.for_writers: set[str] = set()
+        """They wait until another task can no longer write to their external volumes."""
+        self.for_other_instances: set[str] = set()
+        """They depend on the state of the other instances: on the end of reconciliation, or on
+        whether the update makes another instance fail."""
+        self._for_echo: set[str] = set()
+        """They wait for an *echo*: an answer of the master which proves that all earlier status
+        updates have arrived."""
+
+        self._for_image: set[str] = set()
+        """Their next image could not be checked. They wait until another instance runs with it."""
+        self._types_that_ran: frozenset[str] = frozenset()
+        """The pod types that had run with their image at the last `poll`."""
+
+        self._for_readiness: set[str] = set()
+        """They wait because doubted instances count against `max-unavailable`."""
+        self._last_basis: ReadinessBasis | None = None
+        """The facts by which the instances in `_for_readiness` were last judged."""
+        self._types_for_readiness: set[str] = set()
+        """The pod types of the instances in `_for_readiness`."""
+        self._serving_in_line: set[str] = set()
+        """They are in the `stop_line`, and surely served when they joined it."""
+
+        self._for_leaders: set[str] = set()
+        """They wait until the leader is known or has handed over, or they lead and wait for their
+        followers."""
+        self._leader_weights: Mapping[str, int] = {}
+        """The instances that led or may have led at the last `poll`, each with its weight."""
+
+    def on_stop_denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> Reason:
+        """File the instance under the rule that has denied its stop. Return the reason to show."""
         self._denied.add(pod.name)
-        if self._depends_on_lead(pod, denial.rule):
-            self._for_leaders.add(pod.name)  # the lead may change meanwhile
-        reason, serves = denial.reason, self._surely_serves(pod, now)
-        if denial.rule in _OF_MANY and self._is_crowded(pod.type, serves, now):
+        if self._depends_on_leader(pod, denial.rule):
+            self._for_leaders.add(pod.name)  # The leader may change while the instance waits.
+        reason = denial.reason
+        serves = self._surely_serves(pod, now)
+        if denial.rule in _COMMON_RULES and self._do_enough_wait(pod.type, serves, now):
             reason = self._gate.in_line(pod.type)
-        if reason.most is not None:
-            self._queue.held.add(rank, pod.name, reason.most, self._gate.down.by_type, serves)
+
+        max_unavailable = reason.most  # Only the reason of an instance in the line has this.
+        if max_unavailable is not None:
+            down = self._gate.down.by_type
+            self._queue.stop_line.add(rank, pod.name, max_unavailable, down, serves)
             if serves:
                 self._serving_in_line.add(pod.name)
         elif denial.rule is Rule.ECHO:
@@ -67,81 +115,127 @@ class Waiters:
         elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
             self._for_storage.add(pod.name)
         elif denial.rule is Rule.READY:
-            self._for_ready.add(pod.name)
-            self._types_for_ready.add(pod.type)
-            if len(self._for_ready) == 1:  # later ones must not hide a change from the first
-                self._ready_by = self._readiness_basis(now)
+            self._for_readiness.add(pod.name)
+            self._types_for_readiness.add(pod.type)
+            # A later instance must not renew the basis, or the first one would miss a change.
+            if len(self._for_readiness) == 1:
+                self._last_basis = self._readiness_basis(now)
         elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
-            self.for_others.add(pod.name)
+            self.for_other_instances.add(pod.name)
         return reason
 
-    def may_stop(self, pod_type: str, serves: bool, now: float) -> bool:
-        """Return whether the next in line is to be decided on, once few enough are down."""
-        return not self._gate.news.is_behind(now) and not self._is_crowded(pod_type, serves, now)
-
-    def _is_crowded(self, pod_type: str, serves: bool, now: float) -> bool:
-        """Return whether the gate denies the stop, and enough instances wait to tell why."""
-        if len(self.for_others) >= FEW and not self._gate.reconciled:
-            return True
-        if len(self._for_echo) >= FEW and not self._gate.news.is_confirmed(now):
-            return True
-        return serves and len(self._for_ready) >= FEW and self._gate.is_full(pod_type, now)
-
-    def _surely_serves(self, pod: Pod, now: float) -> bool:
-        doubted, down = self._gate.doubts(now).by_type, self._gate.down.by_type
-        return pod.name not in doubted.get(pod.type, ()) and pod.name not in down.get(pod.type, ())
-
     def forget(self, name: str) -> None:
-        """The instance is decided on anew, or nobody asks for it any more."""
+        """Forget what the instance waits for. It gets a new decision, or is no longer wanted."""
         self._denied.discard(name)
-        self.for_others.discard(name)
+        self.for_other_instances.discard(name)
         self._for_echo.discard(name)
         self._for_image.discard(name)
         self.for_writers.discard(name)
-        self._for_ready.discard(name)
+        self._for_readiness.discard(name)
         self._for_leaders.discard(name)
         self._serving_in_line.discard(name)
 
-    def confirmed(self, now: float) -> Iterable[str]:
-        """Return those whose echo has come."""
-        return self._for_echo if self._for_echo and self._gate.news.is_confirmed(now) else ()
+    def may_stop(self, pod_type: str, serves: bool, now: float) -> bool:
+        """Return whether the `stop_line` may release an instance, once few enough are down.
 
-    def poll(self, outcomes: Mapping[str, WorkResult], now: float) -> None:
-        """Enqueue those that depend on who leads, or on who is ready; all, if they are few."""
-        queue, weights = self._queue, self._gate.leaders.known.weights
-        queue.enqueue(self._denied if len(self._denied) <= MOST_POLLED else self._for_leaders)
-        ran = self._gate.types_that_ran() if self._for_image else frozenset()
-        if ran != self._types_that_ran:
-            self._types_that_ran = ran
-            queue.enqueue(self._for_image)
-        if weights != self._weights:
-            concerned, self._weights = (*weights, *self._weights), weights
-            queue.enqueue(name for name in concerned if outcomes.get(name, NOTHING).reason)
-        for names in self._gate.doubts(now).by_type.values() if self._for_ready else ():
-            queue.enqueue(self._serving_in_line & names)  # the rule spares them
-        if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
-            before, self._ready_by = self._ready_by, known
-            is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
-            if len(self._for_ready) <= FEW or not is_full:
-                self._types_for_ready.clear()
-                queue.enqueue(self._for_ready)
-            else:
-                # The rule counts less against those that are doubted themselves. They can be many.
-                doubted = known[0].unready | known[0].overdue
-                queue.enqueue(self._for_ready - doubted)
-                if before is None or _may_be_better(before, known):
-                    queue.enqueue(self._for_ready & doubted)
+        `serves` says whether that instance surely serves.
+        """
+        has_backlog = self._gate.news.is_behind(now)  # Status updates may wait unread.
+        return not has_backlog and not self._do_enough_wait(pod_type, serves, now)
+
+    def released_by_echo(self, now: float) -> Iterable[str]:
+        """Return the instances that wait for an echo, if the echo has arrived."""
+        # The question to the gate also requests an echo, so it is only asked if an instance waits.
+        if self._for_echo and self._gate.news.is_confirmed(now):
+            return self._for_echo
+        return ()
+
+    def poll(self, results: Mapping[str, WorkResult], now: float) -> None:
+        """Enqueue the instances that wait for something whose change is not signalled.
+
+        `results` has the last decision on each instance that waits.
+        """
+        if len(self._denied) <= MOST_POLLED:
+            self._queue.enqueue(self._denied)
+        else:
+            self._queue.enqueue(self._for_leaders)
+        self._poll_images()
+        self._poll_leaders(results)
+        if self._for_readiness:
+            self._poll_readiness(now)
+
+    def _poll_images(self) -> None:
+        types_that_ran = self._gate.types_that_ran() if self._for_image else frozenset()
+        if types_that_ran != self._types_that_ran:
+            self._types_that_ran = types_that_ran
+            self._queue.enqueue(self._for_image)
+
+    def _poll_leaders(self, results: Mapping[str, WorkResult]) -> None:
+        """If the leaders have changed, enqueue the new and the previous leaders that wait."""
+        weights = self._gate.leaders.known.weights
+        if weights == self._leader_weights:
+            return
+        leaders = (*weights, *self._leader_weights)
+        self._leader_weights = weights
+        self._queue.enqueue(name for name in leaders if results.get(name, NOTHING).reason)
+
+    def _poll_readiness(self, now: float) -> None:
+        """Enqueue the instances that `Rule.READY` may judge differently by now."""
+        queue = self._queue
+        # The rule is milder for an instance that is doubted itself. Such an instance leaves the
+        # line, because it may be able to stop before the instances that serve.
+        for doubted_of_type in self._gate.doubts(now).by_type.values():
+            queue.enqueue(self._serving_in_line & doubted_of_type)
+
+        basis = self._readiness_basis(now)
+        previous = self._last_basis
+        if basis == previous:
+            return
+        self._last_basis = basis
+        # "Full" means that no instance of the type which surely serves can stop.
+        all_full = all(self._gate.is_full(pod_type, now) for pod_type in self._types_for_readiness)
+        if len(self._for_readiness) <= FEW or not all_full:
+            self._types_for_readiness.clear()
+            queue.enqueue(self._for_readiness)
+            return
+        # The doubted instances can be many, so they are only enqueued if they have a chance.
+        doubted = basis.doubts.unready | basis.doubts.overdue
+        queue.enqueue(self._for_readiness - doubted)
+        if previous is None or _may_be_better(previous, basis):
+            queue.enqueue(self._for_readiness & doubted)
 
     def _readiness_basis(self, now: float) -> ReadinessBasis:
-        return self._gate.doubts(now), self._gate.down.names, self._gate.down.serviced
+        gate = self._gate
+        return ReadinessBasis(gate.doubts(now), gate.down.names, gate.down.serviced)
 
-    def _depends_on_lead(self, pod: Pod, rule: Rule) -> bool:
-        """Return whether a rule on leaders has denied the stop, or was applied before that one."""
-        known = self._gate.leaders.known
-        applied = rule in OF_LEADERS or rule is Rule.CHECK or pod.name in known.weights
-        return applied and next(known.of_type(pod.type), None) is not None
+    def _do_enough_wait(self, pod_type: str, serves: bool, now: float) -> bool:
+        """Return whether a common rule denies the stop, and enough instances show that reason."""
+        if len(self.for_other_instances) >= FEW and not self._gate.reconciled:
+            return True
+        if len(self._for_echo) >= FEW and not self._gate.news.is_confirmed(now):
+            return True
+        return serves and len(self._for_readiness) >= FEW and self._gate.is_full(pod_type, now)
+
+    def _surely_serves(self, pod: Pod, now: float) -> bool:
+        """Return whether the instance is neither doubted nor down."""
+        doubted = self._gate.doubts(now).by_type.get(pod.type, ())
+        down = self._gate.down.by_type.get(pod.type, ())
+        return pod.name not in doubted and pod.name not in down
+
+    def _depends_on_leader(self, pod: Pod, rule: Rule) -> bool:
+        """Return whether a rule about leaders has denied the stop, or was applied before `rule`."""
+        roles = self._gate.leaders.known
+        may_lead = pod.name in roles.weights
+        if not (rule in OF_LEADERS or rule is Rule.CHECK or may_lead):
+            return False
+        first_role_of_type = next(roles.of_type(pod.type), None)
+        return first_role_of_type is not None
 
 
-def _may_be_better(before: ReadinessBasis, now: ReadinessBasis) -> bool:
-    has_changed = before[0] is not now[0] or before[2] != now[2]
-    return has_changed or any(name not in now[1] for name in before[1])
+def _may_be_better(previous: ReadinessBasis, current: ReadinessBasis) -> bool:
+    """Return False if the only change is that more instances are down, which helps no stop."""
+    previous_doubts, previous_down, previous_agents = previous
+    doubts, down, agents = current
+    if previous_doubts is not doubts or previous_agents != agents:
+        return True
+    return any(name not in down for name in previous_down)

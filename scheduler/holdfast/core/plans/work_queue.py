@@ -1,9 +1,18 @@
-"""Chooses the pod instances that a step looks at, within the budget of the step.
+"""Chooses the pod instances that one step of the core works on, within the budget of that step.
 
-An instance passes two stages. First its changes are taken into the picture; then it is decided on.
+A step is one call of `Core.step`. It must stay short even in a service with thousands of instances,
+so it does only a *slice* of the work and leaves the rest to the next steps.
+
+An instance passes two stages, and each stage has its own queue and budget:
+
+1. *Process.* The coordinator updates what it caches about a changed instance: its plan steps, and
+   whether it is down.
+2. *Decide.* The coordinator determines the next action of the instance. This stage goes through the
+   instances in the order of svc.yml.
 """
 
 import heapq
+import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from math import inf
 
@@ -14,193 +23,268 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_of
 
+# These are plain tuples, because they are built and compared for each instance in inner loops.
+
 Rank = tuple[int, int]
-"""Where a pod instance stands in the order of the service: its type, and its index."""
+"""The position of an instance in svc.yml: the position of its pod type, and its index."""
 
-Entry = tuple[Rank, str]
+RankedName = tuple[Rank, str]
+"""The rank and the name of an instance."""
 
-Down = Mapping[str, Collection[str]]
-"""The instances that count as down, by pod type."""
+LEAVING_RANK: Rank = (sys.maxsize, 0)
+"""The rank of the surplus instance that is removed next. It comes after all wanted instances."""
 
-ENQUEUED_FOR_A_DECISION = 100
-"""To enqueue so many instances costs about as much as to decide on one."""
-
-HURRIED_SLICE = 50 * SLICE
-"""So many instances a step takes in while a command waits for the whole picture."""
+DownByType = Mapping[str, Collection[str]]
+"""The names of the instances that count as down, by pod type."""
 
 MayStop = Callable[[str, bool], bool]
-"""Whether it is worth asking the gate for an instance of that type, which surely serves or not."""
+"""Returns whether it is worth asking to stop an instance now. The arguments are its pod type, and
+whether the instance surely serves."""
+
+ENQUEUED_PER_DECISION = 100
+"""To enqueue this many instances costs about as much as to decide on one instance."""
+
+SMALLEST_SLICE = SLICE // 4
+"""How many instances a step may handle in each stage besides those that its events change."""
+
+HURRIED_SLICE = 50 * SLICE
+"""How many instances a step processes while an operator's command waits for the first stage."""
 
 
 class HeldBack:
-    """The instances that wait in line for their stop, mostly because too many are down."""
+    """The line of instances that wait to be stopped, mostly because of `max-unavailable`.
+
+    In an update nearly all instances wait here. They cost nothing until few enough others are down.
+    """
 
     def __init__(self) -> None:
         self._groups: dict[tuple[str, int, bool], SortedDict[Rank, str]] = {}
+        """The names by rank, in groups that wait for the same condition. The key has the pod type,
+        the number of down instances that is still too high, and whether they surely serve."""
 
-    def add(self, rank: Rank, name: str, most: int, down: Down, serves: bool) -> None:
-        """It waits until fewer than `most` others of its type are down.
+    def add(
+        self, rank: Rank, name: str, max_unavailable: int, down: DownByType, serves: bool
+    ) -> None:
+        """Let the instance wait until fewer than `max_unavailable` others of its type are down.
 
-        Discard it when it begins or ceases to count as down itself, or no longer surely `serves`.
+        `serves` says whether the instance surely serves. The caller must discard the instance when
+        that ends, and when the instance itself begins or ceases to count as down.
         """
         pod_type = type_of(name)
-        key = pod_type, most + (name in down.get(pod_type, ())), serves
+        is_down_itself = name in down.get(pod_type, ())
+        limit = max_unavailable + 1 if is_down_itself else max_unavailable
+        key = (pod_type, limit, serves)
         if key not in self._groups:
             self._groups[key] = SortedDict()
         self._groups[key][rank] = name
 
     def discard(self, rank: Rank) -> None:
-        for key in [key for key, group in self._groups.items() if rank in group]:
+        """Take the instance out of the line, if it is in the line."""
+        keys = [key for key, group in self._groups.items() if rank in group]
+        for key in keys:
             del self._groups[key][rank]
             if not self._groups[key]:
                 del self._groups[key]
 
-    def first_free(self, down: Down, may_stop: MayStop) -> Entry | None:
-        """Return the first instance that need not wait any more."""
-        free = [
-            group.peekitem(0)
-            for (pod_type, limit, serves), group in self._groups.items()
-            if len(down.get(pod_type, ())) < limit and may_stop(pod_type, serves)
-        ]
-        return min(free, default=None)
+    def first_free(self, down: DownByType, may_stop: MayStop) -> RankedName | None:
+        """Return the first instance whose wait is over, or None. It stays in the line."""
+        heads = []
+        for (pod_type, limit, serves), group in self._groups.items():
+            if len(down.get(pod_type, ())) < limit and may_stop(pod_type, serves):
+                heads.append(group.peekitem(0))
+        return min(heads, default=None)
 
 
 class WorkQueue:
-    """Follows the ledger. To begin with, all wanted instances count as changed."""
+    """The queues and budgets of both stages. At first, all wanted instances count as changed."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
+        """The records of the service."""
         self._changes = ledger.changes.follow()
-        self._to_take_in = dict.fromkeys(ledger.instance_names())
+        """The ledger adds the name of each changed instance to this ordered set. At first the set
+        has all instances that have a record."""
+        self._unprocessed = dict.fromkeys(ledger.instance_names())
+        """The queue of the first stage, as an ordered set of names."""
         if ledger.leaving() is not None:
-            self._to_take_in |= self._changes
+            self._unprocessed |= self._changes  # This adds the surplus instances.
         self._changes.clear()
         self._changed_types = {spec.type for spec in ledger.service.pods}
-        self._to_decide: list[Entry] = []
-        self._queued: set[str] = set()
-        self._gone: dict[str, None] = {}
-        """What is yet to be decided on: a heap, its names, and those that nobody asks for."""
-        self.held = HeldBack()
-        self._may_take = self._may_decide = SLICE
-        self._owed = 0
-        """For so many more changes the step gets a decision."""
+        """The pod types with a changed record since the last `take_changed_types`."""
+
+        self._decision_heap: list[RankedName] = []
+        """The queue of the second stage."""
+        self._names_in_heap: set[str] = set()
+        """The names in `_decision_heap`, so that no instance is added twice."""
+        self._unwanted: dict[str, None] = {}
+        """The enqueued instances that svc.yml does not ask for, as an ordered set of names."""
+        self.stop_line = HeldBack()
+        """The instances that return to the second stage when it is their turn to stop."""
+
+        self._may_take = SLICE
+        """How many more instances this step may process."""
+        self._may_decide = SLICE
+        """How many more decisions this step may make."""
+        self._event_credit = 0
+        """How many more processed instances add one decision to the budget of this step."""
         self.work = 0
-        """How many events and instances this step has looked at."""
+        """How many events and instances this step has handled. The core paces itself by this."""
         self.undecided = False
-        """Whether the last `to_decide` has left instances that were enqueued."""
+        """Whether the last `take_for_decision` has left enqueued instances in the queue."""
         self.has_more = False
-        """Whether it has left any. Those that only wait in line for a stop hold up no start."""
+        """Whether the last `take_for_decision` has left work in the queue or in `stop_line`.
+        Work in `stop_line` needs another step, but does not delay the matching of offers."""
 
     def begin_step(self, events: int) -> None:
-        """Allow what the events leave of a slice. To take in what they change is always allowed,
-        and so is a decision on that and some more: otherwise the work might never end."""
-        self._may_take = max(SLICE, events + SLICE // 4)
-        self._may_decide = max(SLICE - events, SLICE // 4)
-        self._owed = events
+        """Set the budgets for a step that has this many events.
+
+        The events use up a part of the slice. But a step may always process and decide on as many
+        instances as its events can change, and a few more. Otherwise the queues might never empty.
+        """
+        self._may_take = max(SLICE, events + SMALLEST_SLICE)
+        self._may_decide = max(SLICE - events, SMALLEST_SLICE)
+        self._event_credit = events
         self.work = events
 
     def hurry(self) -> None:
-        """Let this step take in many more. Between usual slices come the master's events, of which
-        a new leader has several for each instance."""
+        """Let this step process many more instances, because an operator's command waits.
+
+        Usual slices would take long, because the master's events are handled between them. A
+        scheduler that has just taken over gets several events for each instance.
+        """
         self._may_take = max(self._may_take, HURRIED_SLICE)
 
-    # -- the first stage ------------------------------------------------------------------------
+    # -- the first stage: process -----------------------------------------------------------------
 
     def look_again(self, names: Iterable[str]) -> None:
-        """Have the instances taken into the picture again, and then decided on."""
-        self._to_take_in.update(dict.fromkeys(names))
+        """Put the instances into the first stage, so that they pass both stages again."""
+        self._unprocessed.update(dict.fromkeys(names))
 
     def collect_changes(self) -> None:
-        """Do the same for the instances whose records have changed."""
+        """Requeue the instances whose records have changed."""
         if self._changes:
             self.look_again(self._take_changes())
 
     @property
     def to_take_in(self) -> Collection[str]:
-        """The instances that the picture may have wrong, as of the last `collect_changes`."""
-        return self._to_take_in.keys()
+        """The instances that wait for the first stage, as of the last `collect_changes`."""
+        return self._unprocessed.keys()
 
     def take_slice(self) -> list[str]:
-        """Remove as many of `to_take_in` as the step can afford, and return them."""
-        return self._charged(take(self._to_take_in, self._may_take))
+        """Remove and return as many unprocessed instances as the budget allows."""
+        names = take(self._unprocessed, self._may_take)
+        self._charge_processing(len(names))
+        return names
 
-    def with_changes(self, names: list[str]) -> list[str]:
-        """Return that slice, and the instances that have changed since it was taken."""
+    def extend_slice(self, names: list[str]) -> list[str]:
+        """Return the slice `names` and the instances that have changed since it was taken.
+
+        If no record has changed, the result is the same list object.
+        """
         if not self._changes:
             return names
-        known = set(names)
-        return names + self._charged([name for name in self._take_changes() if name not in known])
+        in_slice = set(names)
+        additional = [name for name in self._take_changes() if name not in in_slice]
+        self._charge_processing(len(additional))
+        return names + additional
 
     def take_changed_types(self) -> set[str]:
-        """Return the pod types with a changed record since the last call."""
-        changed, self._changed_types = self._changed_types, set()
-        return changed
+        """Return the pod types in which a record has changed since the last call."""
+        changed_types = self._changed_types
+        self._changed_types = set()
+        return changed_types
 
     def _take_changes(self) -> list[str]:
         self._changed_types.update(map(type_of, self._changes))
         return take(self._changes, len(self._changes))
 
-    def _charged(self, names: list[str]) -> list[str]:
-        self._may_take -= len(names)
-        owed = min(self._owed, len(names))
-        self._owed, self._may_decide = self._owed - owed, self._may_decide + owed
-        self.work += len(names)
-        return names
+    def _charge_processing(self, count: int) -> None:
+        """Charge the first stage for `count` instances, and pay out the credit of the events."""
+        self._may_take -= count
+        credit = min(self._event_credit, count)
+        self._event_credit -= credit
+        self._may_decide += credit
+        self.work += count
 
-    # -- the second stage -----------------------------------------------------------------------
+    # -- the second stage: decide -----------------------------------------------------------------
 
     def enqueue(self, names: Iterable[str]) -> None:
-        """Have the instances decided on again. Thousands at once leave the step no other work."""
-        before = len(self._queued)
+        """Put the instances into the second stage. Thousands at once use up the step's budget."""
+        size_before = len(self._names_in_heap)
         for name in names:
-            if name in self._queued:
+            if name in self._names_in_heap:
                 continue
-            if (rank := self._ledger.rank(name)) is None:
-                self._gone[name] = None
+            rank = self._ledger.rank(name)
+            if rank is None:
+                self._unwanted[name] = None
             else:
-                self._queued.add(name)
-                heapq.heappush(self._to_decide, (rank, name))
-        self._may_decide -= (len(self._queued) - before) // ENQUEUED_FOR_A_DECISION
+                self._names_in_heap.add(name)
+                heapq.heappush(self._decision_heap, (rank, name))
+        added = len(self._names_in_heap) - size_before
+        self._may_decide -= added // ENQUEUED_PER_DECISION
 
-    def take_gone(self) -> list[str]:
-        """Remove the enqueued instances that svc.yml does not ask for, and return them."""
-        return take(self._gone, len(self._gone))
+    def take_unwanted(self) -> list[str]:
+        """Remove and return the enqueued instances that svc.yml does not ask for."""
+        return take(self._unwanted, len(self._unwanted))
 
-    def to_decide(self, down: Down, may_stop: MayStop) -> Iterator[Entry]:
-        """Yield as many instances as the step can afford, in the order of the service.
+    def take_for_decision(self, down: DownByType, may_stop: MayStop) -> Iterator[RankedName]:
+        """Yield as many instances as the budget allows, in the order of svc.yml.
 
-        Those are among them that need not be held back any more.
+        This includes the instances in `stop_line` whose wait is over. The caller must discard each
+        yielded instance from `stop_line`.
         """
-        while (entry := self._next(down, may_stop)) is not None:
-            if self._may_decide <= 0:
+        while True:
+            entry = self._peek(down, may_stop)
+            if entry is None or self._may_decide <= 0:
                 break
-            if self._to_decide and entry is self._to_decide[0]:
-                self._queued.discard(heapq.heappop(self._to_decide)[1])
+            if self._decision_heap and entry is self._decision_heap[0]:
+                _, name = heapq.heappop(self._decision_heap)
+                self._names_in_heap.discard(name)
             self._may_decide -= 1
             self.work += 1
             yield entry
-        self.undecided, self.has_more = bool(self._to_decide), entry is not None
+        self.undecided = bool(self._decision_heap)
+        self.has_more = entry is not None
 
     def charge_stop(self) -> None:
-        """A stop costs as much again as its decision: it writes a record, and sends kills."""
+        """Charge a stop like a second decision, because it writes a record and sends kills."""
         self._may_decide -= 1
         self.work += 2
 
-    def _next(self, down: Down, may_stop: MayStop) -> Entry | None:
-        first = self.held.first_free(down, may_stop)
-        if first is not None and (not self._to_decide or first < self._to_decide[0]):
-            return first
-        return self._to_decide[0] if self._to_decide else None
+    def _peek(self, down: DownByType, may_stop: MayStop) -> RankedName | None:
+        """Return the instance with the lowest rank that is ready for a decision, or None."""
+        from_line = self.stop_line.first_free(down, may_stop)
+        if not self._decision_heap:
+            return from_line
+        from_heap = self._decision_heap[0]
+        if from_line is not None and from_line < from_heap:
+            return from_line
+        return from_heap
 
 
-def ranked(ledger: Ledger, names: Iterable[str]) -> list[Entry]:
-    """Return those of the instances that are wanted, with their place in the service."""
-    entries = ((ledger.rank(name), name) for name in names)
-    return [(rank, name) for rank, name in entries if rank is not None]
+def with_ranks(ledger: Ledger, names: Iterable[str]) -> list[RankedName]:
+    """Return the rank and name of each of these instances that svc.yml asks for, unsorted."""
+    entries = []
+    for name in names:
+        rank = ledger.rank(name)
+        if rank is not None:
+            entries.append((rank, name))
+    return entries
 
 
-def next_alarm(pod: Pod | None, now: float, also: float | None) -> float:
-    """Return when the instance must be looked at although nothing changed: when a pause after
-    failures is over, or `also` then."""
-    times = [*(task.not_before for task in pod.tasks), also or 0.0] if pod else []
-    return min((at for at in times if at > now), default=inf)
+def wanted_pod(ledger: Ledger, name: str) -> Pod | None:
+    """Return the record of the instance. None if it has none, or svc.yml does not ask for it."""
+    return ledger.pods.get(name) if ledger.rank(name) is not None else None
+
+
+def next_alarm(pod: Pod | None, now: float, other_time: float | None) -> float:
+    """Return when the instance must be requeued even if its record does not change.
+
+    That is the next end of a task's backoff, or `other_time` if that comes first. The result is
+    `inf` if none of these times is in the future.
+    """
+    if pod is None:
+        return inf
+    times = [task.not_before for task in pod.tasks]
+    times.append(other_time or 0.0)
+    return min((time for time in times if time > now), default=inf)

@@ -1,8 +1,15 @@
-"""Notices changes of what a task of `after-change` gets: its definition, secrets, and the data."""
+"""Detects the changes after which a plan with the trigger `after-change` must run again.
+
+An example is a task that creates the users of a database. It must run again when one of its
+*inputs* changes: its definition in svc.yml, one of its secrets, or the volumes that it works on.
+
+The plan's stored `TriggerRecord` has a *fingerprint* of each input. When a fingerprint differs, the
+record gets the time `changed_at`. The plan is then due until a run completes with the new inputs.
+"""
 
 import hashlib
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.instances.activity import activities
@@ -12,52 +19,72 @@ from holdfast.core.records.triggers import TriggerRecord
 from holdfast.service.model import PlanSpec, PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.plan_parameters import tasks_of
 
-Inputs = Mapping[str, tuple[str, ...]]
-"""The marks that stand for the present state of each input, the latest last; none if unknown."""
+Fingerprints = Mapping[str, tuple[str, ...]]
+"""The fingerprints of each input, by a name such as `secret db/password`. Each fingerprint in a
+tuple stands for the current value, and the newest is last. An empty tuple means "unknown now"."""
 
-DATA = "an instance or its data"
-FIRST = "it has not run yet"
-MOST_NAMED = 3
+DATA_INPUT = "an instance or its data"
+"""The name of the input that stands for the volumes. It is stored, and appears in messages."""
+
+_FIRST_RUN = "it has not run yet"
+"""The reason for the first run of a plan."""
+
+_MAX_NAMED = 3
+"""How many changed inputs the reason for a run names."""
+
+_DIGEST_LENGTH = 32
+"""How many hexadecimal digits a fingerprint has."""
 
 
 def _digest(value: object) -> str:
-    """It is stored: another digest of the same definition would run the tasks after an upgrade."""
-    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:32]
+    """Return the fingerprint of a JSON value.
+
+    Fingerprints are stored. Do not change how they are computed, or an upgrade of the scheduler
+    would run all these tasks again.
+    """
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:_DIGEST_LENGTH]
 
 
-def _named(service: ServiceSpec, plan: PlanSpec) -> Iterator[tuple[PodSpec, TaskSpec]]:
+def _watched_tasks(service: ServiceSpec, plan: PlanSpec) -> Iterator[tuple[PodSpec, TaskSpec]]:
+    """Yield the tasks that the plan's `after-change` names, each with its pod."""
     names = plan.triggers.after_change if plan.triggers is not None else ()
-    return ((pod, task) for pod, task in tasks_of(service, plan) if task.name in names)
+    for pod, task in tasks_of(service, plan):
+        if task.name in names:
+            yield pod, task
 
 
-def definition_inputs(service: ServiceSpec, plan: PlanSpec) -> Inputs:
-    """Return the inputs that svc.yml has."""
-    found = {}
-    for pod, task in _named(service, plan):
-        files = [(each.name, each.dest, each.content, each.render) for each in task.configs]
-        secrets = [(each.secret, each.env_key, each.file) for each in pod.secrets_of(task)]
+def definition_fingerprints(service: ServiceSpec, plan: PlanSpec) -> Fingerprints:
+    """Return a fingerprint of the definition of each task that `after-change` names."""
+    fingerprints = {}
+    for pod, task in _watched_tasks(service, plan):
+        files = [(file.name, file.dest, file.content, file.render) for file in task.configs]
+        secrets = [(secret.secret, secret.env_key, secret.file) for secret in pod.secrets_of(task)]
         steps = [phase.steps for phase in plan.phases if phase.pod == pod.type]
         env = {**task.derived_env, **task.env}
-        work = _digest([task.command_line, env, files, secrets, steps])
-        found[f"task {task.name} of {pod.type}"] = (work,)
-    return found
+        fingerprint = _digest([task.command_line, env, files, secrets, steps])
+        fingerprints[f"task {task.name} of {pod.type}"] = (fingerprint,)
+    return fingerprints
 
 
 def secret_paths(service: ServiceSpec, plan: PlanSpec) -> list[str]:
-    """Return the secrets that the tasks get."""
-    named = _named(service, plan)
-    return sorted({each.secret for pod, task in named for each in pod.secrets_of(task)})
+    """Return the sorted paths of the secrets of the tasks that `after-change` names."""
+    paths: set[str] = set()
+    for pod, task in _watched_tasks(service, plan):
+        paths.update(secret.secret for secret in pod.secrets_of(task))
+    return sorted(paths)
 
 
 def data_mark(ledger: Ledger) -> tuple[str, ...]:
-    """Return what tells the volumes from others, which lack the work of former runs. So does an
-    instance that an update has skipped: it runs the tasks of its former definition.
+    """Return the fingerprint of the service's volumes, or `()` during a replacement or restore.
 
-    It is unknown while an instance is being replaced or restored.
+    A new volume changes the fingerprint, because it lacks the work of earlier runs. The fingerprint
+    also covers each instance that an update has skipped, because that instance still runs the tasks
+    of its old definition.
     """
     parts: list[str] = []
     for name, pod in ledger.pods.items():
-        if activities(ledger, name, NEW_DATA):
+        is_getting_new_data = activities(ledger, name, NEW_DATA)
+        if is_getting_new_data:
             return ()
         parts += pod.volume_ids
         if pod.has_live_tasks and not ledger.asks_as_target(pod.type)(pod.launched_with):
@@ -66,32 +93,46 @@ def data_mark(ledger: Ledger) -> tuple[str, ...]:
 
 
 def due_after_update(record: TriggerRecord) -> TriggerRecord:
-    """Return the record of a run in which instances still have the tasks of a former definition.
+    """Return the record changed so that the plan runs again when the current update is complete.
 
-    The mark of the data is next known at the end of the update, and then counts as changed.
+    This is for a run that begins while some instances have an old definition. The record loses the
+    fingerprint of the volumes. After the update it is computed again, and then counts as changed.
     """
-    inputs = dict(record.inputs)
-    inputs.pop(DATA, None)
-    return replace(record, inputs=inputs)
+    fingerprints = dict(record.inputs)
+    fingerprints.pop(DATA_INPUT, None)
+    return replace(record, inputs=fingerprints)
 
 
 def with_inputs(
-    record: TriggerRecord, inputs: Inputs, now: float
+    record: TriggerRecord, current: Fingerprints, now: float
 ) -> tuple[TriggerRecord, list[str]]:
-    """Return the record once these inputs are known, and those that have changed.
+    """Return the record with the `current` fingerprints, and the names of the changed inputs.
 
-    A change back is a change, too: a run may have applied a part of what was between.
+    A change back to an earlier value is a change too, because a run may have applied a part of the
+    value in between. `current` is empty for a plan without `after-change`.
     """
-    if not inputs:
+    if not current:
         return replace(record, inputs={}, change="", changed_at=0.0), []
-    known = {name: mark for name, mark in record.inputs.items() if name in inputs}
-    changed = [name for name, marks in inputs.items() if marks and known.get(name) not in marks]
-    new = replace(record, inputs=known | {name: each[-1] for name, each in inputs.items() if each})
+    to_store = {name: stored for name, stored in record.inputs.items() if name in current}
+    changed = []
+    for name, fingerprints in current.items():
+        if not fingerprints:
+            continue  # The value is unknown now, so the stored fingerprint stays.
+        if to_store.get(name) not in fingerprints:
+            changed.append(name)
+        to_store[name] = fingerprints[-1]
     if not changed:
-        return new, []
-    more = " and more" if changed[MOST_NAMED:] else ""
-    words = f"{', '.join(changed[:MOST_NAMED])}{more} may have changed"
-    if record.run is None or not record.inputs:
-        words = FIRST
-    run = replace(record.open, current=False) if record.open else record.run
-    return replace(new, change=words, changed_at=record.changed_at or now, run=run), changed
+        return replace(record, inputs=to_store), []
+
+    is_first_run = record.run is None or not record.inputs
+    reason = _FIRST_RUN if is_first_run else _describe_change(changed)
+    run = record.run
+    if record.open is not None:
+        run = replace(record.open, current=False)  # It may have used the old inputs.
+    changed_at = record.changed_at or now
+    return replace(record, inputs=to_store, change=reason, changed_at=changed_at, run=run), changed
+
+
+def _describe_change(names: Sequence[str]) -> str:
+    more = " and more" if len(names) > _MAX_NAMED else ""
+    return f"{', '.join(names[:_MAX_NAMED])}{more} may have changed"

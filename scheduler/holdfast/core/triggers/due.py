@@ -1,47 +1,69 @@
-"""Tells when a plan is due, and when it is late."""
+"""Computes when a plan with triggers is due to run, and from when it counts as late.
+
+`Triggers` has the settings in svc.yml: `schedule`, `after-growth`, `after-change` and `late-after`.
+`TriggerRecord` is the stored state of the plan. Its times are in seconds since the epoch, and 0
+means "not set". A plan that is late raises a warning for operators.
+"""
 
 from holdfast.core.records.triggers import Trigger, TriggerRecord
 from holdfast.service.model import Triggers
 from holdfast.service.schedule import late_time, next_time
 
-WAIT_SECONDS = 3600.0
-"""Without `late-after`, a run after a growth or a change is late if it does not begin so soon."""
+DEFAULT_START_WITHIN_SECONDS = 3600.0
+"""After a growth or a change, a run must begin within this time, unless `late-after` applies."""
 
 
 def next_run(triggers: Triggers, record: TriggerRecord) -> float | None:
-    """Return the next time of the schedule, which may have passed; None if there is none."""
+    """Return the next time of the schedule, which may be in the past.
+
+    Return None if the plan has no schedule, or if an operator has suspended its triggers.
+    """
     if not triggers.schedule or not record.scheduled_at or record.suspended is not None:
         return None
     return next_time(triggers.schedule, record.due_from)
 
 
 def due(triggers: Triggers, record: TriggerRecord, now: float) -> list[Trigger]:
-    """Return the reasons to begin a run. Times that were missed are made up for once."""
-    time = next_run(triggers, record)
-    reasons = {
-        Trigger.CHANGE: bool(record.changed_at),
-        Trigger.GROWTH: bool(record.grown_at),
-        Trigger.SCHEDULE: time is not None and time <= now,
-    }
-    return [trigger for trigger, applies in reasons.items() if applies]
+    """Return the triggers that ask for a run now.
+
+    One run makes up for all times of the schedule that were missed.
+    """
+    fired = []
+    if record.changed_at:
+        fired.append(Trigger.CHANGE)
+    if record.grown_at:
+        fired.append(Trigger.GROWTH)
+    scheduled = next_run(triggers, record)
+    if scheduled is not None and scheduled <= now:
+        fired.append(Trigger.SCHEDULE)
+    return fired
 
 
 def why(trigger: Trigger, record: TriggerRecord) -> str:
-    """Return the reason for a run, in words."""
+    """Return the reason for a run by this trigger, for a message."""
     if trigger is Trigger.CHANGE:
         return record.change
-    return "`count` has grown" if trigger is Trigger.GROWTH else "its time has come"
+    if trigger is Trigger.GROWTH:
+        return "`count` has grown"
+    return "its time has come"
 
 
 def late_times(triggers: Triggers, record: TriggerRecord) -> dict[Trigger, float]:
-    """Return from when on the plan is late, for each trigger that is waited for."""
+    """Return for each pending trigger the time from which the plan counts as late."""
     times = {}
     if triggers.schedule and record.scheduled_at:
-        last = max(record.proven, record.scheduled_at)
-        times[Trigger.SCHEDULE] = late_time(triggers.schedule, triggers.late_after, last) or 0.0
-    for trigger, since in ((Trigger.CHANGE, record.changed_at), (Trigger.GROWTH, record.grown_at)):
-        if since and triggers.late_after and not triggers.schedule:
+        # Count from the last complete run, or else from when the plan got its schedule.
+        counted_from = max(record.proven, record.scheduled_at)
+        late_at = late_time(triggers.schedule, triggers.late_after, counted_from)
+        times[Trigger.SCHEDULE] = late_at or 0.0
+
+    fired_at = {Trigger.CHANGE: record.changed_at, Trigger.GROWTH: record.grown_at}
+    for trigger, since in fired_at.items():
+        if not since:
+            continue
+        # In a plan with a schedule, `late-after` is only about the schedule.
+        if triggers.late_after and not triggers.schedule:
             times[trigger] = since + triggers.late_after
-        elif since and record.open is None:
-            times[trigger] = since + WAIT_SECONDS
+        elif record.open is None:  # No run is under way.
+            times[trigger] = since + DEFAULT_START_WITHIN_SECONDS
     return times

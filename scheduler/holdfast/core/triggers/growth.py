@@ -1,4 +1,9 @@
-"""Notices that a pod has more instances than the last run of a plan has seen."""
+"""Detects that a pod type has got more instances, for plans with the trigger `after-growth`.
+
+An example is a cleanup that must run after a scale-up. The plan's stored `TriggerRecord` has in
+`counts` how many instances of each pod type need no further run. When more instances are deployed,
+the record gets the time `grown_at`. The plan is then due until a run has covered the new count.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
@@ -7,30 +12,47 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import TriggerRecord
 
 
-def deployed_counts(ledger: Ledger, pods: Collection[str]) -> dict[str, int]:
-    """Return how many instances of these pods were deployed, and are still wanted."""
-    deployed = ledger.configs.get(ledger.deployed or "")
+def deployed_counts(ledger: Ledger, pod_types: Collection[str]) -> dict[str, int]:
+    """Return how many instances of these pod types were deployed, and are still in svc.yml.
+
+    A scale-up only counts when the deployment of the entire service is complete.
+    """
+    last_deployed = ledger.configs.get(ledger.deployed or "")
+    if last_deployed is None:
+        return {}
     return {
         spec.type: min(spec.count, ledger.service.pod(spec.type).count)
-        for spec in (deployed.pods if deployed is not None else ())
-        if spec.type in pods
+        for spec in last_deployed.pods
+        if spec.type in pod_types
     }
 
 
-def has_grown(counts: Mapping[str, int], known: Mapping[str, int]) -> bool:
-    """Return whether a pod has more instances than `known` says."""
-    return any(count > known.get(pod, 0) for pod, count in counts.items())
+def has_grown(counts: Mapping[str, int], covered: Mapping[str, int]) -> bool:
+    """Return whether any pod type has more instances in `counts` than in `covered`."""
+    return any(count > covered.get(pod_type, 0) for pod_type, count in counts.items())
 
 
 def with_counts(record: TriggerRecord, counts: Mapping[str, int], now: float) -> TriggerRecord:
-    """Return the record once these `deployed_counts` are known.
+    """Return the record updated with the current `deployed_counts`.
 
-    The first count of a pod is no growth. After it shrinks, the way back up is.
+    The first count of a pod type is no growth. A scale-down lowers the covered count. So after a
+    change from 5 to 3 instances, a change back to 5 is a growth.
     """
-    known = {pod: min(count, record.counts.get(pod, count)) for pod, count in counts.items()}
+    covered = {}
+    for pod_type, count in counts.items():
+        covered[pod_type] = min(count, record.counts.get(pod_type, count))
+
     run = record.run
-    if run is not None and run is record.open:
-        seen = {pod: min(count, counts[pod]) for pod, count in run.counts.items() if pod in counts}
-        run = replace(run, counts=seen)
-    grown_at = (record.grown_at or now) if has_grown(counts, known) else 0.0
-    return replace(record, counts=known, grown_at=grown_at, run=run)
+    if record.open is not None:
+        # A scale-down also lowers the counts that the run under way will cover.
+        run_counts = {
+            pod_type: min(count, counts[pod_type])
+            for pod_type, count in record.open.counts.items()
+            if pod_type in counts
+        }
+        run = replace(record.open, counts=run_counts)
+
+    grown_at = 0.0
+    if has_grown(counts, covered):
+        grown_at = record.grown_at or now
+    return replace(record, counts=covered, grown_at=grown_at, run=run)

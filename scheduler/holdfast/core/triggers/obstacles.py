@@ -1,64 +1,83 @@
-"""Tells why a run that nobody ordered must wait, and why a decommission waits for a run."""
+"""Finds the reasons why a plan with triggers must wait, or makes a decommission wait.
+
+Such a plan starts by itself: on a schedule, after a scale-up, or after a change. No operator is
+there to choose a good moment. So `runner.py` uses these checks to keep a run away from instances
+that are down, and from tasks whose secrets are missing. `Ledger` has the records of the service.
+"""
 
 from collections.abc import Collection, Iterator
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.shortage import Shortage
-from holdfast.core.triggers.runs import launched_by
+from holdfast.core.triggers.runs import tasks_launched_by
 from holdfast.service.model import Goal, PlanSpec, ServiceSpec
 from holdfast.service.plan_parameters import tasks_of
 
 
 def stops_servers(service: ServiceSpec, plan: PlanSpec) -> bool:
-    """Return whether the plan itself takes instances down. Then it must not wait in mid-run."""
-    return any(
-        other.goal is Goal.RUNNING and pod.resources(other).id == pod.resources(task).id
-        for pod, task in tasks_of(service, plan)
-        for other in pod.tasks
-    )
+    """Return whether a task of the plan needs the resource set of a task with the goal RUNNING.
+
+    Such a plan takes instances down itself. So its run must not wait for instances that are down.
+    """
+    for pod, task in tasks_of(service, plan):
+        for other in pod.tasks:
+            if other.goal is Goal.RUNNING and pod.resources(other).id == pod.resources(task).id:
+                return True
+    return False
 
 
 def has_steps(service: ServiceSpec, plan: PlanSpec) -> bool:
-    """Return whether a run would launch anything."""
-    pods = ((phase, service.pod(phase.pod)) for phase in plan.phases)
-    return any(phase.steps_of(pod, index) for phase, pod in pods for index in range(pod.count))
+    """Return whether a run of the plan would launch any task."""
+    for phase in plan.phases:
+        pod = service.pod(phase.pod)
+        if any(phase.steps_of(pod, index) for index in range(pod.count)):
+            return True
+    return False
 
 
-def absent(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[str]:
-    """Yield the instances of the plan's pods that should serve, and do not."""
+def instances_not_serving(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[str]:
+    """Yield the instances that concern the plan, and are `down` or were never launched.
+
+    The plan is concerned with the pod types of its phases, and with those of its `after-growth`.
+    """
     service = ledger.service
-    grows = plan.triggers.after_growth if plan.triggers is not None else ()
-    for spec in map(service.pod, dict.fromkeys((*(each.pod for each in plan.phases), *grows))):
+    pod_types = [phase.pod for phase in plan.phases]
+    if plan.triggers is not None:
+        pod_types += plan.triggers.after_growth
+    for pod_type in dict.fromkeys(pod_types):
+        spec = service.pod(pod_type)
         for index in range(spec.count):
-            name = f"{spec.type}-{index}"
+            name = f"{pod_type}-{index}"
             if name in down:
                 yield name
-            elif name not in ledger.pods:  # its step of the deployment was marked as complete
-                planned = planned_tasks(service, spec.type, index)
+            elif name not in ledger.pods:
+                # An operator has forced its deploy step. It is only missed if it has a server.
+                planned = planned_tasks(service, pod_type, index)
                 if any(spec.task(task).goal is Goal.RUNNING for task in planned):
                     yield name
 
 
-def growth_at_work(ledger: Ledger, pod_type: str) -> str:
-    """Return which task an instance of the type waits for before it leaves; "" if none.
+def growth_at_work(ledger: Ledger, pod_type: str) -> str | None:
+    """Return why an instance of the type must not hand its data over and leave yet, or None.
 
-    A cleanup would remove the data that this one hands over, as not belonging there yet.
+    It waits while a one-off task of an `after-growth` plan runs in an instance that stays. Such a
+    cleanup would delete the data that is handed over, because that data does not belong there yet.
     """
     for name, plan in ledger.service.triggered.items():
         if plan.triggers is None or pod_type not in plan.triggers.after_growth:
             continue
-        for pod, task, _ in launched_by(ledger, name):
+        for pod, task, _ in tasks_launched_by(ledger, name):
             stays = ledger.rank(pod.name) is not None
             if stays and task.live and ledger.spec_of(pod).ends(task.name):
                 return f"{task.name} of {pod.name} must end first, which plan {name} has started"
-    return ""
+    return None
 
 
-def lacking(service: ServiceSpec, plan: PlanSpec, shortage: Shortage) -> str:
-    """Return which secret or certificate the tasks of the plan wait for; "" if none."""
-    reasons = (
-        shortage.of(pod, [task.name]) or shortage.of_own(pod, [task.name])
-        for pod, task in tasks_of(service, plan)
-    )
-    return next(filter(None, reasons), "")
+def why_secrets_missing(service: ServiceSpec, plan: PlanSpec, shortage: Shortage) -> str | None:
+    """Return which secret or certificate a task of the plan lacks, or None if none is missing."""
+    for pod, task in tasks_of(service, plan):
+        why = shortage.of(pod, [task.name]) or shortage.of_own(pod, [task.name])
+        if why:
+            return why
+    return None

@@ -1,77 +1,98 @@
-"""Shows in the preview of an update which plans it makes run."""
+"""Adds to the preview of an update which plans the update will trigger.
+
+`holdfast plan preview` shows what a new svc.yml would do to each pod instance. The update may also
+start plans with the triggers `after-change` or `after-growth`. This module predicts that, and adds
+a remark such as "plan users runs again" to each instance in which such a plan launches a task.
+
+A `View` is a snapshot of the running service. A `TriggerRecord` is the stored state of one plan.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from holdfast.core.records.triggers import TriggerRecord
-from holdfast.core.triggers.changes import definition_inputs
+from holdfast.core.triggers.changes import definition_fingerprints
 from holdfast.core.view import View
 from holdfast.service.model import PlanSpec, ServiceSpec
 from holdfast.service.update_preview import NOTHING, InstancePreview
 
 
 def with_runs(
-    pods: Iterable[InstancePreview], view: View | None, new: ServiceSpec
+    previews: Iterable[InstancePreview], view: View | None, new: ServiceSpec
 ) -> Iterator[InstancePreview]:
-    """Yield the previews, each with the plans that will run a task in that instance.
+    """Yield the previews, each with the plans that the definition `new` triggers in its instance.
 
     `view` is None for a new service.
     """
-    runs: dict[str, list[str]] = {}
+    remarks: dict[str, list[str]] = {}
     for plan in new.triggered.values():
         record = view.triggers.get(plan.name) if view is not None else None
-        if _has_change(view, new, plan, record) or _has_growth(view, new, plan, record):
-            for name in _instances(new, plan):
-                runs.setdefault(name, []).append(_words(plan, record))
-    for pod in pods:
-        if pod.name in runs:
-            own = pod.reason or ("no restart" if pod.action == NOTHING else "")
-            yield replace(pod, reason="; ".join(filter(None, (own, *runs[pod.name]))))
-        else:
-            yield pod
+        if _triggers_change(view, new, plan, record) or _triggers_growth(view, new, plan, record):
+            for name in _instances_with_steps(new, plan):
+                remarks.setdefault(name, []).append(_describe_run(plan, record))
+
+    for preview in previews:
+        if preview.name not in remarks:
+            yield preview
+            continue
+        phrases = []
+        if preview.reason:
+            phrases.append(preview.reason)
+        elif preview.action == NOTHING:
+            phrases.append("no restart")
+        phrases += remarks[preview.name]
+        yield replace(preview, reason="; ".join(phrases))
 
 
-def _has_change(
+def _triggers_change(
     view: View | None, new: ServiceSpec, plan: PlanSpec, record: TriggerRecord | None
 ) -> bool:
-    """Return whether a task of `after-change` gets something else, or the volumes change."""
-    inputs = definition_inputs(new, plan)
-    if not inputs or view is None or record is None:
-        return bool(inputs)
-    if any(record.inputs.get(name) not in marks for name, marks in inputs.items()):
-        return True
+    """Return whether the update changes a task of `after-change`, or adds or removes volumes."""
+    new_fingerprints = definition_fingerprints(new, plan)
+    if not new_fingerprints:
+        return False  # The plan has no `after-change`.
+    if view is None or record is None:
+        return True  # The trigger is new, so the plan gets its first run.
+    for name, fingerprints in new_fingerprints.items():
+        if record.inputs.get(name) not in fingerprints:
+            return True
     return _counts_with_volumes(view.service) != _counts_with_volumes(new)
 
 
 def _counts_with_volumes(service: ServiceSpec) -> dict[str, int]:
+    """Return the number of instances of each pod type that has volumes."""
     return {pod.type: pod.count for pod in service.pods if pod.count and pod.volume_paths}
 
 
-def _has_growth(
+def _triggers_growth(
     view: View | None, new: ServiceSpec, plan: PlanSpec, record: TriggerRecord | None
 ) -> bool:
-    """Return whether a pod of `after-growth` gets more instances. Its first ones are no growth."""
+    """Return whether a pod type of `after-growth` gets more instances. A new type does not grow."""
     if view is None or view.deployed is None or plan.triggers is None:
         return False
-    known = {pod.type: pod.count for pod in view.configs[view.deployed].pods}
-    known |= record.counts if record is not None else {}
-    grown = (pod for pod in plan.triggers.after_growth if pod in known)
-    return any(new.pod(pod).count > known[pod] for pod in grown)
+    old_counts = {pod.type: pod.count for pod in view.configs[view.deployed].pods}
+    if record is not None:
+        old_counts.update(record.counts)  # These are lower while an earlier growth awaits its run.
+    return any(
+        pod_type in old_counts and new.pod(pod_type).count > old_counts[pod_type]
+        for pod_type in plan.triggers.after_growth
+    )
 
 
-def _instances(service: ServiceSpec, plan: PlanSpec) -> set[str]:
-    """Return the instances that have a step in the plan."""
-    pods = ((phase, service.pod(phase.pod)) for phase in plan.phases)
-    return {
-        f"{pod.type}-{index}"
-        for phase, pod in pods
-        for index in range(pod.count)
-        if phase.steps_of(pod, index)
-    }
+def _instances_with_steps(service: ServiceSpec, plan: PlanSpec) -> set[str]:
+    names = set()
+    for phase in plan.phases:
+        pod = service.pod(phase.pod)
+        for index in range(pod.count):
+            if phase.steps_of(pod, index):
+                names.add(f"{pod.type}-{index}")
+    return names
 
 
-def _words(plan: PlanSpec, record: TriggerRecord | None) -> str:
-    runs = f"plan {plan.name} runs{' again' if record is not None and record.run else ''}"
+def _describe_run(plan: PlanSpec, record: TriggerRecord | None) -> str:
+    text = f"plan {plan.name} runs"
+    if record is not None and record.run is not None:
+        text += " again"
     if record is not None and record.suspended is not None:
-        return f"{runs} after `holdfast plan resume {plan.name}`"
-    return runs
+        text += f" after `holdfast plan resume {plan.name}`"
+    return text

@@ -1,4 +1,16 @@
-"""Follows the triggers of all plans: begins their runs, holds them up, and ends them."""
+"""Starts, holds and ends the runs of the plans that have triggers.
+
+A plan of svc.yml can start by itself on a `schedule`, `after-growth` of a pod type, or
+`after-change` of a task's definition, secrets or volumes. A *run* is one execution of the plan. The
+plan coordinator launches the tasks of a run, and this module decides when it may do so.
+
+No operator watches an automatic run, so it only works on a calm service. It waits for an update, a
+restore or a decommission, and for instances that are down. If such an obstacle appears in mid-run,
+the plan gets a *hold*, and the coordinator launches no further task. The exception is a plan that
+only has `after-change`: it may be the repair that a stuck operation needs (see `stalls.py`).
+
+The state of each plan is stored in its `TriggerRecord`, in the *ledger* (the service's records).
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -15,250 +27,378 @@ from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRe
 from holdfast.core.triggers import changes, growth, runs
 from holdfast.core.triggers.due import due, why
 from holdfast.core.triggers.obstacles import (
-    absent,
     growth_at_work,
     has_steps,
-    lacking,
+    instances_not_serving,
     stops_servers,
+    why_secrets_missing,
 )
-from holdfast.core.triggers.stalls import Standstill, an_instance_fails, is_the_same_everywhere
+from holdfast.core.triggers.stalls import StallTimer, has_failing_instance, is_unchanged_by_update
 from holdfast.service.model import PlanSpec
 
 SETTLE_SECONDS = 3.0
-"""A run begins so long after the last change: a file may be half written, or one of several."""
+"""A run for a change begins this long after the last change. The file of a secret may be half
+written, or may be the first of several files that change."""
 
-LOOK_SECONDS = 1.0
-"""How often tasks are compared with their `timeout`."""
+TIMEOUT_CHECK_SECONDS = 1.0
+"""How often the tasks of a run are compared with the plan's `timeout`."""
 
 
 class TriggerRunner:
-    """In each step the core calls `observe` before commands, and `step` before it starts tasks."""
+    """The part of the core that drives all plans with triggers.
+
+    In each step, the core calls `observe` before it handles commands, and `step` before it decides
+    which tasks to start.
+    """
 
     def __init__(
-        self, ledger: Ledger, out: Outbox, gate: Gate, is_complete: Callable[[str], bool]
+        self, ledger: Ledger, outbox: Outbox, gate: Gate, is_complete: Callable[[str], bool]
     ) -> None:
-        """`is_complete` tells whether all steps of a plan are."""
-        plans = ledger.service.triggered.values()
+        """`is_complete` takes the name of a plan, and returns whether all its steps are done."""
         self._ledger = ledger
-        self._plans = [_Plan(ledger, out, gate, is_complete, plan) for plan in plans]
-        follows = any(each.triggers.after_change for each in self._plans)
-        self._changes = ledger.changes.follow() if follows else {}
-        self._data: tuple[str, ...] | None = None
-        self._begun = False
+        """The records of the service."""
+        self._plans = [
+            _Plan(ledger, outbox, gate, is_complete, spec)
+            for spec in ledger.service.triggered.values()
+        ]
+        """The plans that have triggers."""
+        watches_volumes = any(plan.triggers.after_change for plan in self._plans)
+        self._changed_instances = ledger.changes.follow() if watches_volumes else {}
+        """The ledger adds the name of each changed instance here. It makes the next field stale."""
+        self._data_fingerprint: tuple[str, ...] | None = None
+        """The fingerprint of the service's volumes. None until it is first computed."""
+        self._has_loaded_records = False
+        """Whether the stored records have been adapted to the current definition."""
+        # Withdraw what the runner for the previous definition has announced.
         announce(ledger, Activity.CLEANUP, {})
 
     @property
     def waits(self) -> dict[str, str]:
-        """What each plan waits for that is due or under way."""
-        return {each.name: each.waits for each in self._plans if each.waits}
+        """Why each plan waits that is due or has an open run, by the name of the plan."""
+        return {plan.name: plan.wait_reason for plan in self._plans if plan.wait_reason}
 
     def observe(self, now: float) -> None:
-        """Take in what has grown or changed."""
+        """Record which triggers have fired, because a pod type has grown or an input changed."""
         ledger = self._ledger
-        if not self._begun:
-            self._begun = True
-            for name in [name for name in ledger.triggers if name not in ledger.service.triggered]:
-                runs.abandon(ledger, name)
-            for plan in self._plans:
-                ledger.put_triggers(runs.adopted(ledger, plan.name, now))
+        if not self._has_loaded_records:
+            self._has_loaded_records = True
+            self._load_records(now)
         if not self._plans:
             return
-        if (leaving := ledger.leaving()) is not None:
+        leaving = ledger.leaving()
+        if leaving is not None:
             for plan in self._plans:
-                plan.loses(leaving.type)
+                plan.on_instance_leaving(leaving.type)
         if ledger.deployed is None:
-            return
+            return  # No trigger fires before the first deployment is complete.
+
+        # During an update, the fingerprint of the volumes stays as it is.
         is_deployed = ledger.deployed == ledger.target_id
-        if is_deployed and (self._changes or self._data is None):
-            self._changes.clear()
-            self._data = changes.data_mark(ledger)
+        if is_deployed and (self._changed_instances or self._data_fingerprint is None):
+            self._changed_instances.clear()
+            self._data_fingerprint = changes.data_mark(ledger)
         for plan in self._plans:
-            plan.observe(self._data or (), now)
+            plan.observe(self._data_fingerprint or (), now)
+
+    def _load_records(self, now: float) -> None:
+        """Give each plan with triggers a valid record, and delete the records of other plans."""
+        ledger = self._ledger
+        obsolete = [name for name in ledger.triggers if name not in ledger.service.triggered]
+        for name in obsolete:
+            runs.drop_record(ledger, name)
+        for plan in self._plans:
+            ledger.put_triggers(runs.adopted(ledger, plan.name, now))
 
     def step(self, connected: bool, now: float) -> bool:
-        """Decide for each plan. Return whether instances may have other work now."""
+        """Begin, hold or end the run of each plan. `connected` is about the Mesos master.
+
+        Return True if that has changed anything that the plan coordinator must process.
+        """
         if not self._plans:
             return False
         ledger = self._ledger
-        before = dict(ledger.orders), dict(ledger.holds), ledger.repairing, ledger.announced
-        pods = ledger.index.snapshot
+        before = (dict(ledger.orders), dict(ledger.holds), ledger.repairing, ledger.announced)
+        pods_before = ledger.index.snapshot
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
-        cleanup = growth_at_work(ledger, leaving.type) if (leaving := ledger.leaving()) else ""
-        announce(ledger, Activity.CLEANUP, {EVERY: cleanup} if cleanup else {})
-        after = ledger.orders, ledger.holds, ledger.repairing, ledger.announced
-        return before != after or pods is not ledger.index.snapshot
+        self._announce_cleanup()
+        after = (ledger.orders, ledger.holds, ledger.repairing, ledger.announced)
+        return before != after or pods_before is not ledger.index.snapshot
+
+    def _announce_cleanup(self) -> None:
+        """Make a pending decommission wait while a task of an `after-growth` plan runs."""
+        leaving = self._ledger.leaving()
+        reason = growth_at_work(self._ledger, leaving.type) if leaving is not None else None
+        announce(self._ledger, Activity.CLEANUP, {EVERY: reason} if reason else {})
 
 
 class _Plan:
-    """One plan with triggers, under one definition."""
+    """One plan with triggers. Each new definition of the service gets new objects."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         gate: Gate,
         is_complete: Callable[[str], bool],
         spec: PlanSpec,
     ) -> None:
         assert spec.triggers is not None
-        self.name, self.triggers, self.waits = spec.name, spec.triggers, ""
-        self._ledger, self._out, self._gate, self._spec = ledger, out, gate, spec
+        self.name = spec.name
+        """The name of the plan."""
+        self.triggers = spec.triggers
+        """The plan's triggers and time limits in svc.yml."""
+        self.wait_reason: str | None = None
+        """Why the plan waited in the last `step`, for operators."""
+        self._spec = spec
+        """The plan in svc.yml."""
+        self._ledger = ledger
+        """The records of the service."""
+        self._outbox = outbox
+        """Takes the log lines."""
+        self._gate = gate
+        """Knows which instances are down, the state of secrets, and whether Mesos has reported."""
         self._is_complete = is_complete
+        """Returns whether all steps of the named plan are complete."""
+
         self._has_steps = has_steps(ledger.service, spec)
+        """Whether a run would launch any task."""
         self._stops_servers = stops_servers(ledger.service, spec)
-        self._definition = changes.definition_inputs(ledger.service, spec)
-        self._secrets = changes.secret_paths(ledger.service, spec)
-        has_other_work = spec.triggers.schedule or spec.triggers.after_growth or self._stops_servers
-        self._row = Activity.AUTOMATIC_PLAN if has_other_work else Activity.CHANGE_PLAN
-        self._ignores_update = not has_other_work and is_the_same_everywhere(ledger, spec)
-        self._standstill = Standstill(ledger)
-        # Only a cleanup would remove data that is handed over. `_obstacle` judges an update.
-        but = [Activity.UPDATE, *([] if self.triggers.after_growth else [Activity.LAST_STEPS])]
-        self._under_way = Anywhere(ledger, self._row, but)
-        cleans_up = self.triggers.after_growth and not self._stops_servers
-        self._holds_operator = Anywhere(ledger, Activity.GROWTH_RUN) if cleans_up else None
-        self._seen: object = None
-        self._calm_at = self._look_at = 0.0
+        """Whether the plan takes instances down itself. Its runs are never held or replaced."""
+        self._task_fingerprints = changes.definition_fingerprints(ledger.service, spec)
+        """The fingerprints of the definitions of the `after-change` tasks."""
+        self._secret_paths = changes.secret_paths(ledger.service, spec)
+        """The secrets of those tasks."""
+
+        triggers = spec.triggers
+        only_applies_changes = not (
+            triggers.schedule or triggers.after_growth or self._stops_servers
+        )
+        self._activity = Activity.CHANGE_PLAN if only_applies_changes else Activity.AUTOMATIC_PLAN
+        """The plan's row in the table that says which operations wait for which others."""
+        self._ignores_update = only_applies_changes and is_unchanged_by_update(ledger, spec)
+        """Whether the plan may run during the current update, which does not change its tasks."""
+        self._stall_timer = StallTimer(ledger)
+        """Measures for how long the obstacle of the plan has made no progress."""
+
+        ignored = [Activity.UPDATE]  # `_why_operation_blocks` checks for an update itself.
+        if not triggers.after_growth:
+            # Only a cleanup after a growth would delete data that a leaving instance hands over.
+            ignored.append(Activity.LAST_STEPS)
+        self._other_operations = Anywhere(ledger, self._activity, ignored)
+        """Finds the operations, on any instance, that an automatic run must wait for."""
+        is_cleanup = triggers.after_growth and not self._stops_servers
+        self._holds_operator = Anywhere(ledger, Activity.GROWTH_RUN) if is_cleanup else None
+        """Finds the operations that even a run by an operator waits for. None if there are none."""
+
+        self._last_observed: object = None
+        """The inputs of the last `observe`. While they stay the same, it has nothing to do."""
+        self._settled_at = 0.0
+        """The time of the last change plus `SETTLE_SECONDS`."""
+        self._next_timeout_check = 0.0
+        """When to compare the tasks with the plan's `timeout` again."""
 
     @property
     def _record(self) -> TriggerRecord:
         return self._ledger.triggers[self.name]
 
-    def observe(self, data: tuple[str, ...], now: float) -> None:
-        ledger, marks = self._ledger, self._gate.shortage.marks
-        if self._seen == (seen := (ledger.deployed, data, marks)):
+    # -- triggers that fire -----------------------------------------------------------------------
+
+    def observe(self, data_fingerprint: tuple[str, ...], now: float) -> None:
+        """Update the plan's record with its schedule, the counts of pods, and the fingerprints."""
+        ledger = self._ledger
+        secret_fingerprints = self._gate.shortage.marks
+        observed = (ledger.deployed, data_fingerprint, secret_fingerprints)
+        if observed == self._last_observed:
             return
+
         record = self._record
         if not self.triggers.schedule:
             record = replace(record, scheduled_at=0.0)
         elif not record.scheduled_at:
             record = replace(record, scheduled_at=now, due_from=now)
+
         counts = growth.deployed_counts(ledger, self.triggers.after_growth)
-        inputs = dict(self._definition)
-        if inputs:
-            inputs |= {f"secret {path}": marks.get(path, ()) for path in self._secrets}
-            inputs[changes.DATA] = data
-        record, changed = changes.with_inputs(growth.with_counts(record, counts, now), inputs, now)
-        if changed or self._seen is None:  # a new core hears of new secrets in its second step
-            self._calm_at = now + SETTLE_SECONDS
-        self._seen = seen
+        record = growth.with_counts(record, counts, now)
+
+        fingerprints = dict(self._task_fingerprints)
+        if fingerprints:
+            for path in self._secret_paths:
+                fingerprints[f"secret {path}"] = secret_fingerprints.get(path, ())
+            fingerprints[changes.DATA_INPUT] = data_fingerprint
+        record, changed = changes.with_inputs(record, fingerprints, now)
+        # The first call waits too, because the state of new secrets arrives only in the next step.
+        if changed or self._last_observed is None:
+            self._settled_at = now + SETTLE_SECONDS
+        self._last_observed = observed
         ledger.put_triggers(record)
 
-    def loses(self, pod_type: str) -> None:
-        """An instance leaves. Its data may go to others that have had their step of this run."""
-        concerned = any(phase.pod == pod_type for phase in self._spec.phases)
-        if concerned and self.triggers.schedule and not self._stops_servers:
+    def on_instance_leaving(self, pod_type: str) -> None:
+        """Make the open run not count for the schedule, if an instance of its pods is removed.
+
+        The data of that instance may go to other instances that have already had their step.
+        """
+        has_phase = any(phase.pod == pod_type for phase in self._spec.phases)
+        if has_phase and self.triggers.schedule and not self._stops_servers:
             runs.discount(self._ledger, self.name)
 
+    # -- runs -------------------------------------------------------------------------------------
+
     def step(self, connected: bool, now: float) -> None:
-        self.waits = ""
+        """End a complete run, begin a due run, stop overdue tasks, and update the hold."""
+        self.wait_reason = None
         if self._record.open is not None and self._is_complete(self.name):
             run = runs.complete_run(self._ledger, self.name, now)
-            how = ", but steps were only marked so" if run.state is RunState.FORCED else ""
-            self._out.log(f"run {run.number} of plan {self.name} is complete{how}")
-        knows_tasks = connected and self._gate.reconciled
-        if knows_tasks and self._has_steps and self._record.suspended is None:
-            self._begin(now)
-        if (open_ := self._record.open) is not None and knows_tasks:
-            self._end_overdue(open_, now)
+            remark = ", but steps were only marked so" if run.state is RunState.FORCED else ""
+            self._outbox.log(f"run {run.number} of plan {self.name} is complete{remark}")
+        knows_all_tasks = connected and self._gate.reconciled
+        if knows_all_tasks:
+            if self._has_steps and self._record.suspended is None:
+                self._begin_if_due(now)
+            open_run = self._record.open
+            if open_run is not None:
+                self._end_overdue(open_run, now)
         self._hold(now)
 
-    def _begin(self, now: float) -> None:
-        """Begin a run if one is due. It replaces one that is outdated, between two steps."""
-        record, ledger = self._record, self._ledger
-        reasons = due(self.triggers, record, now)
+    def _begin_if_due(self, now: float) -> None:
+        """Begin a run for the first due trigger that has no obstacle.
+
+        The new run may take the place of an open run that is outdated.
+        """
+        record = self._record
+        fired = due(self.triggers, record, now)
         if record.open is not None:
-            reasons = [each for each in reasons if self._outdates(each, record.open, now)]
-        for trigger in reasons:
-            if trigger is Trigger.CHANGE and now < self._calm_at:
+            fired = [trigger for trigger in fired if self._outdates(trigger, record.open, now)]
+        for trigger in fired:
+            if trigger is Trigger.CHANGE and now < self._settled_at:
                 return
-            waits = self._obstacle(trigger, now)
-            if waits and self._repairs(now):
-                waits = self._under_way_for(stalled=True)
-            self.waits = waits or lacking(ledger.service, self._spec, self._gate.shortage)
-            if not self.waits:
-                run = runs.begin_run(ledger, self.name, trigger, {}, True, now)
-                if ledger.deployed != ledger.target_id and not self._ignores_update:
-                    ledger.put_triggers(changes.due_after_update(self._record))
-                instead = f", in place of run {record.open.number}" if record.open else ""
-                text = f"plan {self.name} starts as run {run.number}{instead}"
-                self._out.log(f"{text}: {why(trigger, record)}")
+            obstacle = self._why_not_calm(trigger, now)
+            if obstacle and self._may_be_repair(now):
+                obstacle = self._why_operation_blocks(stalled=True)
+            shortage = self._gate.shortage
+            self.wait_reason = obstacle or why_secrets_missing(
+                self._ledger.service, self._spec, shortage
+            )
+            if self.wait_reason is None:
+                self._begin(trigger, record, now)
                 return
+
+    def _begin(self, trigger: Trigger, old_record: TriggerRecord, now: float) -> None:
+        ledger = self._ledger
+        run = runs.begin_run(ledger, self.name, trigger, parameters={}, is_deployed=True, now=now)
+        if ledger.deployed != ledger.target_id and not self._ignores_update:
+            # The run overtakes a stuck update, so some instances will run the old tasks.
+            ledger.put_triggers(changes.due_after_update(self._record))
+        instead = f", in place of run {old_record.open.number}" if old_record.open else ""
+        text = f"plan {self.name} starts as run {run.number}{instead}"
+        self._outbox.log(f"{text}: {why(trigger, old_record)}")
 
     def _outdates(self, trigger: Trigger, run: PlanRun, now: float) -> bool:
-        """Return whether the run would have to be repeated anyway, and can end at this moment."""
+        """Return whether a new run for the due trigger may take the place of the open `run`.
+
+        It may if the open run would have to be repeated anyway, and has no task running.
+        """
         if self._stops_servers:
             return False
-        if run.trigger is Trigger.OPERATOR and not (trigger is Trigger.CHANGE and self._lags(now)):
+        is_change = trigger is Trigger.CHANGE
+        # A run of an operator only gives way to a change, and only if the run may never end.
+        if run.trigger is Trigger.OPERATOR and not (is_change and self._may_never_end(now)):
             return False
-        if trigger is Trigger.SCHEDULE and run.whole:
+        if self._satisfies(run, trigger):
             return False
-        ledger = self._ledger
-        if trigger is Trigger.CHANGE and run.current:
-            return False
-        counts = growth.deployed_counts(ledger, self.triggers.after_growth)
-        if trigger is Trigger.GROWTH and not growth.has_grown(counts, run.counts):
-            return False
-        tasks = (task for _, task, _ in runs.launched_by(ledger, self.name))
-        return all(task.dead or (task.uncertain and trigger is Trigger.CHANGE) for task in tasks)
+        # A change does not wait for a task on an unreachable agent.
+        return all(
+            task.dead or (task.uncertain and is_change)
+            for _, task, _ in runs.tasks_launched_by(self._ledger, self.name)
+        )
 
-    def _lags(self, now: float) -> bool:
-        """Return whether the run may never end: an instance is not ready, or a task fails."""
-        ledger, down = self._ledger, {*self._gate.down.names, *self._gate.unready(now)}
-        fails = any(task.failures for _, task, _ in runs.launched_by(ledger, self.name))
-        return fails or any(absent(ledger, self._spec, down))
+    def _satisfies(self, run: PlanRun, trigger: Trigger) -> bool:
+        """Return whether the open run is as good for the trigger as a new run would be."""
+        if trigger is Trigger.SCHEDULE:
+            return run.whole  # The run has all steps and no parameters.
+        if trigger is Trigger.CHANGE:
+            return run.current  # The run began after the last change.
+        counts = growth.deployed_counts(self._ledger, self.triggers.after_growth)
+        return not growth.has_grown(counts, run.counts)
 
-    def _repairs(self, now: float) -> bool:
-        """Return whether the plan may be what a failing instance needs."""
-        ledger, changed = self._ledger, self._calm_at - SETTLE_SECONDS
-        may = self._row.value.repairs and ledger.deployed is not None
-        return may and an_instance_fails(ledger, self._gate.down.names, changed, now)
-
-    def _under_way_for(self, stalled: bool) -> str:
-        """Return the operation that the plan waits for; "" if there is none."""
-        ledger = self._ledger
-        # On the way back to the deployed definition, only the plan tells of the update.
-        updates = ledger.deployed != ledger.target_id or not self._is_complete(DEPLOY)
-        passes_it = self._ignores_update or (stalled and passes(self._row, Activity.UPDATE))
-        if updates and not passes_it:
-            return f"the {'update' if ledger.deployed else 'deployment'} is not complete"
-        return self._under_way.obstacle(stalled)
-
-    def _obstacle(self, trigger: Trigger, now: float) -> str:
-        ledger, gate = self._ledger, self._gate
-        found = self._under_way_for(stalled=False)
-        if self._standstill.is_stuck(found, gate.down.names, now) and ledger.deployed is not None:
-            found = self._under_way_for(stalled=True)
-        if not found and trigger is not Trigger.CHANGE:  # a change may be what makes it ready
-            name = next(absent(ledger, self._spec, {*gate.down.names, *gate.unready(now)}), "")
-            found = name and f"{name} is not ready"
-        return found
+    def _may_never_end(self, now: float) -> bool:
+        """Return whether a task of the plan fails, or one of the plan's instances is not ready."""
+        not_serving = self._first_instance_not_serving(now)
+        launched = runs.tasks_launched_by(self._ledger, self.name)
+        return not_serving is not None or any(task.failures for _, task, _ in launched)
 
     def _hold(self, now: float) -> None:
-        """Tell the coordinator whether the run may launch tasks."""
-        run, held, repairs = self._record.open, None, False
+        """Set the plan's hold, which says where the coordinator may launch tasks of the open run.
+
+        A hold with a text blocks all launches. The hold "" blocks the launches in instances that
+        are down. None blocks nothing.
+        """
+        run = self._record.open
+        hold = None
+        overrides_hold = False
         if run is not None and run.trigger is not Trigger.OPERATOR and not self._stops_servers:
-            held = self.waits = self._obstacle(run.trigger, now)
-            repairs = self._repairs(now) and not self._under_way_for(stalled=True)
+            self.wait_reason = self._why_not_calm(run.trigger, now)
+            hold = self.wait_reason or ""
+            if self._may_be_repair(now):
+                overrides_hold = self._why_operation_blocks(stalled=True) is None
         elif run is not None and self._holds_operator is not None:
-            self.waits = self._holds_operator.obstacle()
-            held = self.waits or None
-        self._ledger.hold(self.name, held, repairs)
+            self.wait_reason = self._holds_operator.obstacle() or None
+            hold = self.wait_reason
+        self._ledger.hold(self.name, hold, overrides_hold)
 
     def _end_overdue(self, run: PlanRun, now: float) -> None:
-        """Stop the tasks that have used up their time. Their steps try again."""
-        ledger, timeout = self._ledger, self.triggers.timeout
-        if not timeout or now < self._look_at:
+        """Stop the one-off tasks that exceed the plan's `timeout`. Their steps then try again."""
+        ledger = self._ledger
+        timeout = self.triggers.timeout
+        if not timeout or now < self._next_timeout_check:
             return
-        self._look_at = now + LOOK_SECONDS
-        for pod, task, _ in runs.launched_by(ledger, self.name):
+        self._next_timeout_check = now + TIMEOUT_CHECK_SECONDS
+        for pod, task, _ in runs.tasks_launched_by(ledger, self.name):
             is_overdue = task.live and task.stopping is None and now - task.launched > timeout
             if is_overdue and not task.paused and ledger.spec_of(pod).ends(task.name):
-                text = f"it has not ended within the `timeout` of {duration(timeout)}"
-                what = f"{task.name} of {pod.name}"
-                end_task(ledger, pod.name, task.name, text, now)
-                self._out.log(f"stopping {what}: {text}", warning=True)
-                run = replace(run, timed_out=what, timed_out_at=run.timed_out_at or now)
+                reason = f"it has not ended within the `timeout` of {duration(timeout)}"
+                subject = f"{task.name} of {pod.name}"
+                end_task(ledger, pod.name, task.name, reason, now)
+                self._outbox.log(f"stopping {subject}: {reason}", warning=True)
+                run = replace(run, timed_out=subject, timed_out_at=run.timed_out_at or now)
                 ledger.put_triggers(replace(self._record, run=run))
+
+    # -- obstacles --------------------------------------------------------------------------------
+
+    def _why_not_calm(self, trigger: Trigger, now: float) -> str | None:
+        """Return the operation or the instance that an automatic run must wait for, or None."""
+        obstacle = self._why_operation_blocks(stalled=False)
+        is_stuck = self._stall_timer.is_stuck(obstacle, self._gate.down.names, now)
+        if is_stuck and self._ledger.deployed is not None:
+            obstacle = self._why_operation_blocks(stalled=True)
+        if obstacle is not None:
+            return obstacle
+        if trigger is Trigger.CHANGE:
+            return None  # The change may be what makes an instance ready.
+        name = self._first_instance_not_serving(now)
+        return f"{name} is not ready" if name is not None else None
+
+    def _why_operation_blocks(self, stalled: bool) -> str | None:
+        """Return the operation that the plan must wait for, or None.
+
+        With `stalled`, leave out the operations that this plan may overtake when they are stuck.
+        """
+        ledger = self._ledger
+        # After a rollback to the deployed definition, only the deploy plan shows the update.
+        is_updating = ledger.deployed != ledger.target_id or not self._is_complete(DEPLOY)
+        may_overtake = self._ignores_update or (stalled and passes(self._activity, Activity.UPDATE))
+        if is_updating and not may_overtake:
+            return f"the {'update' if ledger.deployed else 'deployment'} is not complete"
+        return self._other_operations.obstacle(stalled) or None
+
+    def _may_be_repair(self, now: float) -> bool:
+        """Return whether an instance fails, and a run of this plan may be what it needs."""
+        if not self._activity.value.repairs or self._ledger.deployed is None:
+            return False
+        changed_at = self._settled_at - SETTLE_SECONDS
+        return has_failing_instance(self._ledger, self._gate.down.names, changed_at, now)
+
+    def _first_instance_not_serving(self, now: float) -> str | None:
+        down = {*self._gate.down.names, *self._gate.unready(now)}
+        return next(instances_not_serving(self._ledger, self._spec, down), None)

@@ -1,10 +1,22 @@
-"""Begins and ends the runs of plans with triggers. Between two runs such a plan is interrupted."""
+"""Begins and ends the runs of plans with triggers, in the records of the service (the `Ledger`).
+
+A *run* is one execution of a plan. Its state is stored in two records:
+
+- `PlanOverrides` has what the coordinator needs to launch the tasks: the number of the run, and the
+  steps that are done. Between two runs, the plan is paused there (`interrupted`).
+- `TriggerRecord` has the triggers that are pending, and the latest run (`PlanRun`).
+
+Only a *full* run (the stored field `whole`) satisfies triggers. A run is not full if it has
+parameters, has only some steps, or if an instance was removed meanwhile. `TriggerRecord.proven` is
+the start of the last full run in which each step has really done its work.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 from holdfast.core.backups.tasks import forgive
-from holdfast.core.plans.derive import custom_orders
+from holdfast.core.plans.derive import custom_overrides
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Pod, Task
@@ -15,13 +27,27 @@ from holdfast.service.model import Goal
 from holdfast.service.plan_parameters import tasks_of
 
 
-def launched_by(ledger: Ledger, plan: str) -> Iterator[tuple[Pod, Task, int]]:
-    """Yield the tasks that a run of the plan has launched last, with the number of that run."""
+class TaskOfRun(NamedTuple):
+    """A task whose latest launch belongs to a run of a plan."""
+
+    pod: Pod
+    """The record of the task's instance."""
+    task: Task
+    """The record of the task, which may have ended."""
+    run_number: int
+    """The number of the run."""
+
+
+def tasks_launched_by(ledger: Ledger, plan: str) -> Iterator[TaskOfRun]:
+    """Yield the tasks whose latest launch belongs to any run of the plan.
+
+    The caller may change records while it iterates.
+    """
     for pod in list(ledger.pods.values()):
         for task in pod.tasks:
-            name, _, number = task.run.rpartition("/")
-            if name == plan and number.isdecimal():
-                yield pod, task, int(number)
+            plan_of_task, _, number = task.run.rpartition("/")
+            if plan_of_task == plan and number.isdecimal():
+                yield TaskOfRun(pod, task, int(number))
 
 
 def begin_run(
@@ -29,74 +55,91 @@ def begin_run(
     plan: str,
     trigger: Trigger,
     parameters: Mapping[str, str],
-    deployed: bool,
+    is_deployed: bool,
     now: float,
 ) -> PlanRun:
-    """Begin a run at the first step. `deployed` is as for `note_run`."""
-    service, known = ledger.service, custom_orders(ledger.orders, plan)
-    # In its first run, a plan would take tasks that run already for done.
-    restarts = any(task.goal is Goal.RUNNING for _, task in tasks_of(service, service.plan(plan)))
-    used = [known.run, int(restarts)]
-    for pod, task, number in launched_by(ledger, plan):
-        used.append(number)  # after lost records, only the tasks know
-        forgive(ledger, pod.name, task.name)
-    ledger.put_orders(
-        PlanOverrides(
-            plan, phases=known.phases, run=max(used) + 1, parameters=parameters, started=now
-        )
+    """Begin a new run at the first step. `record_run_start` explains `is_deployed`."""
+    service = ledger.service
+    old_overrides = custom_overrides(ledger.orders, plan)
+    last_number = old_overrides.run
+    if any(task.goal is Goal.RUNNING for _, task in tasks_of(service, service.plan(plan))):
+        # Run 1 of a plan counts a server that already runs as done. This run must restart it.
+        last_number = max(last_number, 1)
+    for pod, task, run_number in tasks_launched_by(ledger, plan):
+        # After a loss of the records, only the tasks show which numbers were used.
+        last_number = max(last_number, run_number)
+        forgive(ledger, pod.name, task.name)  # Failures in earlier runs cause no backoff.
+    overrides = PlanOverrides(
+        plan, phases=old_overrides.phases, run=last_number + 1, parameters=parameters, started=now
     )
-    return note_run(ledger, plan, trigger, deployed, now)
+    ledger.put_orders(overrides)
+    return note_run(ledger, plan, trigger, is_deployed, now)
 
 
-def note_run(ledger: Ledger, plan: str, trigger: Trigger, deployed: bool, now: float) -> PlanRun:
-    """Note that the run in the plan's overrides begins now.
+def note_run(ledger: Ledger, plan: str, trigger: Trigger, is_deployed: bool, now: float) -> PlanRun:
+    """Store in the `TriggerRecord` that the run in the plan's overrides begins now.
 
-    Unless the service is `deployed`, instances may have a former definition, and new ones may still
-    join.
+    `is_deployed` is False during a deployment or an update. Instances may then have an old
+    definition, and new instances may still join. So the run satisfies no growth and no change.
     """
-    record, orders = ledger.triggers[plan], ledger.orders[plan]
-    whole = not orders.parameters
-    settles = whole and deployed
-    counts = deployed_counts(ledger, record.counts) if settles else {}
-    run = PlanRun(orders.run, trigger, now, whole, counts, current=settles)
-    ledger.put_triggers(replace(record, run=run, due_from=now if whole else record.due_from))
+    record = ledger.triggers[plan]
+    overrides = ledger.orders[plan]
+    is_full = not overrides.parameters
+    covers_current_state = is_full and is_deployed
+    counts = deployed_counts(ledger, record.counts) if covers_current_state else {}
+    run = PlanRun(overrides.run, trigger, now, is_full, counts, current=covers_current_state)
+    # A full run also stands for all times of the schedule up to now.
+    due_from = now if is_full else record.due_from
+    ledger.put_triggers(replace(record, run=run, due_from=due_from))
     return run
 
 
 def complete_run(ledger: Ledger, plan: str, now: float) -> PlanRun:
-    """End the run, all of whose steps are complete.
+    """End the open run, all of whose steps are complete. Clear the triggers that it satisfies.
 
-    Steps that an operator has marked as complete settle a growth or a change, but prove nothing.
+    If an operator has forced steps to complete, the run still satisfies a growth or a change. But
+    it does not count as `proven`, so a plan with a schedule can still become late.
     """
-    record, orders = ledger.triggers[plan], ledger.orders[plan]
+    record = ledger.triggers[plan]
+    overrides = ledger.orders[plan]
     assert record.open is not None
-    state = RunState.FORCED if orders.forced else RunState.COMPLETE
+    state = RunState.FORCED if overrides.forced else RunState.COMPLETE
     run = replace(record.open, state=state, ended=now)
     record = replace(record, run=run)
-    if run.whole and state is RunState.COMPLETE:
-        record = replace(record, proven=run.began)
-    if run.whole and run.current:
-        record = replace(record, change="", changed_at=0.0)
     if run.whole:
-        counts = {pod: max(count, run.counts.get(pod, 0)) for pod, count in record.counts.items()}
-        is_left = has_grown(deployed_counts(ledger, counts), counts)
-        record = replace(record, counts=counts, grown_at=record.grown_at if is_left else 0.0)
+        if state is RunState.COMPLETE:
+            record = replace(record, proven=run.began)
+        if run.current:  # No input of its tasks has changed since the run began.
+            record = replace(record, change="", changed_at=0.0)
+        covered = {
+            pod_type: max(count, run.counts.get(pod_type, 0))
+            for pod_type, count in record.counts.items()
+        }
+        has_grown_since = has_grown(deployed_counts(ledger, covered), covered)
+        grown_at = record.grown_at if has_grown_since else 0.0
+        record = replace(record, counts=covered, grown_at=grown_at)
     ledger.put_triggers(record)
-    ledger.put_orders(replace(orders, interrupted=True))
+    ledger.put_orders(replace(overrides, interrupted=True))
     return run
 
 
 def discount(ledger: Ledger, plan: str) -> None:
-    """The run under way, if any, proves nothing. The times that it stood for are due again."""
+    """Mark the open run, if any, as not full. The scheduled times it stood for are due again."""
     record = ledger.triggers[plan]
-    if (run := record.open) is not None and run.whole:
-        due_from = min(record.due_from, max(record.proven, record.scheduled_at))
-        ledger.put_triggers(replace(record, run=replace(run, whole=False), due_from=due_from))
+    run = record.open
+    if run is None or not run.whole:
+        return
+    satisfied_until = max(record.proven, record.scheduled_at)
+    due_from = min(record.due_from, satisfied_until)
+    ledger.put_triggers(replace(record, run=replace(run, whole=False), due_from=due_from))
 
 
-def abandon(ledger: Ledger, plan: str) -> None:
-    """The plan has no triggers any more. A run that nobody ordered would now wait for nothing, so
-    it launches no further task."""
+def drop_record(ledger: Ledger, plan: str) -> None:
+    """Delete the record of a plan that has no triggers in svc.yml any more.
+
+    An open run that a trigger has started is paused. It would no longer wait for updates or for
+    instances that are down, so it must launch no further task.
+    """
     run = ledger.triggers[plan].open
     if run is not None and run.trigger is not Trigger.OPERATOR and plan in ledger.orders:
         ledger.put_orders(replace(ledger.orders[plan], interrupted=True))
@@ -104,33 +147,40 @@ def abandon(ledger: Ledger, plan: str) -> None:
 
 
 def adopted(ledger: Ledger, plan: str, now: float) -> TriggerRecord:
-    """Return the record of a plan for a new core. An operator may have started it before it had
-    triggers, and a clock that was ahead may have stored its times."""
-    record, orders = ledger.triggers.get(plan, TriggerRecord(plan)), ledger.orders.get(plan)
-    if record.open is None and orders is not None and not orders.interrupted:
-        whole = bool(orders.started) and not orders.parameters
-        run = PlanRun(orders.run, Trigger.OPERATOR, orders.started or now, whole)
+    """Return the record with which a plan continues after a scheduler's start or an update."""
+    record = ledger.triggers.get(plan, TriggerRecord(plan))
+    overrides = ledger.orders.get(plan)
+    if record.open is None and overrides is not None and not overrides.interrupted:
+        # An operator has started the plan before the plan had triggers.
+        is_full = bool(overrides.started) and not overrides.parameters
+        run = PlanRun(overrides.run, Trigger.OPERATOR, overrides.started or now, is_full)
         record = replace(record, run=run)
-    latest = now + TOLERANCE_SECONDS
+    return _without_future_times(record, now)
 
-    def past(time: float) -> float:
-        return now if time > latest else time
 
-    known = record.run
+def _without_future_times(record: TriggerRecord, now: float) -> TriggerRecord:
+    """Return the record without the times that a scheduler with a fast clock has stored."""
+    latest_plausible = now + TOLERANCE_SECONDS
+
+    def clamp(time: float) -> float:
+        return now if time > latest_plausible else time
+
+    run = record.run
+    if run is not None:
+        run = replace(
+            run,
+            began=clamp(run.began),
+            ended=clamp(run.ended),
+            timed_out_at=clamp(run.timed_out_at),
+        )
     return replace(
         record,
-        run=known
-        and replace(
-            known,
-            began=past(known.began),
-            ended=past(known.ended),
-            timed_out_at=past(known.timed_out_at),
-        ),
-        # Nobody knows how long ago that was, so the next run is due at once.
-        due_from=0.0 if record.due_from > latest else record.due_from,
-        proven=past(record.proven),
-        suspended_at=past(record.suspended_at),
-        scheduled_at=past(record.scheduled_at),
-        grown_at=past(record.grown_at),
-        changed_at=past(record.changed_at),
+        run=run,
+        # The real time of the last run is unknown, so the next run is due immediately.
+        due_from=0.0 if record.due_from > latest_plausible else record.due_from,
+        proven=clamp(record.proven),
+        suspended_at=clamp(record.suspended_at),
+        scheduled_at=clamp(record.scheduled_at),
+        grown_at=clamp(record.grown_at),
+        changed_at=clamp(record.changed_at),
     )

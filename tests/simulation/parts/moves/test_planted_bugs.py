@@ -9,7 +9,7 @@ from holdfast.core.disruption.gate import Action, Rule
 from holdfast.core.moves import runner, switch
 from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.plans.coordinator import PlanCoordinator
+from holdfast.core.plans.job_runner import JobRunner
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
@@ -53,7 +53,7 @@ def switches_after_a_later_executor(patch):
 
 
 def does_not_hold_the_instance_down(patch):
-    patch.setattr(PlanCoordinator, "_rest", lambda *arguments: None)
+    patch.setattr(JobRunner, "keep_stopped", lambda *arguments: None)
 
 
 def destroys_the_source(patch):

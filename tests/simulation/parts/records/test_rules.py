@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
-from holdfast.core.plans import coordinator
+from holdfast.core.plans import job_runner
 from holdfast.core.replicated import adoption, changes, supply
 from holdfast.core.volumes import from_agent
 from holdfast.rebuild import decisions, older_copy
@@ -51,7 +51,7 @@ WAYS = {
     ),
     "a wrong svc.yml": (
         *("DECIDED", "local", "50:rebuild_wrongly:0"),
-        (coordinator, "unconfirmed", lambda ledger, pod: None),
+        (job_runner, "why_definition_unconfirmed", lambda ledger, pod: None),
     ),
     "a closed host": (
         *("DECIDED", "local", "50:host_closed:9990,57:rebuild:0", (decisions, "LOST", {})),

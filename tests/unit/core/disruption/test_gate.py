@@ -71,7 +71,7 @@ RULE_PARTS = {
     r"headroom\.refusal\b": {"core/parts.py"},
     r"\brecovery_pause\b": {"core/parts.py", "core/plans/claims.py", "core/recovery/assessment.py"},
     r"shortage\.of\(": {
-        "core/plans/coordinator.py",
+        "core/plans/starting.py",
         "core/conditions/shortages.py",
         "core/triggers/obstacles.py",  # decides a start, not a stop
     },

@@ -4,13 +4,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from holdfast.core.plans.derive import (
-    PlanInputs,
-    all_plans,
-    decommission_plan,
-    deploy_plan,
-    recovery_plan,
-)
+from holdfast.core.plans.derive import PlanInputs, deploy_plan
+from holdfast.core.plans.derive_all import all_plans
+from holdfast.core.plans.derive_decommission import decommission_plan
+from holdfast.core.plans.derive_recovery import recovery_plan
 from holdfast.core.records.overrides import Canary, PlanOverrides
 from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Pod, Reservation, Task, Volume, surplus

@@ -1,0 +1,99 @@
+"""Lets an update begin with the pod instances that fail, whatever the order of the plan.
+
+An instance that is down counts against `max-unavailable`, so the update may be unable to stop the
+instances before it. And the new definition may be the fix that the instance needs.
+
+So an update begins with instances in a crash loop: those that crashed twice in a row, or have not
+become ready for five minutes. It does not begin with such an instance in these cases:
+
+- The new definition has made another instance fail.
+- The plan is paused.
+- The instance is a canary that waits for an operator.
+- The phase of the instance comes later.
+
+Then the instance restarts with its old definition, and `holdfast explain` says why. `pod restart`
+also applies the new definition. If it cannot, its reply says so.
+"""
+
+import shlex
+
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.instances.availability import fails_as_it_is, is_broken
+from holdfast.core.plans.claims import is_recoverys, why_plan_paused
+from holdfast.core.plans.progress import ProgressTracker
+from holdfast.core.plans.waiters import Waiters
+from holdfast.core.plans.work_queue import wanted_pod
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.plan import Status
+from holdfast.core.records.pods import Pod
+from holdfast.service.instance_names import type_of
+
+
+class FailingFirst:
+    """The rule that failing instances are updated first, and the explanation of its exceptions."""
+
+    def __init__(
+        self, ledger: Ledger, gate: Gate, progress: ProgressTracker, waiters: Waiters
+    ) -> None:
+        self._ledger = ledger
+        """The records of the service."""
+        self._gate = gate
+        """Knows which instances are down or unready, and which fail with the new definition."""
+        self._progress = progress
+        """The cached steps of the plans."""
+        self._waiters = waiters
+        """Causes a new decision on an instance when the state of the other instances changes."""
+
+    def comes_first(self, pod: Pod, now: float) -> bool:
+        """Return whether the deploy plan may take the instance before its turn.
+
+        The deploy plan itself then checks pauses, canaries and the order of its phases.
+        """
+        if not self._gate.down.fails(pod.name):
+            # A leader is usually updated last. But while it is unready, no other instance can stop.
+            is_updated_last = pod.name in self._ledger.last
+            return is_updated_last and self._is_unready_among_ready(pod, now)
+        if is_broken(self._ledger, pod):
+            return True  # The instance never came up with its definition, so recovery cannot help.
+        is_in_crash_loop = fails_as_it_is(self._ledger, pod, now)
+        if not is_in_crash_loop:
+            return False
+        # The instance has run well before. It keeps its definition while the new one fails too.
+        self._waiters.for_other_instances.add(pod.name)
+        return self._gate.other_failure(pod.name) is None
+
+    def _is_unready_among_ready(self, pod: Pod, now: float) -> bool:
+        """Return whether the instance fails its readiness check, but not all of its type do."""
+        unready = {name for name in self._gate.unready(now) if type_of(name) == pod.type}
+        return pod.name in unready and len(unready) < self._ledger.service.pod(pod.type).count
+
+    def why_keeps_old_definition(self, name: str) -> str | None:
+        """Return why the instance would restart with its old definition during an update.
+
+        Return None if it would get the new definition, if the update does not change the instance,
+        or if the scheduler has just started and has no plans yet.
+        """
+        if not self._progress.has_plans:
+            return None
+        pod = wanted_pod(self._ledger, name)
+        if pod is None or not pod.tasks or is_recoverys(self._ledger, name):
+            return None
+        runs_target = self._ledger.asks_as_target(pod.type)(pod.launched_with)
+        if runs_target:
+            return None
+
+        # This is the deploy plan with only the steps of this instance.
+        plan, candidates = self._progress.shares(pod.type, pod.index, out_of_turn=True)[0]
+        open_phases = [phase for phase in plan.phases if phase.status is not Status.COMPLETE]
+        if not open_phases:
+            return None
+        if candidates:
+            return self._gate.other_failure(name)
+        pause = why_plan_paused([(plan, candidates)])
+        if pause is not None:
+            return pause.text
+        phase = open_phases[0]
+        if any(step.held for step in phase.steps):
+            resume = shlex.join(("holdfast", "plan", "resume", plan.name, phase.name))
+            return f"it waits as a canary until you type `{resume}`"
+        return f"phase {phase.name} of the update comes later"
