@@ -1,6 +1,11 @@
-"""Checks that a changed definition loses nothing of the existing service.
+"""Checks that a new definition (a version of svc.yml) loses nothing that the service really has.
 
-Nothing can be lost where nothing was placed or ran, whatever the last definition asked for.
+The rules for updates forbid changes that would lose data, such as a volume with another path. But
+nothing can be lost where no instance was placed or has run. For example, if a volume is too large
+for every agent, the operator must be able to make it smaller.
+
+So the rules do not compare the new definition with the current one, the *target*. They compare it
+with a synthetic definition, which only has the instances, tasks and volumes that exist.
 """
 
 from collections import defaultdict
@@ -22,180 +27,245 @@ from holdfast.service.model import PodSpec, ServiceSpec, VolumeSpec
 from holdfast.service.policy.limits import Taken
 from holdfast_executor.contract.replicated import replicated_ids
 
+DefinitionsById = Mapping[str, ServiceSpec]
+"""The stored definitions of the service, by config id."""
+
 
 @dataclass(frozen=True, slots=True)
-class Existing:
-    """What there is of a service, whatever its definition, `target`, asks for.
-
-    `definition` has the pods, volumes and tasks that exist. Of its fields in `free` nothing depends
-    yet. `formers` are the definitions that the service, or some of its pod instances, run with:
-    going back to one loses nothing. `left` are the volumes, by pod type, that instances have kept
-    from a definition before the present one.
-    """
+class ExistingService:
+    """The parts of a service that really exist, as a basis for checking a new definition."""
 
     target: ServiceSpec
+    """The current definition."""
     definition: ServiceSpec
-    free: tuple[str, ...]
-    formers: tuple[ServiceSpec, ...]
-    left: Mapping[str, tuple[VolumeSpec, ...]]
-    taken: Taken
+    """The synthetic definition, with only the pods, tasks and volumes that exist."""
+    changeable_fields: tuple[str, ...]
+    """The fields of `ServiceSpec` that are usually fixed, but on which nothing depends yet."""
+    earlier_definitions: tuple[ServiceSpec, ...]
+    """The target, and the definitions that the service or some instances run with or last ran well
+    with. To go back to one of them loses nothing."""
+    unused_volumes: Mapping[str, tuple[VolumeSpec, ...]]
+    """By pod type, the volumes that instances have kept although the target does not list them."""
+    taken_disk: Taken
+    """Returns the actual size of a volume, which may be larger than svc.yml says."""
 
     def refusals(
         self, new: ServiceSpec, source: Source = Source.FILE, policy: Policy = DEFAULT_POLICY
     ) -> tuple[Problem, ...]:
-        """Return why the service cannot get the definition `new`; empty when it can."""
-        there = replace(self.definition, **{name: getattr(new, name) for name in self.free})
-        former = Former(self.target, there, self.formers, self.taken)
-        return (*admit(new, former, source, policy), *self._unlike_what_is_left(new))
+        """Return why the service cannot get the definition `new`. The result is empty if it can.
 
-    def _unlike_what_is_left(self, new: ServiceSpec) -> Iterator[Problem]:
+        `source` says where the definition comes from, and `policy` what the scheduler allows.
+        """
+        # With the new values, the changeable fields show no difference to refuse.
+        new_values = {name: getattr(new, name) for name in self.changeable_fields}
+        baseline = replace(self.definition, **new_values)
+        former = Former(self.target, baseline, self.earlier_definitions, self.taken_disk)
+        return (*admit(new, former, source, policy), *self._conflicts_with_unused_volumes(new))
+
+    def _conflicts_with_unused_volumes(self, new: ServiceSpec) -> Iterator[Problem]:
+        """Yield a problem for each volume that asks for a kept path in another kind, or larger."""
         for pod in new.pods:
-            has = {volume.path: volume for volume in self.left.get(pod.type, ())}
-            for where, volume in _asked(pod):
-                kept = has.get(volume.path)
+            unused = {volume.path: volume for volume in self.unused_volumes.get(pod.type, ())}
+            for yaml_path, volume in _declared_volumes(pod):
+                kept = unused.get(volume.path)
                 if kept and (kept.kind is not volume.kind or kept.size_mb < volume.size_mb):
                     why = (
                         f"cannot be {volume}: instances have {kept} from a former definition, which"
                         f" cannot change. Use that, or another path; {KEEP}"
                     )
-                    yield Problem(0, where, why)
+                    yield Problem(0, yaml_path, why)
 
 
-def _asked(pod: PodSpec) -> Iterator[tuple[str, VolumeSpec]]:
-    """Every volume that the pod asks for, with its place in svc.yml."""
-    found = {f"pods.{pod.type}.volumes": pod.shared_volumes}
-    found |= {f"{resources_path(pod, t)}.volumes": pod.resources(t).volumes for t in pod.tasks}
-    return ((where, volume) for where, volumes in found.items() for volume in volumes)
+def _declared_volumes(pod: PodSpec) -> Iterator[tuple[str, VolumeSpec]]:
+    """Yield each volume that the pod asks for, with the path of its section in svc.yml."""
+    sections = {f"pods.{pod.type}.volumes": pod.shared_volumes}
+    for task in pod.tasks:
+        sections[f"{resources_path(pod, task)}.volumes"] = pod.resources(task).volumes
+    for yaml_path, volumes in sections.items():
+        for volume in volumes:
+            yield yaml_path, volume
 
 
-def existing(known: StoredService) -> Existing:
-    """Return what exists of the service."""
-    target, configs = known.service, known.configs
-    samples = (known.kinds if isinstance(known, Ledger) else PodKinds(known.pods)).samples()
-    held = [pod for pod in samples if pod.reservation is not None]
-    given_up = [left.former for left in known.retired.values()]
-    used: dict[str, list[Pod]] = defaultdict(list)
-    wanted = {spec.type: spec for spec in target.pods}
-    paths: dict[str, set[str]] = defaultdict(set)
+def existing(records: StoredService) -> ExistingService:
+    """Return what exists of the service, according to its records."""
+    target = records.service
+    configs = records.configs
+    target_specs = {spec.type: spec for spec in target.pods}
+    # Similar instances are grouped, and the one with the highest index stands for its group. So the
+    # cost does not grow with the size of the service.
+    groups = records.kinds if isinstance(records, Ledger) else PodKinds(records.pods)
+    samples = groups.samples()
+
+    with_data: dict[str, list[Pod]] = defaultdict(list)
     for pod in samples:
-        if pod.may_hold_data or (pod.replicated and (pod.tasks or pod.type in wanted)):
-            used[pod.type].append(pod)
-        for id_ in pod.replicated:
-            # Until the storage has answered after `--rebuild`, only its executor knows the path.
-            volume = known.replicas.volumes.get(id_)
-            paths[pod.type].update([volume.path] if volume else replicated_ids(pod.executor or {}))
-    free: tuple[str, ...] = ()
-    if not used and not any(pod.may_hold_data for pod in given_up):
-        free = ("user", "region")
-    if not held and not given_up:
-        free = (*free, "group_role", "declared_role", "principal")
-    specs = {type_: wanted.get(type_) or _leaving(some, configs) for type_, some in used.items()}
-    real = (_real(specs[type_], used[type_], configs, paths[type_]) for type_ in specs)
-    return Existing(
-        target,
-        replace(target, pods=tuple(real)),
-        free,
-        (target, *_formers(used, known.deployed, configs)),
-        {type_: _left(specs[type_], used[type_]) for type_ in specs},
-        taken_disk(known),
+        uses_replicated_volumes = pod.replicated and (pod.tasks or pod.type in target_specs)
+        if pod.may_hold_data or uses_replicated_volumes:
+            with_data[pod.type].append(pod)
+    replicated_paths = _replicated_paths(records, samples)
+
+    existing_specs = []
+    unused_volumes = {}
+    for pod_type, pods in with_data.items():
+        spec = target_specs.get(pod_type) or _spec_of_removed_type(pods[0], configs)
+        existing_specs.append(_existing_part(spec, pods, configs, replicated_paths[pod_type]))
+        unused_volumes[pod_type] = _unused_volumes(spec, pods)
+    return ExistingService(
+        target=target,
+        definition=replace(target, pods=tuple(existing_specs)),
+        changeable_fields=_changeable_fields(records, samples, has_data=bool(with_data)),
+        earlier_definitions=(target, *_definitions_in_use(with_data, records.deployed, configs)),
+        unused_volumes=unused_volumes,
+        taken_disk=taken_disk(records),
     )
 
 
-def launched_as(known: StoredService) -> dict[str, PodSpec]:
-    """Return what each instance that has a place was launched as, by its name."""
-    launched = {
-        name: pod for name, pod in known.pods.items() if pod.reservation is not None and pod.tasks
-    }
-    alike = {(pod.launched_with, pod.type): pod for pod in launched.values()}
-    specs = {
-        key: as_all_are(_spec_of(pod, known.configs), known.sizes) for key, pod in alike.items()
-    }
-    return {
-        name: with_kept_kind(specs[pod.launched_with, pod.type], pod, known.replicas)
-        for name, pod in launched.items()
-    }
+def launched_as(records: StoredService) -> dict[str, PodSpec]:
+    """Return the pod that each placed instance was launched as, by the name of the instance.
+
+    The volumes have the kinds that the instance really has, and the sizes that an operator has set.
+    """
+    shared_specs: dict[tuple[str, str], PodSpec] = {}
+    launched = {}
+    for name, pod in records.pods.items():
+        if pod.reservation is None or not pod.tasks:
+            continue
+        key = (pod.launched_with, pod.type)
+        if key not in shared_specs:
+            shared_specs[key] = as_all_are(_launched_spec(pod, records.configs), records.sizes)
+        launched[name] = with_kept_kind(shared_specs[key], pod, records.replicas)
+    return launched
 
 
-def _leaving(pods: Sequence[Pod], configs: Mapping[str, ServiceSpec]) -> PodSpec:
-    """Return what instances are that nobody asks for any more, but that are still there."""
-    return replace(_spec_of(pods[0], configs), count=0, allow_decommission=True)
+def _replicated_paths(records: StoredService, pods: Iterable[Pod]) -> dict[str, set[str]]:
+    """Return the container paths of the instances' replicated (Ceph) volumes, by pod type."""
+    paths: dict[str, set[str]] = defaultdict(set)
+    for pod in pods:
+        for volume_id in pod.replicated:
+            volume = records.replicas.volumes.get(volume_id)
+            if volume is not None:
+                paths[pod.type].add(volume.path)
+            else:
+                # After `--rebuild`, only the ExecutorInfo has the paths until the storage responds.
+                paths[pod.type].update(replicated_ids(pod.executor or {}))
+    return paths
 
 
-def _real(
-    spec: PodSpec,
-    pods: Sequence[Pod],
-    configs: Mapping[str, ServiceSpec],
-    replicated: Collection[str],
+def _changeable_fields(
+    records: StoredService, pods: Iterable[Pod], has_data: bool
+) -> tuple[str, ...]:
+    """Return the fields of the definition on which no data and no reservation depends yet."""
+    # These instances have left their reservations, which are kept until an operator destroys them.
+    retired_pods = [retired.former for retired in records.retired.values()]
+    fields: list[str] = []
+    if not has_data and not any(pod.may_hold_data for pod in retired_pods):
+        fields += ("user", "region")
+    if not retired_pods and all(pod.reservation is None for pod in pods):
+        fields += ("group_role", "declared_role", "principal")
+    return tuple(fields)
+
+
+def _spec_of_removed_type(pod: Pod, configs: DefinitionsById) -> PodSpec:
+    """Return a stand-in for a pod type that still has instances, but that the target lacks."""
+    return replace(_launched_spec(pod, configs), count=0, allow_decommission=True)
+
+
+def _existing_part(
+    spec: PodSpec, pods: Sequence[Pod], configs: DefinitionsById, replicated_paths: Collection[str]
 ) -> PodSpec:
-    """Return the pod with those of its instances, tasks and volumes that there are."""
-    sizes: dict[str, int] = {}
-    for volume in _volumes(pods):
-        sizes[volume.path] = max(volume.size_mb, sizes.get(volume.path, 0))
-    paths = {*sizes, *replicated}
+    """Return `spec` reduced to the count, tasks and volumes that the instances `pods` have."""
+    largest_mb: dict[str, int] = {}
+    for volume in _local_volumes(pods):
+        largest_mb[volume.path] = max(volume.size_mb, largest_mb.get(volume.path, 0))
+    paths = {*largest_mb, *replicated_paths}
 
-    def real(volumes: tuple[VolumeSpec, ...]) -> tuple[VolumeSpec, ...]:
-        there = (volume for volume in volumes if volume.path in paths)
-        return tuple(
-            replace(v, size_mb=min(v.size_mb, sizes.get(v.path, v.size_mb))) for v in there
-        )
+    def existing_volumes(declared: Iterable[VolumeSpec]) -> tuple[VolumeSpec, ...]:
+        volumes = []
+        for volume in declared:
+            if volume.path in paths:
+                actual_mb = largest_mb.get(volume.path, volume.size_mb)
+                volumes.append(replace(volume, size_mb=min(volume.size_mb, actual_mb)))
+        return tuple(volumes)
 
-    launched = {task.name for pod in pods if pod.tasks for task in _spec_of(pod, configs).tasks}
+    task_names: set[str] = set()
+    for pod in pods:
+        if pod.tasks:
+            task_names.update(task.name for task in _launched_spec(pod, configs).tasks)
     return replace(
         spec,
-        count=min(spec.count, _count(pods)),
+        count=min(spec.count, _count_needed_for(pods)),
         tasks=tuple(
-            replace(task, volumes=real(task.volumes))
+            replace(task, volumes=existing_volumes(task.volumes))
             for task in spec.tasks
-            if task.name in launched
+            if task.name in task_names
         ),
-        shared_volumes=real(spec.shared_volumes),
-        replicated_volumes=tuple(v for v in spec.replicated_volumes if v.path in paths),
-        resource_sets=tuple(replace(s, volumes=real(s.volumes)) for s in spec.resource_sets),
+        shared_volumes=existing_volumes(spec.shared_volumes),
+        replicated_volumes=tuple(
+            volume for volume in spec.replicated_volumes if volume.path in paths
+        ),
+        resource_sets=tuple(
+            replace(resource_set, volumes=existing_volumes(resource_set.volumes))
+            for resource_set in spec.resource_sets
+        ),
     )
 
 
-def _count(pods: Iterable[Pod]) -> int:
+def _count_needed_for(pods: Iterable[Pod]) -> int:
+    """Return the lowest `count` of a pod type that includes all these instances."""
     return max((pod.index + 1 for pod in pods), default=0)
 
 
-def _left(spec: PodSpec, pods: Sequence[Pod]) -> tuple[VolumeSpec, ...]:
-    """Return the volumes that instances have and `spec` does not ask for; the smallest of each."""
-    asked = spec.volume_paths
-    found = sorted(_volumes(pods), key=lambda volume: -volume.size_mb)
-    return tuple({v.path: v for v in found if v.path not in asked}.values())
+def _unused_volumes(spec: PodSpec, pods: Sequence[Pod]) -> tuple[VolumeSpec, ...]:
+    """Return for each path that `spec` lacks the smallest volume that an instance has there."""
+    declared_paths = spec.volume_paths
+    smallest = {}
+    for volume in sorted(_local_volumes(pods), key=lambda volume: -volume.size_mb):
+        if volume.path not in declared_paths:
+            smallest[volume.path] = volume  # A smaller volume comes later, and overwrites this.
+    return tuple(smallest.values())
 
 
-def _volumes(pods: Iterable[Pod]) -> Iterator[VolumeSpec]:
-    return (v.spec for pod in pods if pod.reservation for v in pod.reservation.volumes)
+def _local_volumes(pods: Iterable[Pod]) -> Iterator[VolumeSpec]:
+    """Yield the persistent volumes of the instances, as svc.yml would have to declare them."""
+    for pod in pods:
+        for volume in pod.local_volumes:
+            yield volume.spec
 
 
-def _formers(
-    used: Mapping[str, Sequence[Pod]], deployed: str | None, configs: Mapping[str, ServiceSpec]
+def _definitions_in_use(
+    pods_by_type: Mapping[str, Sequence[Pod]], deployed_id: str | None, configs: DefinitionsById
 ) -> Iterator[ServiceSpec]:
-    """Return the definitions that the service, or some instances, run with, or ran well with last.
+    """Yield the last deployed definition, and those that instances run with or last ran well with.
 
-    Each has the pods alone of which that is so. Going back to one does not undo that there are more
-    instances by now.
+    Each definition is reduced to the pod types for which that is true. Its counts are raised to the
+    instances that exist, because a rollback must not remove instances that were added since.
     """
-    types: dict[str, set[str]] = defaultdict(set)
-    if deployed is not None and deployed in configs:
-        types[deployed] = {spec.type for spec in configs[deployed].pods}
-    for type_, pods in used.items():
+    types_by_config: dict[str, set[str]] = defaultdict(set)
+    if deployed_id is not None and deployed_id in configs:
+        types_by_config[deployed_id] = {spec.type for spec in configs[deployed_id].pods}
+    for pod_type, pods in pods_by_type.items():
         for pod in pods:
-            for id_ in _ran_with(pod, configs):
-                types[id_].add(type_)
-    for id_, some in types.items():
-        pods_of = (spec for spec in configs[id_].pods if spec.type in some)
-        counted = (replace(s, count=max(s.count, _count(used.get(s.type, ())))) for s in pods_of)
-        yield replace(configs[id_], pods=tuple(counted))
+            for config_id in _config_ids_in_use(pod, configs):
+                types_by_config[config_id].add(pod_type)
+
+    for config_id, pod_types in types_by_config.items():
+        specs = []
+        for spec in configs[config_id].pods:
+            if spec.type in pod_types:
+                existing_count = _count_needed_for(pods_by_type.get(spec.type, ()))
+                specs.append(replace(spec, count=max(spec.count, existing_count)))
+        yield replace(configs[config_id], pods=tuple(specs))
 
 
-def _ran_with(pod: Pod, configs: Mapping[str, ServiceSpec]) -> Iterator[str]:
-    if pod.tasks:
-        yield pod.launched_with
-        vital = _spec_of(pod, configs).vital_tasks
-        yield from (task.reached for task in pod.tasks if task.reached and task.name in vital)
+def _config_ids_in_use(pod: Pod, configs: DefinitionsById) -> Iterator[str]:
+    """Yield the instance's definition, and those under which its servers last became ready."""
+    if not pod.tasks:
+        return
+    yield pod.launched_with
+    servers = _launched_spec(pod, configs).vital_tasks
+    for task in pod.tasks:
+        if task.reached and task.name in servers:
+            yield task.reached
 
 
-def _spec_of(pod: Pod, configs: Mapping[str, ServiceSpec]) -> PodSpec:
+def _launched_spec(pod: Pod, configs: DefinitionsById) -> PodSpec:
     return configs[pod.launched_with].pod(pod.type)

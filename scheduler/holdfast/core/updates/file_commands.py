@@ -1,7 +1,12 @@
-"""Remembers which commands for the scheduler's machine came from an operator's file.
+"""Stores which shell commands of a definition may run on the scheduler's own machine.
 
-A definition does not say where it came from, and it outlives the file: a standby with another file
-takes over, or the scheduler is started with a file that is refused.
+A definition (a version of svc.yml) can have shell commands that the scheduler runs itself, such as
+a `disruption-check`. Such a command is trusted if it came from a file that an operator has started
+a scheduler with.
+
+But a definition does not say where it came from, and it outlives the file. A standby with another
+file may take over, or the scheduler may restart with a file that is refused. So the ids of the
+commands from files are stored in a record of their own.
 """
 
 from holdfast.core.records.ledger import Ledger
@@ -9,26 +14,29 @@ from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.service.admission.commands import command_ids
 
 FILE_COMMANDS_PATH = "file-commands"
+"""The path of that record among the records of the service."""
 
 
-def still_used(known: frozenset[str], ledger: Ledger) -> frozenset[str]:
-    """Return the ids of the commands from files that a definition of the service still has.
+def still_used(trusted: frozenset[str], ledger: Ledger) -> frozenset[str]:
+    """Return the ids of the commands that are trusted from now on.
 
-    Those are `known` ones, and those of the schedulers' last starts. So a command loses its
-    permission once it is removed from the file and no instance runs with it.
+    The candidates are the commands `trusted` so far, and those in the file of each scheduler's last
+    start. A candidate only counts while a stored definition of the service has it. So a command
+    loses its permission once it is removed from the file and no instance runs with it.
     """
-    started = command_ids(*(start.definition for start in ledger.starts.values()))
-    if not known and not started:
-        return known
-    return (known | started) & command_ids(*ledger.configs.values())
+    from_starts = command_ids(*(start.definition for start in ledger.starts.values()))
+    candidates = trusted | from_starts
+    if not candidates:
+        return trusted  # This is the usual case, and needs no search of the definitions.
+    return candidates & command_ids(*ledger.configs.values())
 
 
 def file_commands_to_json(ids: frozenset[str]) -> Record | None:
-    """Return the record; None if there is nothing to store."""
+    """Return the record with these ids. None means that the record is to be deleted."""
     return {"ids": sorted(ids)} if ids else None
 
 
 def stored_file_commands(stored: Stored) -> frozenset[str]:
-    """Return the ids in the records of a service. Raises BadRecord."""
+    """Read the ids from the stored records of a service. Raise BadRecord if they are damaged."""
     ids = read_record(stored, FILE_COMMANDS_PATH, lambda record: frozenset(record["ids"]))
     return ids or frozenset()

@@ -1,6 +1,13 @@
-"""Keeps an instance that hands its data over from being taken back into the service.
+"""Refuses an update that takes back an instance which is handing its data over to others.
 
-Such an instance would stay with a part of its data, or none, and would count as healthy.
+After a scale-down, svc.yml's plan `decommission` may run a one-off task in the leaving instance,
+which moves its data to the remaining instances. If the operator raised `count` again at that point,
+the instance would stay with a part of its data, or with none, and would count as healthy. So the
+update must wait until the instance is removed. It then joins as a new instance.
+
+There are two exceptions. svc.yml can declare the phases of `decommission` as `cancellable`. And a
+hand-over that has failed may be given up with a warning, because a higher `count` may be its only
+repair.
 """
 
 import shlex
@@ -15,72 +22,83 @@ from holdfast.service.changes import KEEP
 from holdfast.service.model import ServiceSpec
 
 
-def refused_returns(known: Records, new: ServiceSpec) -> Iterator[Problem]:
-    """Yield the instances that `new` must not ask for until they are removed.
-
-    A hand-over that has failed can be given up, because a larger `count` may be its only repair.
-    """
-    for pod, tasks in _returning(known, new):
+def refused_returns(records: Records, new: ServiceSpec) -> Iterator[Problem]:
+    """Yield a problem for each instance that `new` takes back during or after its hand-over."""
+    for pod, tasks in _instances_taken_back(records, new):
         running = [task for task in tasks if not task.dead]
         if running:
-            what = f"is handing its data over in the task {running[0].name}"
+            state = f"is handing its data over in the task {running[0].name}"
             restart = shlex.join(("holdfast", "pod", "restart", pod.name))
-            otherwise = (
+            way_out = (
                 ". If the task cannot end, type `holdfast plan pause decommission` and"
                 f" `{restart}`, repeat the update, and resume the plan"
             )
         elif all(task.state is TaskState.FINISHED for task in tasks):
-            what, otherwise = f"has handed its data over in the task {tasks[0].name}", ""
+            state = f"has handed its data over in the task {tasks[0].name}"
+            way_out = ""
         else:
-            continue
+            continue  # The hand-over has failed, so `hand_over_warnings` only warns.
         why = (
-            f"{pod.name} {what}, and would stay in the service without that data. Repeat the update"
-            f" when {pod.name} is removed, which `holdfast plan show decommission` shows; it then"
-            f" joins as a new instance{otherwise}; {KEEP}"
+            f"{pod.name} {state}, and would stay in the service without that data. Repeat the"
+            f" update when {pod.name} is removed, which `holdfast plan show decommission` shows; it"
+            f" then joins as a new instance{way_out}; {KEEP}"
         )
         yield Problem(0, f"pods.{pod.type}.count", why)
 
 
-def takes_back(known: Records, new: ServiceSpec) -> bool:
-    """Return whether `new` asks for an instance that has begun to hand its data over."""
-    return any(_returning(known, new))
+def takes_back(records: Records, new: ServiceSpec) -> bool:
+    """Return whether `new` asks again for an instance that has begun to hand its data over."""
+    return any(_instances_taken_back(records, new))
 
 
-def broken_off(known: Records, new: ServiceSpec) -> Iterator[Problem]:
-    """Yield a warning for each instance that `new` takes back after a failed hand-over."""
-    for pod, tasks in _returning(known, new):
+def hand_over_warnings(records: Records, new: ServiceSpec) -> Iterator[Problem]:
+    """Yield a warning for each instance that `new` takes back after a failed hand-over.
+
+    This assumes that `hand_over_refusals` has not refused the update.
+    """
+    for pod, tasks in _instances_taken_back(records, new):
+        task_name = tasks[-1].name
         text = (
-            f"takes {pod.name} back, whose task {tasks[-1].name} began to hand its data over and"
+            f"takes {pod.name} back, whose task {task_name} began to hand its data over and"
             f" did not finish. {pod.name} may LACK DATA, or still be marked as leaving. Check it"
-            f" with the service's own tools, and read `holdfast logs {pod.name} {tasks[-1].name}`"
+            f" with the service's own tools, and read `holdfast logs {pod.name} {task_name}`"
         )
         yield Problem(0, f"pods.{pod.type}.count", text, kind=Kind.WARNING)
 
 
-def _returning(known: Records, new: ServiceSpec) -> Iterator[tuple[Pod, list[Task]]]:
-    """Yield the instances that `new` asks for again, with the tasks of their begun hand-over."""
-    counts = {spec.type: spec.count for spec in known.service.pods}
+def _instances_taken_back(records: Records, new: ServiceSpec) -> Iterator[tuple[Pod, list[Task]]]:
+    """Yield each leaving instance that `new` asks for again, if its hand-over has begun.
+
+    Each instance comes with the tasks of its hand-over.
+    """
+    old_counts = {spec.type: spec.count for spec in records.service.pods}
     for spec in new.pods:
-        if _is_cancellable(known.service, spec.type) or _is_cancellable(new, spec.type):
+        if _is_cancellable(records.service, spec.type) or _is_cancellable(new, spec.type):
             continue
-        for index in range(counts.get(spec.type, 0), spec.count):
-            pod = known.pods.get(f"{spec.type}-{index}")
-            if pod is not None and (tasks := _hand_over_tasks(known, pod)):
+        for index in range(old_counts.get(spec.type, 0), spec.count):
+            pod = records.pods.get(f"{spec.type}-{index}")
+            if pod is None:
+                continue
+            tasks = _hand_over_tasks(records, pod)
+            if tasks:
                 yield pod, tasks
 
 
-def _hand_over_tasks(known: Records, pod: Pod) -> list[Task]:
-    """Return the one-off tasks that the plan `decommission` has launched, the latest last."""
-    begun = (
-        task
-        for task in pod.tasks
-        if task.run == LEAVE and task.state not in NEVER_STARTED and not task.paused
-    )
-    ending = (task for task in begun if known.configs[task.config_id].pod(pod.type).ends(task.name))
-    return sorted(ending, key=lambda task: task.launched)
+def _hand_over_tasks(records: Records, pod: Pod) -> list[Task]:
+    """Return the one-off tasks that the plan `decommission` has started, the latest last."""
+    tasks = []
+    for task in pod.tasks:
+        # `Task.run` names the plan that has launched the task. A paused task only sleeps.
+        has_begun = task.run == LEAVE and task.state not in NEVER_STARTED and not task.paused
+        if has_begun and records.configs[task.config_id].pod(pod.type).ends(task.name):
+            tasks.append(task)
+    return sorted(tasks, key=lambda task: task.launched)
 
 
 def _is_cancellable(service: ServiceSpec, pod_type: str) -> bool:
-    phases = (phase for plan in service.plans if plan.name == LEAVE for phase in plan.phases)
-    of_type = [phase.cancellable for phase in phases if phase.pod == pod_type]
-    return bool(of_type) and all(of_type)
+    """Return whether `decommission` has phases for the pod type, and all are `cancellable`."""
+    phases = []
+    for plan in service.plans:
+        if plan.name == LEAVE:
+            phases += [phase for phase in plan.phases if phase.pod == pod_type]
+    return bool(phases) and all(phase.cancellable for phase in phases)

@@ -1,4 +1,10 @@
-"""Keeps the last revisions of a service, so that an operator can see and undo changes."""
+"""Keeps the latest revisions of a service, so that an operator can see and undo changes.
+
+A *revision* is one numbered change of the service's definition. It stores a *recipe* in compressed
+form: the definition, with the svc.yml and the variables that it was made from. A rollback applies
+the recipe of an earlier revision again. The history is limited in length and in bytes, because it
+is stored in ZooKeeper.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -10,61 +16,91 @@ from holdfast.service.recipe import Recipe, Undone, pack, unpack, unpack_undone
 from holdfast.service.settings.present import PresentSettings
 
 MOST_REVISIONS = 20
-MOST_BYTES = 1_000_000
-"""For all revisions of a service. One may take half, so the previous revision always stays."""
+"""How many revisions are kept."""
 
-INSTALL, UPDATE, START = "install", "update", "scheduler start"
+MOST_BYTES = 1_000_000
+"""The limit for all recipes together. One recipe may take half, so the previous revision always
+stays. A larger recipe is not stored."""
+
+INSTALL = "install"
+"""The cause of the first revision of a new service."""
+
+UPDATE = "update"
+"""The cause of a revision that an operator's command has made."""
+
+START = "scheduler start"
+"""The cause of a revision that a scheduler has made by starting with a changed svc.yml."""
+
 FOUND = "found running"
 """The cause of a definition that an earlier release or a rebuild has stored, at an unknown time."""
 
+_TIME_OF_NEXT_WRITE = 0.0
+"""A placeholder in `Revision.at`, which `take_writes` replaces with the current time."""
+
 
 class History:
-    """The `revisions`, the oldest first. The last one has the target."""
+    """The revisions of one service."""
 
     def __init__(self, stored: Stored) -> None:
-        """Raises BadRecord."""
-        found = read_folder(stored, REVISIONS, REVISION.from_json).values()
-        self.revisions = self._written = tuple(sorted(found, key=lambda each: each.number))
-        last = self.revisions[-1] if self.revisions else None
+        """Read the revisions from the service's records. Raise BadRecord if one is damaged."""
+        loaded = read_folder(stored, REVISIONS, REVISION.from_json).values()
+        self.revisions = tuple(sorted(loaded, key=lambda revision: revision.number))
+        """The revisions, the oldest first. The latest one has the current definition."""
+        self._written = self.revisions
+        """The revisions as they are in ZooKeeper."""
         self.undone: Undone | None = None
-        """The old values that the last revision has brought back."""
-        if last is not None and last.cause == START:
-            self.undone = unpack_undone(last.recipe)
+        """The old values that a scheduler's start has brought back with the latest revision."""
+        if self.revisions and self.revisions[-1].cause == START:
+            self.undone = unpack_undone(self.revisions[-1].recipe)
 
-    def ends_with(self, config: str) -> bool:
-        return bool(self.revisions) and self.revisions[-1].config == config
+    def ends_with(self, config_id: str) -> bool:
+        """Return whether the latest revision has the definition with that id."""
+        return bool(self.revisions) and self.revisions[-1].config == config_id
 
-    def settings_of(self, config: str) -> PresentSettings | None:
-        """Return the settings of the last revision, if it has that configuration."""
-        recipe = unpack(self.revisions[-1].recipe) if self.ends_with(config) else None
-        return recipe.settings() if recipe else None
+    def settings_of(self, config_id: str) -> PresentSettings | None:
+        """Return the variables of the latest revision, if it has that definition and a recipe."""
+        if not self.ends_with(config_id):
+            return None
+        recipe = unpack(self.revisions[-1].recipe)
+        return recipe.settings() if recipe is not None else None
 
-    def add(self, config: str, recipe: Recipe, cause: str, by: str | None = None) -> None:
-        """Add a revision. If it is known `by` whom, it gets the time at which it is stored."""
+    def add(self, config_id: str, recipe: Recipe, cause: str, by: str | None = None) -> None:
+        """Add a revision. `by` is the operator or the scheduler that has made the change.
+
+        Without `by`, the change was only found afterwards, and the revision gets no time.
+        """
         number = self.revisions[-1].number + 1 if self.revisions else 1
-        at = None if by is None else 0.0
-        self.revisions += (Revision(number, at, by or "", cause, config, ""),)
+        time = None if by is None else _TIME_OF_NEXT_WRITE
+        self.revisions += (Revision(number, time, by or "", cause, config_id, recipe=""),)
         self.amend(recipe)
 
     def amend(self, recipe: Recipe) -> None:
-        """Give the last revision this recipe, such as a newer file with the same definition."""
-        text, self.undone = pack(recipe), recipe.undone
-        last = replace(self.revisions[-1], recipe=text if len(text) <= MOST_BYTES // 2 else "")
-        kept = (*self.revisions[-MOST_REVISIONS:-1], last)
-        while sum(len(each.recipe) for each in kept) > MOST_BYTES:
+        """Give the latest revision this recipe, and drop the oldest revisions beyond the limits.
+
+        Apart from `add`, this is for a newer file that results in the same definition.
+        """
+        packed = pack(recipe)
+        if len(packed) > MOST_BYTES // 2:
+            packed = ""
+        self.undone = recipe.undone
+        latest = replace(self.revisions[-1], recipe=packed)
+        kept = (*self.revisions[-MOST_REVISIONS:-1], latest)
+        while sum(len(revision.recipe) for revision in kept) > MOST_BYTES:
             kept = kept[1:]
         self.revisions = kept
 
     def writes(self, now: float) -> Iterator[Write]:
-        """Yield what is to be stored."""
+        """Yield the writes and deletions that bring ZooKeeper up to date. Each is yielded once."""
         if self.revisions is self._written:
             return
-        before = {each.number: each for each in self._written}
-        self.revisions = self._written = tuple(
-            replace(each, at=now) if each.at == 0.0 else each for each in self.revisions
+        previous = {revision.number: revision for revision in self._written}
+        self.revisions = tuple(
+            replace(revision, at=now) if revision.at == _TIME_OF_NEXT_WRITE else revision
+            for revision in self.revisions
         )
-        for each in self.revisions:
-            if before.pop(each.number, None) != each:
-                yield Write(f"{REVISIONS}{each.number}", REVISION.to_json(each))
-        for number in before:
-            yield Write(f"{REVISIONS}{number}", None)
+        self._written = self.revisions
+        for revision in self.revisions:
+            if previous.pop(revision.number, None) != revision:
+                yield Write(f"{REVISIONS}{revision.number}", REVISION.to_json(revision))
+        for dropped_number in previous:
+            yield Write(f"{REVISIONS}{dropped_number}", None)

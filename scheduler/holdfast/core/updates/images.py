@@ -1,4 +1,10 @@
-"""Keeps the digests of images across updates, and refuses new images without evidence."""
+"""Keeps the digests of container images across updates, and refuses new images without a check.
+
+Before a definition reaches the core, the scheduler checks its images in their registry. The result
+is a *pin* for each pod type: the digest that all instances run, and the evidence that the site's
+policy asks for. An image that the service already uses keeps its pin. So a tag that has moved
+restarts nothing, and the service can roll back while its registry is unavailable.
+"""
 
 from holdfast.core.instances.unchecked_images import types_that_ran
 from holdfast.core.records.starts import SchedulerStart
@@ -8,48 +14,68 @@ from holdfast.inputs.problems import Problem
 from holdfast.service.changes import KEEP
 from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.image_pins import kept_pins, with_pins
-from holdfast.service.model import ServiceSpec
+from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.images import image_faults
 from holdfast.service.policy.model import SitePolicy
 
 
-def earlier_definitions(known: StoredService) -> tuple[ServiceSpec, ...]:
-    """Return the definitions whose images need no new check: the target, and those that instances
-    run or ran well with. So a service can go back while its registry is away."""
-    return tuple(existing(known).formers)
+def earlier_definitions(records: StoredService) -> tuple[ServiceSpec, ...]:
+    """Return the definitions whose images need no new check.
+
+    These are the current definition, and those that instances run with or last ran well with.
+    """
+    return existing(records).earlier_definitions
 
 
-def as_started(
-    known: StoredService, start: SchedulerStart
+def pinned_definition(
+    records: StoredService, start: SchedulerStart
 ) -> tuple[ServiceSpec, tuple[Problem, ...]]:
-    """Return the definition that a start gives the service, and why its images are refused."""
-    definition = with_earlier_reading(start.definition, known.service)
+    """Return the definition that a scheduler has started with, pinned, and its refused images.
+
+    The starting scheduler has checked the images. The pins that the service already has win over
+    the results of that check, and a failed check does not count for those images.
+    """
+    # Keep the stored values where only a newer release reads the same file differently.
+    definition = with_earlier_reading(start.definition, records.service)
     if all(pod.image is None for pod in definition.pods):
         return definition, ()
-    kept = kept_pins(definition, earlier_definitions(known), types_that_ran(known, definition))
-    return with_pins(definition, {**start.images.pins, **kept}), start.images.problems(kept)
+    kept = kept_pins(definition, earlier_definitions(records), types_that_ran(records, definition))
+    pins = {**start.images.pins, **kept}
+    return with_pins(definition, pins), start.images.problems(kept)
 
 
-def unproven_images(
-    known: StoredService, definition: ServiceSpec, policy: SitePolicy | None
+def image_refusals(
+    records: StoredService, definition: ServiceSpec, policy: SitePolicy | None
 ) -> tuple[Problem, ...]:
-    """Return the new images that lack the evidence which the policy in force asks for.
+    """Return a problem for each new image whose pin lacks evidence that the policy asks for.
 
-    They were checked by a standby with another policy, or the policy has changed since.
+    That happens if a standby with another policy has checked the image, or if the policy has
+    changed since the check. While the policy file cannot be read, all new images are refused.
     """
     if policy is None or not (policy.lost or policy.images.pin):
         return ()
-    has_run = types_that_ran(known, definition)
-    earlier = [kept_pins(definition, [each], has_run) for each in earlier_definitions(known)]
+    types_with_proven_image = types_that_ran(records, definition)
+    earlier_pins = [
+        kept_pins(definition, [earlier], types_with_proven_image)
+        for earlier in earlier_definitions(records)
+    ]
     problems = []
     for pod in definition.pods:
-        if pod.image is None or any((pod.type, pod.pin) in kept.items() for kept in earlier):
+        if pod.image is None:
             continue
-        lacking = [rule for rule, _ in image_faults(pod, policy.images)]
-        why = f"was not checked by the policy in force ({', '.join(lacking)})"
-        if policy.lost:
-            why = "cannot be checked while no policy can be read. Mend its file"
-        if lacking or policy.lost:
+        is_in_use = any((pod.type, pod.pin) in pins.items() for pins in earlier_pins)
+        why = None if is_in_use else _why_unproven(pod, policy)
+        if why is not None:
             text = f"{pod.image} {why}. To try again, type `holdfast update start SVC_YML`; {KEEP}"
             problems.append(Problem(0, f"pods.{pod.type}.image", text))
     return tuple(problems)
+
+
+def _why_unproven(pod: PodSpec, policy: SitePolicy) -> str | None:
+    """Return why the policy does not accept the pod's image, or None if it does."""
+    if policy.lost:
+        return "cannot be checked while no policy can be read. Mend its file"
+    broken_rules = [rule for rule, _ in image_faults(pod, policy.images)]
+    if broken_rules:
+        return f"was not checked by the policy in force ({', '.join(broken_rules)})"
+    return None

@@ -1,7 +1,14 @@
-"""Remembers which settings the definition of a single service was read with.
+"""Stores the settings that the current definition of a service was made with.
 
-A definition does not say that, and the scheduler that leads may have other variables. One of many
-services needs no such record: it has its svc.yml and its variables.
+svc.yml is a template, and *settings* are the values of its variables. They come from the
+environment of a scheduler, or from an operator who types `holdfast update start -o NAME=VALUE`.
+After such a command, later updates keep the settings that they do not name.
+
+The finished definition does not say which settings went into it, and the leading scheduler may have
+other variables. So the settings have their own record. This only matters for a scheduler with a
+single service. A service among many is stored together with its svc.yml and its variables.
+
+This module also protects the values of `-o` from a scheduler that restarts with its old variables.
 """
 
 import shlex
@@ -14,122 +21,161 @@ from holdfast.core.effects import Write
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.records.starts import SchedulerStart, same
-from holdfast.core.updates.undone import assignments
-from holdfast.core.updates.update import file_id
+from holdfast.core.updates.undone import setting_assignments
+from holdfast.core.updates.update import unpinned_target_id
 from holdfast.releases import REQUIRES
 from holdfast.service.encode import config_id
 from holdfast.service.settings.present import PresentSettings
 
 SETTINGS_PATH = "settings"
+"""The path of the record among the records of the service."""
+
 FEATURE = "kept-settings"
-_OF_THE_SCHEDULER = "FRAMEWORK_"
+"""The feature of the releases whose updates keep the settings of `-o`."""
+
+_SCHEDULER_PREFIX = "FRAMEWORK_"
+"""Variables with this prefix configure the scheduler, and are left out of comparisons."""
 
 
 @dataclass(frozen=True, slots=True)
 class SettingsRecord:
-    """The `settings` of the configuration `config`.
-
-    Earlier releases ignore the record, so it counts only while that configuration is the target.
-    `start` is the id of the definition of the scheduler that `settings.at_hand` speaks of.
-    `replaced` has the values of that scheduler's variables that updates have replaced since `-o`.
-    """
+    """The stored settings of one definition."""
 
     config: str
+    """The id of the definition. Earlier releases update a service without changing this record, so
+    the record only counts while this is the id of the current definition."""
     start: str
+    """The id of the definition that a scheduler was started with. `settings.at_hand` says whether
+    the environment of that scheduler has the secret values, which are not stored."""
     settings: PresentSettings
+    """The settings. Their flag `keep` says that an operator has used `-o`."""
     replaced: Annotated[Mapping[str, str], OMIT_EMPTY] = field(default_factory=dict)
+    """That scheduler's own value of each variable that updates have replaced since `-o`."""
 
 
-_RECORD = Codec(SettingsRecord)
+_RECORD_CODEC = Codec(SettingsRecord)
+"""Converts the record to and from JSON."""
 
 
 def settings_to_json(record: SettingsRecord) -> Record:
-    """Return the record. After `-o` it requires a release whose updates keep the settings."""
-    return {**_RECORD.to_json(record), **({REQUIRES: [FEATURE]} if record.settings.keep else {})}
+    """Encode the record. After `-o`, it bars the releases whose updates would drop the settings."""
+    encoded = _RECORD_CODEC.to_json(record)
+    if record.settings.keep:
+        return {**encoded, REQUIRES: [FEATURE]}
+    return encoded
 
 
 class KeptSettings:
-    """The settings of a service's target, update after update."""
+    """The settings of the *target*, the current definition of a service, across its updates."""
 
     def __init__(
         self,
         ledger: Ledger,
         stored: Stored,
         start: SchedulerStart | None,
-        known: PresentSettings | None = None,
+        from_history: PresentSettings | None = None,
     ) -> None:
-        """`start` is that of the scheduler that leads. If it has refused its own input, the
-        settings of the target may be `known` from the history. Raises BadRecord."""
-        self._ledger, self._start = ledger, start
-        self._known = {ledger.target_id: known}
-        self._record = read_record(stored, SETTINGS_PATH, _RECORD.from_json)
+        """Read the record from `stored`. Raise BadRecord if it is damaged."""
+        self._ledger = ledger
+        """The records of the service."""
+        self._start = start
+        """The file and variables that this scheduler was started with. None if it hosts many
+        services, or if it has refused its own input."""
+        self._from_history = {ledger.target_id: from_history}
+        """The settings in the latest revision, by the id of its definition. They stand in for the
+        scheduler's own settings if it has refused its input."""
+        self._record = read_record(stored, SETTINGS_PATH, _RECORD_CODEC.from_json)
+        """The record as it is to be stored. None if there is nothing to store."""
         self._written = self._record
-        self._own_id = ""
-        self._compared: tuple[str, bool] = ("", False)
+        """The record as it is in ZooKeeper."""
+        self._cached_start_id = ""
+        """The result of `_start_id`, once it is computed."""
+        self._compared_target_id = ""
+        """The id of the target that `_target_is_own` is valid for."""
+        self._target_is_own = False
+        """Whether that target is the definition that this scheduler was started with."""
 
     def present(self, held: bool = False) -> PresentSettings | None:
-        """Return the settings; None if they are not known.
+        """Return the settings of the target, or None if they are unknown.
 
-        Without a record they are the scheduler's own, if the service has its definition or that is
-        `held` after an upgrade, unless the service had got other ones before.
+        Without a record, this scheduler's own settings count if the service runs this scheduler's
+        definition. They also count if `held` is True: an upgrade of Holdfast has changed a
+        ready-made svc.yml, and the service has not been updated to the new file.
         """
-        if record := self._record_of(self._ledger.target_id):
-            at_hand = record.settings.at_hand and record.start == self._id_of_start()
-            return replace(record.settings, at_hand=at_hand)
-        if self._start is None or self._start.settings is None:
-            return self._known.get(self._ledger.target_id)
-        if self._compared[0] != self._ledger.target_id:
-            is_own = same(self._start.definition, self._ledger.service)
-            self._compared = self._ledger.target_id, is_own
-        last = self._ledger.starts.get(self._start.scheduler)
-        waits = held and last is not None and file_id(self._ledger) not in last.ordered
-        return self._start.settings if waits or self._compared[1] else None
+        ledger = self._ledger
+        record = self._record_of(ledger.target_id)
+        if record is not None:
+            has_secret_values = record.settings.at_hand and record.start == self._start_id()
+            return replace(record.settings, at_hand=has_secret_values)
+        start = self._start
+        if start is None or start.settings is None:
+            return self._from_history.get(ledger.target_id)
 
-    def ordered(self, settings: PresentSettings | None, changed: bool) -> bool:
-        """Take the settings of an accepted order; return whether a value differs now.
+        if self._compared_target_id != ledger.target_id:
+            self._target_is_own = same(start.definition, ledger.service)
+            self._compared_target_id = ledger.target_id
+        if self._target_is_own:
+            return start.settings
+        stored_start = ledger.starts.get(start.scheduler)
+        if not held or stored_start is None:
+            return None
+        # The stored start lists the definitions that were made with other variables than its own.
+        has_other_settings = unpinned_target_id(ledger) in stored_start.ordered
+        return None if has_other_settings else start.settings
 
-        `changed` says that the order has given the service another definition.
+    def ordered(self, settings: PresentSettings | None, definition_changed: bool) -> bool:
+        """Store the settings of an accepted `holdfast update start`.
+
+        Return True if `-o` is in effect, and a value has changed or the old values are unknown.
         """
-        before = self.present()
+        old_settings = self.present()
         has_record = self._record_of(self._ledger.target_id) is not None
-        if changed or has_record or before is None or (settings and settings.keep):
-            self._put(settings, self._id_of_start(), self._replaced_by(settings))
-        return bool(settings and settings.keep and (before is None or differing(before, settings)))
+        is_kept = settings is not None and settings.keep
+        if definition_changed or has_record or old_settings is None or is_kept:
+            self._set_record(settings, self._start_id(), self._own_values_replaced_by(settings))
+        if settings is None or not is_kept:
+            return False
+        return old_settings is None or bool(_differing_names(old_settings, settings))
 
     def refusals(self, start: SchedulerStart) -> tuple[str, ...]:
-        """Return why the start must not update the service: it would undo what `-o` has set.
+        """Return a refusal if an update by this scheduler start would undo a value of `-o`.
 
-        That is so for each variable that the scheduler has as before. One that has changed there
-        is a newer order.
+        That is the case if the scheduler still has the value that `-o` has replaced. If the value
+        in the scheduler's environment has changed since, it is the newer decision, and wins.
         """
-        record, new = self._record_of(self._ledger.target_id), start.settings
+        record = self._record_of(self._ledger.target_id)
+        new = start.settings
         if record is None or new is None:
             return ()
         kept = record.settings
-        removed = {s.name for s in kept.declared} - {s.name for s in new.declared} - new.names
-        undone = [
-            name
-            for name, former in sorted(record.replaced.items())
-            if name not in removed and new.written(name) == former
-            if new.filled_in(name) != kept.filled_in(name)
-        ]
+        declared_before = {setting.name for setting in kept.declared}
+        declared_now = {setting.name for setting in new.declared}
+        removed = declared_before - declared_now - new.names
+        undone = []
+        for name, replaced_value in sorted(record.replaced.items()):
+            still_has_old_value = name not in removed and new.written(name) == replaced_value
+            if still_has_old_value and new.filled_in(name) != kept.filled_in(name):
+                undone.append(name)
         if not undone:
             return ()
-        values = shlex.join(assignments(kept, self._ledger.service, undone))
+        values = shlex.join(setting_assignments(kept, self._ledger.service, undone))
         return (
             f"settings: it would undo what `holdfast update start` has set: {', '.join(undone)}."
             f" Start the scheduler with {values or 'the values that `holdfast settings` shows'}",
         )
 
-    def started(self, start: SchedulerStart, former: str) -> str:
-        """Take the settings of a start that has replaced the configuration `former`.
+    def started(self, start: SchedulerStart, old_target_id: str) -> str:
+        """Store the settings of a scheduler whose start has updated the service.
 
-        Return a warning if they replace what an operator has set with `-o`; else "".
+        Return a warning if they replace settings while `-o` is in effect. Otherwise return "".
         """
-        before, settings = self._record_of(former), start.settings
-        keep = before is not None and before.settings.keep
-        self._put(settings and replace(settings, keep=keep), config_id(start.definition), {})
-        names = differing(before.settings, settings) if before and keep and settings else ()
+        old_record = self._record_of(old_target_id)
+        is_kept = old_record is not None and old_record.settings.keep
+        new = replace(start.settings, keep=is_kept) if start.settings is not None else None
+        self._set_record(new, config_id(start.definition), replaced={})
+        if old_record is None or not is_kept or new is None:
+            return ""
+        names = _differing_names(old_record.settings, new)
         if not names:
             return ""
         return (
@@ -138,39 +184,48 @@ class KeptSettings:
         )
 
     def writes(self) -> Iterator[Write]:
-        """Yield what is to be stored."""
+        """Yield the write or the deletion of the record, if the record has changed."""
         record = self._record
         if record is not self._written and record != self._written:
             yield Write(SETTINGS_PATH, settings_to_json(record) if record else None)
         self._written = record
 
-    def _replaced_by(self, settings: PresentSettings | None) -> dict[str, str]:
-        own = self._start.settings if self._start else None
-        if own is None or settings is None or not settings.keep:
+    def _own_values_replaced_by(self, settings: PresentSettings | None) -> dict[str, str]:
+        """Return `SettingsRecord.replaced` for these settings. It is empty without `-o`."""
+        own_settings = self._start.settings if self._start is not None else None
+        if own_settings is None or settings is None or not settings.keep:
             return {}
-        return {name: own.written(name) for name in differing(own, settings)}
+        names = _differing_names(own_settings, settings)
+        return {name: own_settings.written(name) for name in names}
 
-    def _put(
-        self, settings: PresentSettings | None, start: str, replaced: Mapping[str, str]
+    def _set_record(
+        self, settings: PresentSettings | None, start_id: str, replaced: Mapping[str, str]
     ) -> None:
+        """Set the record for the target. There is none without declared settings or `-o`."""
         self._record = None
         if settings is not None and (settings.declared or settings.keep):
-            self._record = SettingsRecord(self._ledger.target_id, start, settings, replaced)
+            self._record = SettingsRecord(self._ledger.target_id, start_id, settings, replaced)
 
-    def _record_of(self, config: str) -> SettingsRecord | None:
-        return self._record if self._record and self._record.config == config else None
+    def _record_of(self, definition_id: str) -> SettingsRecord | None:
+        """Return the record if it belongs to that definition."""
+        if self._record is not None and self._record.config == definition_id:
+            return self._record
+        return None
 
-    def _id_of_start(self) -> str:
-        if self._start is not None and not self._own_id:
-            self._own_id = config_id(self._start.definition)
-        return self._own_id
+    def _start_id(self) -> str:
+        """Return the id of the definition that this scheduler was started with, or ""."""
+        if self._start is not None and not self._cached_start_id:
+            self._cached_start_id = config_id(self._start.definition)
+        return self._cached_start_id
 
 
-def differing(old: PresentSettings, new: PresentSettings) -> list[str]:
-    """Return the variables whose values are known to differ, without those of the framework."""
-    return [
-        name
-        for name in sorted(old.names | new.names)
-        if not name.startswith(_OF_THE_SCHEDULER)
-        if (name in old.names, old.values.get(name)) != (name in new.names, new.values.get(name))
-    ]
+def _differing_names(old: PresentSettings, new: PresentSettings) -> list[str]:
+    """Return the variables that are known to differ. Two secret values count as equal."""
+    names = []
+    for name in sorted(old.names | new.names):
+        if name.startswith(_SCHEDULER_PREFIX):
+            continue
+        is_set_in_both = name in old.names and name in new.names
+        if not is_set_in_both or old.values.get(name) != new.values.get(name):
+            names.append(name)
+    return names

@@ -1,9 +1,15 @@
-"""Shows in the preview of an update that leaders restart last."""
+"""Shows in the preview of an update that leaders restart last.
 
-from collections.abc import Iterable
+The *leader* of a pod type is the instance that accepts the service's writes. svc.yml can declare an
+endpoint with a `role`, through which Holdfast knows the leader. An update restarts the leader after
+its followers, so that the lead changes only once (see `plans/leader_last.py`). This module puts the
+lines of `holdfast plan preview` into that order, and adds the reason to the leader's line.
+"""
+
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from holdfast.core.plans.leader_last import keeps_its_order
+from holdfast.core.plans.leader_last import has_fixed_order
 from holdfast.core.records.leading import leads
 from holdfast.core.view import View
 from holdfast.service.extra_model import EndpointSpec
@@ -13,33 +19,58 @@ from holdfast.service.update_preview import DECOMMISSION, RESIZE, RESTART, Insta
 
 
 def with_leaders_last(
-    pods: Iterable[InstancePreview], view: View, new: ServiceSpec
+    previews: Iterable[InstancePreview], view: View, new: ServiceSpec
 ) -> list[InstancePreview]:
-    """Return the previews with each leader that restarts after its followers, and with why."""
-    found = list(pods)
-    restarted = {each.name for each in found if each.action in (RESTART, RESIZE)}
-    led: dict[str, list[EndpointSpec]] = {}
-    for spec in new.endpoints:
-        role = view.roles.get(spec.name)
-        leader = role.leader if role is not None and spec.role is not None else None
-        if leader in restarted and type_of(leader) == spec.pod and new.pod(spec.pod).count > 1:
-            led.setdefault(leader, []).append(spec)
-    for name, endpoints in led.items():
-        pod_type, at = type_of(name), next(n for n, each in enumerate(found) if each.name == name)
+    """Return the previews, with each leader that restarts after the others of its pod type.
+
+    `view` is a snapshot of the running service, and `new` is the definition to preview. A leader
+    keeps its position in the first deployment, and if the plan's `steps` fix the order.
+    """
+    ordered = list(previews)
+    for leader, endpoints in _restarting_leaders(ordered, view, new).items():
+        pod_type = type_of(leader)
         phases = new.updating_phases.get(pod_type, ())
-        moves = view.deployed is not None and not any(map(keeps_its_order, phases))
-        own = found.pop(at)
-        peers = (n for n, p in enumerate(found) if type_of(p.name) == pod_type and _stays(p))
-        place = max(peers) + 1 if moves else at
-        found.insert(place, replace(own, reason=f"{own.reason}; {_why(endpoints, moves)}"))
-    return found
+        comes_last = view.deployed is not None and not any(map(has_fixed_order, phases))
+
+        position = [preview.name for preview in ordered].index(leader)
+        preview = ordered.pop(position)
+        if comes_last:
+            position = _position_after_peers(ordered, pod_type)
+        reason = f"{preview.reason}; {_describe_leader(endpoints, comes_last)}"
+        ordered.insert(position, replace(preview, reason=reason))
+    return ordered
 
 
-def _stays(pod: InstancePreview) -> bool:
-    return pod.action != DECOMMISSION
+def _restarting_leaders(
+    previews: Iterable[InstancePreview], view: View, new: ServiceSpec
+) -> dict[str, list[EndpointSpec]]:
+    """Return each leader that restarts and has followers, with the endpoints that it leads."""
+    restarting = {preview.name for preview in previews if preview.action in (RESTART, RESIZE)}
+    leaders: dict[str, list[EndpointSpec]] = {}
+    for endpoint in new.endpoints:
+        role = view.roles.get(endpoint.name)
+        if role is None or endpoint.role is None or role.leader not in restarting:
+            continue
+        if type_of(role.leader) == endpoint.pod and new.pod(endpoint.pod).count > 1:
+            leaders.setdefault(role.leader, []).append(endpoint)
+    return leaders
 
 
-def _why(endpoints: list[EndpointSpec], moves: bool) -> str:
-    why = f"it {leads(', '.join(each.name for each in endpoints))}"
-    order = f"last, because {why}" if moves else f"{why}, but the plan's `steps` set the order"
-    return f"{order}; it hands over first" if any(e.switchover for e in endpoints) else order
+def _position_after_peers(previews: Sequence[InstancePreview], pod_type: str) -> int:
+    """Return the position after the last instance of the pod type that stays in the service."""
+    last_peer = max(
+        position
+        for position, preview in enumerate(previews)
+        if type_of(preview.name) == pod_type and preview.action != DECOMMISSION
+    )
+    return last_peer + 1
+
+
+def _describe_leader(endpoints: Sequence[EndpointSpec], comes_last: bool) -> str:
+    role = f"it {leads(', '.join(endpoint.name for endpoint in endpoints))}"
+    text = (
+        f"last, because {role}" if comes_last else f"{role}, but the plan's `steps` set the order"
+    )
+    if any(endpoint.switchover for endpoint in endpoints):
+        text += "; it hands over first"
+    return text

@@ -1,7 +1,13 @@
-"""Finds the values of earlier updates that the start of a scheduler has taken back.
+"""Finds the changes of earlier updates that the start of a scheduler has undone by accident.
 
-A start with a changed file or variable gives the service the scheduler's whole definition, with the
-parts that are as old as before.
+A scheduler that starts with a changed svc.yml or a changed variable gives the service its entire
+definition, including the parts that are outdated. For example, an operator has raised the memory
+with `holdfast update start`. Later the scheduler restarts with a new image in its old file. The
+memory then returns to the old value. This module names such values for a warning, together with the
+command that sets them again.
+
+A *revision* is one entry in the history of the service's definitions. Its *recipe* has the
+definition and the *settings*, which are the values of the variables in svc.yml.
 """
 
 import shlex
@@ -15,63 +21,99 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.recipe import Recipe, Undone, unpack
 from holdfast.service.settings.present import PresentSettings, hiding_secrets
 
-MOST_NAMED = 6
+_MAX_NAMED = 6
+"""How many undone values the warning names."""
 
 
 def undone_by(
-    start: SchedulerStart, last: SchedulerStart | None, revisions: Sequence[Revision]
+    start: SchedulerStart, previous_start: SchedulerStart | None, revisions: Sequence[Revision]
 ) -> Undone | None:
-    """Return what has got an old value again, although the scheduler's own value has not changed.
+    """Return the values that the start has set back to an old state, or None if there are none.
 
-    `last` is the former start of the same scheduler. The `revisions` end before this start.
+    `previous_start` is that of the same scheduler. The last of the `revisions` is what the service
+    ran before this start.
     """
-    former = unpack(revisions[-1].recipe) if revisions and last else None
-    if former is None or last is None:
+    if previous_start is None or not revisions:
         return None
-    new, own, ran = map(definition_values, (start.definition, last.definition, former.spec))
-    paths = {p for p in new.keys() | ran.keys() if own.get(p) == new.get(p) != ran.get(p)}
-    if not paths:
+    replaced = unpack(revisions[-1].recipe)
+    if replaced is None:
         return None
-    # After a refused start, the scheduler's values may also be ones that never ran.
-    earlier = list(filter(None, (unpack(each.recipe) for each in revisions[:-1])))
-    had = [definition_values(each.spec) for each in earlier]
-    returned = sorted(p for p in paths if any(values.get(p) == new.get(p) for values in had))
-    if not returned:
-        return None
-    settings = _returned_settings(start.settings, former, earlier)
-    names = settings or returned
-    more = f" and {len(names) - MOST_NAMED} more" if names[MOST_NAMED:] else ""
-    command = f"holdfast update rollback {revisions[-1].number}"
-    present = former.settings()
-    if settings and present and (pairs := assignments(present, former.spec, settings)):
-        command = shlex.join(
-            ["holdfast", "update", "start", *(w for p in pairs for w in ("-o", p))]
-        )
-    return Undone(", ".join(names[:MOST_NAMED]) + more, command)
 
+    # Each of these maps a path in svc.yml to its value.
+    new_values = definition_values(start.definition)
+    previous_values = definition_values(previous_start.definition)
+    replaced_values = definition_values(replaced.spec)
+    stale_paths = []
+    for path in sorted(new_values.keys() | replaced_values.keys()):
+        is_unchanged_in_scheduler = new_values.get(path) == previous_values.get(path)
+        if is_unchanged_in_scheduler and new_values.get(path) != replaced_values.get(path):
+            stale_paths.append(path)
+    if not stale_paths:
+        return None
 
-def _returned_settings(
-    new: PresentSettings | None, former: Recipe, earlier: Sequence[Recipe]
-) -> list[str]:
-    """Return the settings that have changed to a value of an earlier revision."""
-    ran = former.settings()
-    if new is None or ran is None:
-        return []
-    had = list(filter(None, (each.settings() for each in earlier)))
-    known = new.names | {setting.name for setting in new.declared}
-    return [
-        name
-        for name in sorted(known | {name for name in ran.names if name.startswith("TASKCFG_")})
-        if new.filled_in(name) != ran.filled_in(name)
-        if any(each.filled_in(name) == new.filled_in(name) for each in had)
+    # If the previous start was refused, its values may never have run. Those are not old values.
+    unpacked = (unpack(revision.recipe) for revision in revisions[:-1])
+    older = [recipe for recipe in unpacked if recipe is not None]
+    older_values = [definition_values(recipe.spec) for recipe in older]
+    undone_paths = [
+        path
+        for path in stale_paths
+        if any(values.get(path) == new_values.get(path) for values in older_values)
     ]
+    if not undone_paths:
+        return None
+
+    undone_settings = _undone_settings(start.settings, replaced, older)
+    names = undone_settings or undone_paths
+    more = f" and {len(names) - _MAX_NAMED} more" if len(names) > _MAX_NAMED else ""
+    command = _command_to_set_again(undone_settings, replaced, revisions[-1].number)
+    return Undone(", ".join(names[:_MAX_NAMED]) + more, command)
 
 
-def assignments(present: PresentSettings, spec: ServiceSpec, names: Sequence[str]) -> list[str]:
-    """Return NAME=VALUE for each of these settings; nothing if one of the values is secret."""
-    shown = hiding_secrets(present, with_all_keys(spec))
-    secret = {*shown.withheld, *(each.name for each in shown.declared if each.secret)}
-    if secret.intersection(names):
+def _undone_settings(
+    new: PresentSettings | None, replaced: Recipe, older: Sequence[Recipe]
+) -> list[str]:
+    """Return the settings that have changed back to their value in an older revision."""
+    replaced_settings = replaced.settings()
+    if new is None or replaced_settings is None:
         return []
-    values = {setting.name: value.text for setting, value in shown.listed()}
-    return [f"{name}={shown.values.get(name) or values.get(name, '')}" for name in names]
+    maybe_settings = (recipe.settings() for recipe in older)
+    older_settings = [settings for settings in maybe_settings if settings is not None]
+    names = {*new.names, *(setting.name for setting in new.declared)}
+    # These variables need no declaration, so they also count if the scheduler does not set them.
+    names.update(name for name in replaced_settings.names if name.startswith("TASKCFG_"))
+
+    undone = []
+    for name in sorted(names):
+        value = new.filled_in(name)
+        has_changed = value != replaced_settings.filled_in(name)
+        if has_changed and any(settings.filled_in(name) == value for settings in older_settings):
+            undone.append(name)
+    return undone
+
+
+def _command_to_set_again(names: Sequence[str], replaced: Recipe, revision_number: int) -> str:
+    """Return a command that sets these settings again, or else a rollback to the revision."""
+    settings = replaced.settings()
+    if names and settings is not None:
+        assignments = setting_assignments(settings, replaced.spec, names)
+        if assignments:
+            arguments = ["holdfast", "update", "start"]
+            for assignment in assignments:
+                arguments += ("-o", assignment)
+            return shlex.join(arguments)
+    return f"holdfast update rollback {revision_number}"
+
+
+def setting_assignments(
+    settings: PresentSettings, definition: ServiceSpec, names: Sequence[str]
+) -> list[str]:
+    """Return NAME=VALUE for each of these settings. Return [] if one of the values is secret."""
+    public = hiding_secrets(settings, with_all_keys(definition))
+    secret_names = set(public.withheld)
+    secret_names.update(setting.name for setting in public.declared if setting.secret)
+    if secret_names.intersection(names):
+        return []
+    # A setting that is not set has its default here.
+    effective = {setting.name: value.text for setting, value in public.listed()}
+    return [f"{name}={public.values.get(name) or effective.get(name, '')}" for name in names]

@@ -1,4 +1,16 @@
-"""Gives a service another definition: by order, or since a scheduler starts with a changed one."""
+"""Accepts or refuses a new definition (a version of svc.yml) for a service.
+
+An accepted definition becomes the *target* in the *ledger*, which holds the service's records. The
+deploy plan then brings the instances to the target. A refused definition changes nothing.
+
+A new definition arrives in one of two ways:
+
+- An operator types `holdfast update start`. See `update_by_command`.
+- A scheduler starts with a changed svc.yml or changed variables, as in dcos-commons. See
+  `on_scheduler_start`. The ledger stores the definition that each scheduler was last started with,
+  and a start only asks for an update if it differs from that definition. So a scheduler that merely
+  restarts with its old file does not undo an operator's update.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -13,9 +25,9 @@ from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning, same
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
-from holdfast.core.updates.guardrails import lost_spread
+from holdfast.core.updates.guardrails import spread_refusals
 from holdfast.core.updates.hand_over import refused_returns, takes_back
-from holdfast.core.updates.images import as_started, unproven_images
+from holdfast.core.updates.images import image_refusals, pinned_definition
 from holdfast.core.updates.risks import risks
 from holdfast.inputs.problems import Problem
 from holdfast.mesos.versions import Version
@@ -27,36 +39,11 @@ from holdfast.service.encode import config_id
 from holdfast.service.image_pins import without_pins
 from holdfast.service.model import ServiceSpec
 
-MOST_NAMED = 6
-"""Differences that a message names, at the most."""
+_MAX_NAMED = 6
+"""How many differences between two definitions a message names."""
 
 
-def forbidden(
-    known: StoredService,
-    definition: ServiceSpec,
-    source: Source = Source.FILE,
-    policy: Policy = DEFAULT_POLICY,
-) -> tuple[Problem, ...]:
-    """Tell which rules of updating forbid the service that definition."""
-    if _is_unchanged(known.service, definition):
-        return ()
-    problems = existing(known).refusals(definition, source, policy)
-    problems = problems or tuple(refused_update(known, definition))
-    problems = problems or tuple(refused_returns(known, definition))
-    if policy.site is not None:
-        problems += tuple(lost_spread(known, definition, policy.site))
-    return problems or unproven_images(known, definition, policy.site)
-
-
-def _is_unchanged(target: ServiceSpec, definition: ServiceSpec) -> bool:
-    pins = [[pod.pin for pod in each.pods] for each in (target, definition)]
-    return pins[0] == pins[1] and same(target, definition)
-
-
-def file_id(ledger: Ledger) -> str:
-    """Return the id that the target has when a scheduler reads it from its svc.yml."""
-    plain = without_pins(ledger.service)
-    return ledger.target_id if plain is ledger.service else config_id(plain)
+# -- both ways ------------------------------------------------------------------------------------
 
 
 def update(
@@ -65,123 +52,187 @@ def update(
     source: Source = Source.FILE,
     policy: Policy = DEFAULT_POLICY,
 ) -> tuple[str, ...]:
-    """Make the definition the target; return why not, if a rule of updating forbids it.
+    """Make the definition the target, unless a rule forbids that. Return the refusals, if any.
 
-    A refused one leaves the former target in force.
+    `source` says where the definition comes from, and `policy` what the scheduler allows.
     """
-    if _is_unchanged(ledger.service, definition):
-        return _settled(ledger)
-    errors = _listed(forbidden(ledger, definition, source, policy))
-    if errors:
-        return errors
-    ledger.change_target(definition, config_id(definition))
-    samples = filter(never_started, ledger.kinds.samples())
-    for pod in [pod for sample in samples for pod in ledger.kinds.like(sample)]:
-        tasks = (replace(task, failures=0, not_before=0.0) for task in pod.tasks)
-        ledger.put_pod(replace(pod, tasks=tuple(tasks)))  # perhaps the cause is mended
-    return _settled(ledger)
+    if not _is_unchanged(ledger.service, definition):
+        refusals = _as_messages(_update_problems(ledger, definition, source, policy))
+        if refusals:
+            return refusals
+        ledger.change_target(definition, config_id(definition))
+        _reset_backoff_of_refused_launches(ledger)
+    _forget_refused_starts(ledger)
+    return ()
 
 
-def _listed(problems: Iterable[Problem]) -> tuple[str, ...]:
+def _update_problems(
+    records: StoredService, definition: ServiceSpec, source: Source, policy: Policy
+) -> tuple[Problem, ...]:
+    """Return the problems for which the definition is refused. The result is empty if it is not."""
+    if _is_unchanged(records.service, definition):
+        return ()
+    problems = existing(records).refusals(definition, source, policy)
+    if not problems:
+        # An adoption from dcos-commons or Marathon that is under way forbids some changes.
+        problems = tuple(refused_update(records, definition))
+    if not problems:
+        problems = tuple(refused_returns(records, definition))
+    if policy.site is not None:
+        problems += tuple(spread_refusals(records, definition, policy.site))
+    return problems or image_refusals(records, definition, policy.site)
+
+
+def _is_unchanged(target: ServiceSpec, definition: ServiceSpec) -> bool:
+    """Return whether both definitions say the same, including the digests of their images."""
+    has_same_pins = [pod.pin for pod in target.pods] == [pod.pin for pod in definition.pods]
+    return has_same_pins and same(target, definition)
+
+
+def _reset_backoff_of_refused_launches(ledger: Ledger) -> None:
+    """Retry at once each instance whose tasks never started. The update may have fixed that."""
+    # The ledger groups similar instances, so one sample of each group is enough to check.
+    pods = []
+    for sample in ledger.kinds.samples():
+        if never_started(sample):
+            pods += ledger.kinds.like(sample)
+    for pod in pods:
+        tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
+        ledger.put_pod(replace(pod, tasks=tasks))
+
+
+def _forget_refused_starts(ledger: Ledger) -> None:
+    """Clear the errors of refused starts, because an accepted definition supersedes them."""
+    for start in list(ledger.starts.values()):
+        if start.refused:
+            ledger.put_start(replace(start, refused=()))
+
+
+def _as_messages(problems: Iterable[Problem]) -> tuple[str, ...]:
     return tuple(f"{problem.path}: {problem.message}" for problem in problems)
+
+
+def unpinned_target_id(ledger: Ledger) -> str:
+    """Return the id of the target without image digests, as a scheduler reads it from svc.yml."""
+    unpinned = without_pins(ledger.service)
+    return ledger.target_id if unpinned is ledger.service else config_id(unpinned)
+
+
+def named(old: ServiceSpec, new: ServiceSpec) -> str:
+    """Return a short list of what differs between the two definitions, for a message."""
+    names = list(differences(old, with_earlier_reading(new, old)))
+    more = f" and {len(names) - _MAX_NAMED} more" if len(names) > _MAX_NAMED else ""
+    return ", ".join(names[:_MAX_NAMED]) + more
+
+
+# -- an update by an operator's command -----------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class UpdateAnswer:
-    """The answer to an operator's command to update."""
+    """The reply to an operator's command to update."""
 
     outcome: Outcome
+    """DONE if the definition was accepted, and CONFLICT if it was refused."""
     text: str
+    """The message for the operator."""
     changed: bool = False
-
-
-def as_ordered(known: StoredService, definition: ServiceSpec) -> ServiceSpec:
-    """Return the definition as an operator's order gives it to the service.
-
-    Region and group role stay: the scheduler's environment sets them, not the definition.
-    """
-    former = known.service
-    definition = with_earlier_reading(definition, former)
-    return replace(definition, region=former.region, group_role=former.group_role)
-
-
-def order_refused(
-    known: StoredService, definition: ServiceSpec, policy: Policy
-) -> tuple[Problem, ...]:
-    """Tell why an operator's order for that definition, `as_ordered`, would be refused."""
-    if known.uninstalling is not None:
-        return (Problem(0, "", _ending(known)),)
-    return forbidden(known, definition, Source.UPDATE, policy)
-
-
-def new_keys_too_new(
-    known: StoredService | None, definition: ServiceSpec, master: Version
-) -> tuple[Problem, ...]:
-    """Return the keys that the definition adds to the service, and the master is too old for.
-
-    `known` is None for a new service. A service may keep the keys that it has or runs with.
-    """
-    problems = keys_too_new(definition, master)
-    if problems and known is not None:
-        return keys_too_new(definition, master, existing(known).formers)
-    return problems
-
-
-def _ending(known: StoredService) -> str:
-    return f"{known.service.name} is being uninstalled and accepts no other commands"
+    """Whether the service has another target now."""
 
 
 def ordered_update(
-    ledger: Ledger, definition: ServiceSpec, seen: str | None, policy: Policy = DEFAULT_POLICY
+    ledger: Ledger,
+    definition: ServiceSpec,
+    previewed_id: str | None,
+    policy: Policy = DEFAULT_POLICY,
 ) -> UpdateAnswer:
-    """Carry out an operator's order for another definition.
+    """Carry out an operator's command to give the service this definition.
 
-    `seen` is the configuration that the operator compared it with, None if there was none.
+    `previewed_id` is the id of the target that the operator has compared the definition with, or
+    None. If the target has changed since, the command is refused.
     """
-    former, name = ledger.service, ledger.service.name
+    old_target = ledger.service
+    name = old_target.name
     if ledger.uninstalling is not None:
-        return UpdateAnswer(Outcome.CONFLICT, _ending(ledger))
-    if seen is not None and seen != ledger.target_id:
+        return UpdateAnswer(Outcome.CONFLICT, _uninstalling_message(ledger))
+    if previewed_id is not None and previewed_id != ledger.target_id:
         text = f"the definition of {name} has changed since you looked; nothing was changed"
         return UpdateAnswer(
             Outcome.CONFLICT, f"{text}. Check with `holdfast plan preview`, then repeat the command"
         )
-    wanted = as_ordered(ledger, definition)
-    refused = update(ledger, wanted, Source.UPDATE, policy)
-    if refused:
-        why = "; ".join(refused)
+    refusals = update(ledger, as_ordered(ledger, definition), Source.UPDATE, policy)
+    if refusals:
+        why = "; ".join(refusals)
         return UpdateAnswer(Outcome.CONFLICT, f"the update of {name} was refused: {why}")
-    if ledger.service is former:
+    if ledger.service is old_target:
         text = f"{name} already has that definition; nothing was changed"
         return UpdateAnswer(Outcome.DONE, f"{text}. `holdfast update status` shows the progress")
+
+    # The operator may have edited a scheduler's file for this command. A later start of that
+    # scheduler with the edited file must not count as a new request.
     for start in list(ledger.starts.values()):
-        ledger.put_start(start.after_order(file_id(ledger)))
-    text = f"{name} is being updated: {named(former, ledger.service)}"
+        ledger.put_start(start.after_order(unpinned_target_id(ledger)))
+    text = f"{name} is being updated: {named(old_target, ledger.service)}"
     if ledger.orders.get(DEPLOY, PlanOverrides(DEPLOY)).interrupted:
         text += ". Updates are paused. To begin, type `holdfast update resume`"
     return UpdateAnswer(Outcome.DONE, text, changed=True)
 
 
-def _settled(ledger: Ledger) -> tuple[()]:
-    """Forget what was refused before: this was the last word on the definition."""
-    for start in list(ledger.starts.values()):
-        if start.refused:
-            ledger.put_start(replace(start, refused=()))
-    return ()
+def as_ordered(records: StoredService, definition: ServiceSpec) -> ServiceSpec:
+    """Return the definition of an operator's command as the service would get it.
+
+    The region and the group role stay, because the scheduler's environment sets them. Stored values
+    also stay where only a newer release of Holdfast reads the same file differently.
+    """
+    target = records.service
+    definition = with_earlier_reading(definition, target)
+    return replace(definition, region=target.region, group_role=target.group_role)
+
+
+def order_refused(
+    records: StoredService, definition: ServiceSpec, policy: Policy
+) -> tuple[Problem, ...]:
+    """Return why a command to update would be refused, for a preview. This changes nothing.
+
+    `definition` must be a result of `definition_for_command`.
+    """
+    if records.uninstalling is not None:
+        return (Problem(0, "", _uninstalling_message(records)),)
+    return _update_problems(records, definition, Source.UPDATE, policy)
+
+
+def new_keys_too_new(
+    records: StoredService | None, definition: ServiceSpec, master: Version
+) -> tuple[Problem, ...]:
+    """Return a problem for each added key of svc.yml that needs a newer Mesos master.
+
+    `records` is None for a new service. A service may keep the keys that it has or runs with.
+    """
+    problems = keys_too_new(definition, master)
+    if problems and records is not None:
+        return keys_too_new(definition, master, existing(records).earlier_definitions)
+    return problems
+
+
+def _uninstalling_message(records: StoredService) -> str:
+    return f"{records.service.name} is being uninstalled and accepts no other commands"
+
+
+# -- an update by the start of a scheduler --------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class StartResult:
-    """What came of a start: a line for the log, empty when there is nothing to tell.
-
-    A `warning` is for an operator to act on. If the start asked for an update, `outcome` is how
-    that ended, and `by` the scheduler that asked.
-    """
+    """The result of a scheduler's start for the service."""
 
     text: str = ""
+    """A line for the log, or "" if there is nothing to report."""
     warning: bool = False
+    """Whether an operator should act on that line."""
     outcome: Outcome | None = None
+    """DONE or CONFLICT if the start has asked for an update. Otherwise None."""
     by: str = ""
+    """The name of the scheduler that has asked for the update."""
 
 
 def take_start(
@@ -191,125 +242,152 @@ def take_start(
     refusals: tuple[str, ...] = (),
     policy: Policy = DEFAULT_POLICY,
 ) -> StartResult:
-    """Update the service if the start orders that, and remember the start.
+    """Record the start of a scheduler, and update the service if the start asks for that.
 
-    `leads` when the scheduler leads from now on; others stand by. With `refusals`, an update that
-    it orders is refused.
+    `leads` is True if the scheduler leads from now on, and False for a standby. `refusals` are the
+    caller's own reasons to refuse an update.
     """
-    last = ledger.starts.get(start.scheduler)
-    if not leads and last is not None and start.since == last.since:
-        return StartResult()  # it was judged already, when it came
-    what = meaning(start, last or _unrecorded_start(ledger, start), ledger.service)
-    if what is StartMeaning.UPDATE:
+    previous = ledger.starts.get(start.scheduler)
+    if not leads and previous is not None and start.since == previous.since:
+        return StartResult()  # This start of a standby has been handled already.
+    intent = meaning(start, previous or _assumed_previous_start(ledger, start), ledger.service)
+    if intent is StartMeaning.UPDATE:
         return update_by_start(ledger, start, refusals, policy)
-    if what is StartMeaning.UPGRADED:
-        last = replace(start, held=True, ordered=_from_elsewhere(ledger, last))
-        ledger.put_start(last)
-    elif what is StartMeaning.REPEATED and last is not None:
-        known = replace(start, refused=last.refused, ordered=last.ordered, held=last.held)
-        _remember(ledger, known, last)
-        if leads and last.refused:
-            return StartResult(_refusal(ledger, start, last.refused), warning=True)
-    elif what is StartMeaning.NOTHING and (leads or last is not None):
-        _remember(ledger, replace(start, ordered=last.ordered if last else ()), last)
-    if leads or what in (StartMeaning.UNKNOWN, StartMeaning.UPGRADED):
-        other = other_definition(ledger.service, last, start)
-        return StartResult(other, warning=True) if other else StartResult()
+
+    if intent is StartMeaning.UPGRADED:
+        # A new release of Holdfast has changed a ready-made svc.yml. An upgrade must restart no
+        # task, so the new definition is held back until an operator asks for it.
+        foreign_ids = _target_id_if_not_from(ledger, previous)
+        previous = replace(start, held=True, ordered=foreign_ids)
+        ledger.put_start(previous)
+    elif intent is StartMeaning.REPEATED and previous is not None:
+        # The scheduler has an old file. What is known about that file stays true.
+        repeated = replace(
+            start, refused=previous.refused, ordered=previous.ordered, held=previous.held
+        )
+        _store_if_changed(ledger, repeated, previous)
+        if leads and previous.refused:
+            return StartResult(_refusal_message(ledger, start, previous.refused), warning=True)
+    elif intent is StartMeaning.NOTHING and (leads or previous is not None):
+        # The scheduler has the target. A standby that has never led gets no record.
+        ids_from_commands = previous.ordered if previous is not None else ()
+        _store_if_changed(ledger, replace(start, ordered=ids_from_commands), previous)
+
+    if leads or intent in (StartMeaning.UNKNOWN, StartMeaning.UPGRADED):
+        warning = other_definition(ledger.service, previous, start)
+        if warning is not None:
+            return StartResult(warning, warning=True)
     return StartResult()
-
-
-def is_due_again(ledger: Ledger, start: SchedulerStart) -> bool:
-    """Return whether the instances are gone that a refused start would have taken back."""
-    last = ledger.starts.get(start.scheduler)
-    if last is None or ledger.uninstalling is not None or not last.refused:
-        return False
-    return not takes_back(ledger, last.definition) and same(start.definition, last.definition)
-
-
-def _unrecorded_start(ledger: Ledger, start: SchedulerStart) -> SchedulerStart | None:
-    """Release 0.1.0 stored no starts. The first scheduler after it counts as the one that led."""
-    if ledger.starts or all(pod.read_by is None for pod in ledger.service.pods):
-        return None
-    return SchedulerStart(start.scheduler, ledger.service)
-
-
-def _from_elsewhere(ledger: Ledger, last: SchedulerStart | None) -> tuple[str, ...]:
-    """Return the target if it was not made with the variables of the scheduler's `last` start."""
-    if last is None or same(last.definition, ledger.service):
-        return ()
-    target = file_id(ledger)
-    return () if last.held and target not in last.ordered else (target,)
 
 
 def update_by_start(
     ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...], policy: Policy
 ) -> StartResult:
-    """Give the service the definition of the start, or remember why that is refused."""
-    definition, of_images = as_started(ledger, start)
-    refusals = refusals or start.refused or _listed(of_images)
-    name, changed = ledger.service.name, named(ledger.service, definition)
+    """Give the service the definition of the start, or store why that is refused.
+
+    `refusals` are the caller's own reasons to refuse the update.
+    """
+    definition, image_problems = pinned_definition(ledger, start)
+    refusals = refusals or start.refused or _as_messages(image_problems)
+    # These need the old target, so they come before the update.
+    name = ledger.service.name
+    changes = named(ledger.service, definition)
     warnings = risks(ledger, definition, {})
-    refused = refusals or update(ledger, definition, Source.FILE, policy)
-    ledger.put_start(replace(start, refused=refused))
-    if refused:
-        text = _refusal(ledger, start, refused)
+    if not refusals:
+        refusals = update(ledger, definition, Source.FILE, policy)
+    ledger.put_start(replace(start, refused=refusals))
+    if refusals:
+        text = _refusal_message(ledger, start, refusals)
         return StartResult(text, warning=True, outcome=Outcome.CONFLICT, by=start.scheduler)
-    text = f"{name} is being updated to the changed svc.yml of {start.scheduler}: {changed}"
+
+    text = f"{name} is being updated to the changed svc.yml of {start.scheduler}: {changes}"
     for problem in warnings:
         text += f". {problem.path} {problem.message}"
     if warnings:
         text += ". To pause it, type `holdfast update pause`"
-    return StartResult(text, bool(warnings), Outcome.DONE, start.scheduler)
+    return StartResult(text, warning=bool(warnings), outcome=Outcome.DONE, by=start.scheduler)
 
 
-def _refusal(ledger: Ledger, start: SchedulerStart, refused: tuple[str, ...]) -> str:
-    name, why = ledger.service.name, "; ".join(refused)
-    return f"the changed svc.yml of {start.scheduler} for {name} was refused: {why}"
+def is_due_again(ledger: Ledger, start: SchedulerStart) -> bool:
+    """Return whether a refused start may be tried again now.
 
-
-def _remember(ledger: Ledger, start: SchedulerStart, last: SchedulerStart | None) -> None:
-    """Have the start written, if it tells more than the last one did."""
-    if last is None or replace(start, since=last.since) != last:
-        ledger.put_start(start)
+    This is for a start that was refused because it asked again for instances that were handing
+    their data over. It may be tried again when those instances are gone.
+    """
+    stored = ledger.starts.get(start.scheduler)
+    if stored is None or not stored.refused or ledger.uninstalling is not None:
+        return False
+    return not takes_back(ledger, stored.definition) and same(start.definition, stored.definition)
 
 
 def other_definition(
-    service: ServiceSpec, last: SchedulerStart | None, start: SchedulerStart
+    target: ServiceSpec, previous: SchedulerStart | None, start: SchedulerStart
 ) -> str | None:
-    """Say that a scheduler's definition is not the service's, and what to type.
+    """Return a warning that the scheduler's definition is not the target, with the remedy.
 
-    None when it is, or when it was refused: then the plan says why.
+    `previous` is the stored start of the same scheduler. Return None if the definitions are the
+    same. Also return None if the definition was refused, because the deploy plan then shows why.
     """
-    name = service.name
-    if same(start.definition, service) or (last is not None and last.refused):
+    name = target.name
+    if same(start.definition, target) or (previous is not None and previous.refused):
         return None
-    about = (
-        f"The svc.yml of {start.scheduler} differs from what {name} runs"
-        f" ({named(service, start.definition)})."
-    )
-    if start.shipped and last is not None and (last.held or last.shipped != start.shipped):
+    changes = named(target, start.definition)
+    # `shipped` is NAME@DIGEST if the file is a ready-made service that comes with Holdfast.
+    is_ready_made = bool(start.shipped)
+    if is_ready_made and previous and (previous.held or previous.shipped != start.shipped):
         ready_made = start.shipped.partition("@")[0]
         return (
             f"This release of Holdfast has another definition of {ready_made} than {name} runs"
-            f" ({named(service, start.definition)}). An upgrade restarts nothing, so it is not"
+            f" ({changes}). An upgrade restarts nothing, so it is not"
             " used, nor are settings that were changed with the upgrade. To use both, type"
             f" `holdfast update start {ready_made}`"
         )
+    difference = f"The svc.yml of {start.scheduler} differs from what {name} runs ({changes})."
     command = "`holdfast update start svc.yml`"
-    if last is not None:
+    if previous is not None:
         return (
-            f"{about} {name} has been updated since, so that file is not used. To go back to it,"
-            f" type {command}"
+            f"{difference} {name} has been updated since, so that file is not used. To go back to"
+            f" it, type {command}"
         )
     return (
-        f"{about} Nothing was changed: only a scheduler that has led {name} before can update it by"
-        f" starting. To update {name} to that file, type {command}. If the file is for another"
-        " service, change its `name`"
+        f"{difference} Nothing was changed: only a scheduler that has led {name} before can update"
+        f" it by starting. To update {name} to that file, type {command}. If the file is for"
+        " another service, change its `name`"
     )
 
 
-def named(old: ServiceSpec, new: ServiceSpec) -> str:
-    """Name what differs, in short."""
-    names = list(differences(old, with_earlier_reading(new, old)))
-    more = len(names) - MOST_NAMED
-    return ", ".join(names[:MOST_NAMED]) + (f" and {more} more" if more > 0 else "")
+def _assumed_previous_start(ledger: Ledger, start: SchedulerStart) -> SchedulerStart | None:
+    """Return a stand-in for the previous start if release 0.1.0 wrote the records. Otherwise None.
+
+    That release stored no starts. The first scheduler after it counts as the one that has led.
+    """
+    was_read_by_earlier_release = any(pod.read_by is not None for pod in ledger.service.pods)
+    if ledger.starts or not was_read_by_earlier_release:
+        return None
+    return SchedulerStart(start.scheduler, ledger.service)
+
+
+def _target_id_if_not_from(ledger: Ledger, previous: SchedulerStart | None) -> tuple[str, ...]:
+    """Return the target's id if the target was not made with the variables of that start.
+
+    Otherwise return an empty tuple. The result is for `SchedulerStart.ordered`.
+    """
+    if previous is None or same(previous.definition, ledger.service):
+        return ()
+    target_id = unpinned_target_id(ledger)
+    if previous.held and target_id not in previous.ordered:
+        return ()  # The target only differs because of an earlier upgrade.
+    return (target_id,)
+
+
+def _store_if_changed(
+    ledger: Ledger, start: SchedulerStart, previous: SchedulerStart | None
+) -> None:
+    """Store the start, unless it differs from the previous start only in its time."""
+    if previous is None or replace(start, since=previous.since) != previous:
+        ledger.put_start(start)
+
+
+def _refusal_message(ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...]) -> str:
+    why = "; ".join(refusals)
+    return f"the changed svc.yml of {start.scheduler} for {ledger.service.name} was refused: {why}"
