@@ -1,13 +1,25 @@
-"""Keeps a decision for each failed pod instance, and knows whether there is a disaster.
+"""Keeps an up-to-date recovery decision for each failed pod instance, and detects disasters.
 
-With few failures, each change has all decided anew. With many, only the instance that has changed
-is. A survey of all follows after some changes or some seconds, and has the others reviewed in
-slices if they may be concerned. So a decision can be seconds old: only a `confirmed` one is
-carried out.
+A decision says whether the instance waits for its agent, is replaced (started elsewhere with EMPTY
+volumes), fails over with its replicated volumes, or needs an operator. `decision.py` makes a single
+decision. This module finds out when a decision must be made again. `policy.py` calls it in each
+step of the core, and carries out the decisions.
+
+A decision depends on the other failures, too. For example, nothing is replaced in a *disaster*,
+when many agents were lost at once. A *survey* computes such shared facts from all failures.
+
+- With few failures, each change of a record causes a survey, and all decisions are made again.
+- With many failures, that would take quadratic time. So only the changed instance is decided
+  immediately. A survey follows after several changes or seconds. If its result may concern the
+  other instances, they are queued for a *review*, and each step decides a slice of that queue.
+
+So with many failures a decision can be some seconds old. Before a decision is carried out, the
+caller must get it from `fresh_decision`.
 """
 
 from collections.abc import Collection, Mapping
 from math import inf
+from typing import NamedTuple
 
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.outage import members
@@ -32,276 +44,437 @@ from holdfast.core.recovery.decision import (
     needs_operator,
     verdict,
 )
+from holdfast.core.recovery.decision_map import RecoveryDecisions
 from holdfast.core.recovery.disaster import disaster
-from holdfast.core.recovery.failure import Failure, FailureCause, failure_of, serviced, stage
-from holdfast.core.recovery.stranded import stranded
-from holdfast.core.recovery.verdicts import Verdicts
+from holdfast.core.recovery.failure import (
+    Failure,
+    FailureCause,
+    failure_of,
+    serviced,
+    window_states,
+)
+from holdfast.core.recovery.stranded import stranded_instances
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 FEW = 20
-"""Up to so many failures each change is followed by a survey. Above, a survey comes after as
-many changes as there are failures, divided by this number."""
+"""Up to this many failures, each change causes a survey.
+
+With more failures, a survey is due after (failures / this number) changes.
+"""
 
 SURVEY_SECONDS = 10.0
-"""So long after a survey, a single change is enough for the next one."""
+"""This long after a survey, a single change is enough to cause the next survey."""
+
+
+class _SurveyTriggers(NamedTuple):
+    """The inputs of decisions that can change although no instance's record changes.
+
+    The fields are only compared: any difference causes a survey.
+    """
+
+    history: ReplacementHistory
+    """The recent replacements and disasters."""
+    plan_overrides: object
+    """What an operator has paused in the recovery plan and the deploy plan."""
+    maintenance_windows: object
+    """The maintenance windows, and whether each has begun or ended."""
+    storage_usable_since: Mapping[str, float]
+    """For each failed instance with replicated volumes, since when the storage answers."""
+    stranded: Mapping[str, Failure]
+    """The instances with replicated volumes whose agent is lost, though no task shows that."""
+    unavailable_agents: frozenset[str]
+    """The agents in maintenance, and those about which Mesos is silent. Their instances do not
+    count as copies of the data."""
+    duplicates: Mapping[str, str]
+    """The instances whose volumes another host offers."""
+    returned_agents: Mapping[str, str] | None
+    """The instances whose agent is back with another id. None while only changed instances are
+    decided."""
 
 
 class Assessment:
-    """Follows the records of a ledger."""
+    """The failures of one service, and the decisions about them. Instances are given by name."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         gate: Gate,
         unreachable: UnreachableAgents,
         duplicates: Duplicates,
     ) -> None:
-        self._ledger, self._out, self._gate, self._unreachable = ledger, out, gate, unreachable
+        self._ledger = ledger
+        """The records of the service."""
+        self._outbox = outbox
+        """Takes the log lines."""
+        self._gate = gate
+        """Knows which instances are down."""
+        self._unreachable = unreachable
+        """Knows which agents are unreachable."""
         self._duplicates = duplicates
-        self.verdicts = Verdicts()
+        """Knows the volumes that a second host offers, for example a clone of a machine."""
+
+        self.verdicts = RecoveryDecisions()
+        """The decision for each instance that has failed or cannot start."""
         self.disaster: str | None = None
-        self.ordered: set[str] = set()
-        """The instances that an operator has ordered replaced unless they come back."""
+        """A description of the present disaster; None if there is none."""
+        self.delayed_replacements: set[str] = set()
+        """The instances that an operator wants replaced at a later time, unless they come back."""
         self.gives_way = False
-        """Whether reviews go slowly, because starts of instances are yet to be decided on."""
+        """Whether plans have starts to decide, so that a step should review fewer decisions."""
+
+        # Kept up to date with each changed record.
         self._changes = ledger.changes.follow()
-        wanted = any(spec.replicated_volumes for spec in ledger.service.pods)
-        self._replicates = wanted or bool(ledger.replicated.volumes)
+        """The instances whose changes have not been processed yet. The ledger adds them."""
         self._failures: dict[str, Failure] = {}
-        self._replacing: dict[str, set[str]] = {}
-        self._filled: dict[str, set[str]] = {}
-        """By pod type, those that take over from a predecessor, and those that have data."""
+        """The failures that the states of the tasks show, by instance."""
+        self._being_replaced: dict[str, set[str]] = {}
+        """By pod type, the instances that have new volumes and have not got their data yet."""
+        self._with_data: dict[str, set[str]] = {}
+        """By pod type, the instances that have a copy of the data."""
+        wants_replicated = any(spec.replicated_volumes for spec in ledger.service.pods)
+        self._has_replicated_volumes = wants_replicated or bool(ledger.replicated.volumes)
+        """Whether svc.yml or the records have any replicated volume."""
+
+        # Set by a survey.
         self._lost: Mapping[str, Failure] = {}
-        self._replicated_since: Mapping[str, float] = {}
+        """The `stranded` of the triggers."""
+        self._storage_usable_since: Mapping[str, float] = {}
+        """The `storage_usable_since` of the triggers."""
         self._writers: Mapping[str, str] = {}
-        """What the last survey has found of replicated and external volumes."""
-        self._basis: object = None
-        self._shared: object = None
-        """What all decisions depended on at the last survey."""
-        self._unsurveyed, self._surveyed_at = 0, -inf
-        self._review: dict[str, None] = {}
+        """The instances that cannot start, because an unreachable task may still write to their
+        external volumes. The values explain that, and say what an operator can do."""
+        self._triggers_at_survey: _SurveyTriggers | None = None
+        """The triggers as they were after the last survey that `update` made."""
+        self._shared_facts_at_survey: tuple[object, ...] | None = None
+        """The result of `_shared_facts` at the last survey; None with few failures."""
+        self._changes_since_survey = 0
+        """How many changed records have been processed since the last survey."""
+        self._surveyed_at = -inf
+        """The time of the last survey."""
+
+        self._review_queue: dict[str, None] = {}
+        """The instances whose decision must be made again, as an ordered set."""
         self._deadlines = Alarms()
+        """The deadline of each decision that has one."""
         self._past_deadline: set[str] = set()
+        """The instances whose deadline has come."""
 
     @property
-    def reviews(self) -> bool:
-        """Whether decisions are left to be made anew."""
-        return bool(self._review)
+    def has_pending_reviews(self) -> bool:
+        """Whether decisions are waiting to be made again in a later step."""
+        return bool(self._review_queue)
 
     @property
-    def _has_few(self) -> bool:
+    def _has_few_failures(self) -> bool:
         return max(len(self._failures), len(self.verdicts)) <= FEW
 
     def prepare(self) -> None:
-        """Take in a slice of the changes, while nothing can be decided yet."""
-        self._review.update(dict.fromkeys(self._take_changes(4 * SLICE)))
+        """Process a slice of the changed records, and queue the instances for a later decision.
+
+        The core calls this while it catches up with many changes, and may not decide anything yet.
+        """
+        self._review_queue.update(dict.fromkeys(self._process_changes(4 * SLICE)))
 
     def renew(self, now: float, whole: bool = False) -> None:
-        """Decide anew what a change concerns; with `whole` leave nothing for later."""
-        ledger = self._ledger
-        changed = self._take_changes(len(self._changes))
-        lost, replicated = self._replicated()
-        exact = whole or self._has_few
-        # An agent that falls silent changes no record, but its instances do not count as copies.
-        going = self._gate.down.serviced
-        windows, duplicated = stage(ledger.windows.values(), now), self._duplicates.advice()
-        basis = self._orders(), windows, replicated, lost, going, duplicated
-        is_new = (ledger.history, basis, self._unreachable.back if exact else None) != self._basis
-        if is_new or (self._unsurveyed and (exact or self._is_survey_due(now))):
-            self._lost, self._replicated_since = lost, replicated
+        """Process all changed records, and make the decisions again that they concern.
+
+        With many failures, some decisions are left for later steps, unless `decide_all` is set.
+        """
+        changed_instances = self._process_changes(len(self._changes))
+        decides_everything = whole or self._has_few_failures
+        triggers = self._survey_triggers(decides_everything, now)
+        if self._needs_survey(triggers, decides_everything, now):
+            self._lost = triggers.stranded
+            self._storage_usable_since = triggers.storage_usable_since
             self._survey(now)
-            self._basis = ledger.history, basis, self._unreachable.back if exact else None
-        elif not changed and not self._review and not whole:
+            # The survey may have changed the history itself. That needs no further survey.
+            self._triggers_at_survey = triggers._replace(history=self._ledger.history)
+        elif not changed_instances and not self._review_queue and not whole:
             return
-        if exact:
-            self._review.clear()
-            names = dict.fromkeys((*self._failures, *self._lost, *self._writers))
-            self._decide([*names, *(n for n in self.verdicts if n not in names)], now)
-            self.verdicts = Verdicts.of(map(self.verdicts.__getitem__, names))
+        if decides_everything:
+            self._decide_everything(now)
         else:
-            self._review.update(dict.fromkeys(changed[2 * SLICE :]))
-            others = take(self._review, SLICE // 8 if self.gives_way else SLICE)
-            self._decide((*changed[: 2 * SLICE], *others), now)
+            self._decide_slice(changed_instances, now)
 
     def past_deadline(self, now: float) -> list[str]:
-        """Return the instances whose decision has a deadline that has come, in their order."""
+        """Return the instances whose deadline has come, in the order of `decisions`."""
         self._past_deadline.update(self._deadlines.due(now))
-        return sorted(self._past_deadline, key=lambda name: self.verdicts.numbered[name][0])
+        return sorted(self._past_deadline, key=self.verdicts.position_of)
 
-    def confirmed(self, name: str, now: float) -> RecoveryDecision | None:
-        """Return the decision about the instance, made of all that is known after `renew`."""
-        if not self._has_few:
-            known = self._failures.get(name)
-            if self._unsurveyed and (known is None or known.cause is not FailureCause.MARKED_GONE):
+    def fresh_decision(self, instance: str, now: float) -> RecoveryDecision | None:
+        """Return the decision by all present facts; None if the instance no longer needs one.
+
+        Call `update` first.
+        """
+        if not self._has_few_failures:
+            failure = self._failures.get(instance)
+            # If an operator has marked the agent as gone, the other failures do not matter.
+            is_marked_gone = failure is not None and failure.cause is FailureCause.MARKED_GONE
+            if self._changes_since_survey and not is_marked_gone:
                 self._survey(now)
-            self._decide((name,), now)
-        return self.verdicts.get(name)
+            self._decide((instance,), now)
+        return self.verdicts.get(instance)
 
-    def _take_changes(self, most: int) -> list[str]:
-        """Note changed records. Return the instances that have a decision, or need one."""
-        names = take(self._changes, most)
-        self._unsurveyed += len(names)
-        for name in names:
-            self._note(name)
-        return [name for name in names if name in self._failures or name in self.verdicts]
+    # -- changed records --------------------------------------------------------------------------
 
-    def _orders(self) -> tuple[PlanOverrides | None, ...]:
-        return self._ledger.orders.get(RECOVERY), self._ledger.orders.get(DEPLOY)
+    def _process_changes(self, limit: int) -> list[str]:
+        """Process up to `limit` changed instances. Return those that have or need a decision."""
+        instances = take(self._changes, limit)
+        self._changes_since_survey += len(instances)
+        for instance in instances:
+            self._classify(instance)
+        return [name for name in instances if name in self._failures or name in self.verdicts]
 
-    def _is_survey_due(self, now: float) -> bool:
-        return (
-            self._unsurveyed * FEW >= len(self._failures)
-            or now >= self._surveyed_at + SURVEY_SECONDS
-            or has_external_volumes(self._ledger)  # any change can make or end a writer
+    def _classify(self, instance: str) -> None:
+        """Put the instance into exactly those collections that fit its record."""
+        ledger = self._ledger
+        pod = ledger.pods.get(instance)
+        if pod is None or ledger.rank(instance) is None:  # no record, or no longer in svc.yml
+            self.delayed_replacements.discard(instance)
+            self._failures.pop(instance, None)
+            self._being_replaced.get(type_of(instance), set()).discard(instance)
+            self._with_data.get(type_of(instance), set()).discard(instance)
+            return
+
+        if pod.replace_at is not None:
+            self.delayed_replacements.add(instance)
+        else:
+            self.delayed_replacements.discard(instance)
+
+        failure = None
+        if pod.tasks and not pod.has_live_tasks:
+            failure = failure_of(pod, ledger.spec_of(pod))
+        if failure is not None:
+            self._failures[instance] = failure
+        else:
+            self._failures.pop(instance, None)
+
+        if activities(ledger, instance, NEW_DATA):  # a replacement or a restore is under way
+            self._being_replaced.setdefault(pod.type, set()).add(instance)
+        else:
+            self._being_replaced.get(pod.type, set()).discard(instance)
+
+        if has_copy(pod):
+            self._with_data.setdefault(pod.type, set()).add(instance)
+        else:
+            self._with_data.get(pod.type, set()).discard(instance)
+
+    # -- surveys ----------------------------------------------------------------------------------
+
+    def _survey_triggers(self, decides_everything: bool, now: float) -> _SurveyTriggers:
+        ledger = self._ledger
+        stranded: dict[str, Failure] = {}
+        storage_usable_since: dict[str, float] = {}
+        if self._has_replicated_volumes:
+            stranded = dict(stranded_instances(ledger, self._unreachable, self._failures))
+            storages = ledger.replicas.storages.values()
+            usable_since = max((storage.since for storage in storages), default=0.0)
+            failed = (*self._failures, *stranded)
+            storage_usable_since = {
+                instance: usable_since for instance in failed if ledger.pods[instance].replicated
+            }
+        return _SurveyTriggers(
+            history=ledger.history,
+            plan_overrides=self._plan_overrides(),
+            maintenance_windows=window_states(ledger.windows.values(), now),
+            storage_usable_since=storage_usable_since,
+            stranded=stranded,
+            unavailable_agents=self._gate.down.serviced,
+            duplicates=self._duplicates.advice(),
+            returned_agents=self._unreachable.back if decides_everything else None,
         )
 
+    def _plan_overrides(self) -> tuple[PlanOverrides | None, ...]:
+        return self._ledger.orders.get(RECOVERY), self._ledger.orders.get(DEPLOY)
+
+    def _needs_survey(
+        self, triggers: _SurveyTriggers, decides_everything: bool, now: float
+    ) -> bool:
+        if triggers != self._triggers_at_survey:
+            return True
+        if not self._changes_since_survey:
+            return False
+        return (
+            decides_everything
+            or self._changes_since_survey * FEW >= len(self._failures)
+            or now >= self._surveyed_at + SURVEY_SECONDS
+            or has_external_volumes(self._ledger)  # any change can add or remove a possible writer
+        )
+
+    def _survey(self, now: float) -> None:
+        """Compute the facts that depend on all failures, and queue the reviews that they need."""
+        ledger = self._ledger
+        failures = self._all_failures(now)
+        self._changes_since_survey = 0
+        self._surveyed_at = now
+        if failures or self.disaster:
+            self._update_disaster(failures, now)
+        self._writers = {
+            instance: what_to_do(ledger, instance, writers)
+            for instance, writers in waiting_instances(ledger)
+        }
+        if self._has_few_failures:  # all decisions are made again anyway
+            self._shared_facts_at_survey = None
+            return
+
+        shared_facts = self._shared_facts(failures, now)
+        # Outside a disaster, a replacement policy considers which other instances are down. So any
+        # change can matter to any decision.
+        has_policy = any(spec.replacement for spec in ledger.service.pods)
+        any_change_matters = has_policy and not self.disaster
+        if any_change_matters or shared_facts != self._shared_facts_at_survey:
+            self._shared_facts_at_survey = shared_facts
+            self._review_queue.update(dict.fromkeys((*failures, *self._writers, *self.verdicts)))
+
+    def _shared_facts(self, failures: Mapping[str, Failure], now: float) -> tuple[object, ...]:
+        """Return the facts on which many decisions depend. The result is only compared."""
+        ledger = self._ledger
+        # Decisions quote the size of a disaster. They are renewed when the size doubles or halves.
+        disaster_size = len(failures).bit_length() if self.disaster else None
+        has_enough_copies = [
+            only_copy(spec, self._count_serving(spec)) is None for spec in ledger.service.pods
+        ]
+        lost_majorities = [
+            lost_majority(spec, failures, self._being_replaced)
+            for spec in self._quorum_specs().values()
+        ]
+        return (
+            self._plan_overrides(),
+            ledger.history,
+            window_states(ledger.windows.values(), now),
+            self._lost,
+            self._storage_usable_since,
+            self._writers,
+            self._duplicates.advice(),
+            disaster_size,
+            has_enough_copies,
+            lost_majorities,
+        )
+
+    def _update_disaster(self, failures: Mapping[str, Failure], now: float) -> None:
+        """Find out whether the failures are a disaster. Store and log its beginning and its end."""
+        ledger = self._ledger
+        instance_count = sum(spec.count for spec in ledger.service.pods)
+        self.disaster = disaster(ledger.service.disaster, failures, instance_count)
+        history = ledger.history
+        if self.disaster and history.disaster is None:
+            ledger.put_history(
+                ReplacementHistory(history.replacements, disaster=now, ended=history.ended)
+            )
+            text = f"disaster: {self.disaster}; automatic replacement is off until it is over"
+            self._outbox.log(text, warning=True)
+        elif not self.disaster and history.disaster is not None:
+            ledger.put_history(ReplacementHistory(history.replacements, disaster=None, ended=now))
+            self._outbox.log("the disaster is over; automatic replacement is on again")
+
+    # -- decisions --------------------------------------------------------------------------------
+
+    def _decide_everything(self, now: float) -> None:
+        """Make all decisions again, and drop the decisions that are no longer needed."""
+        self._review_queue.clear()
+        affected = dict.fromkeys((*self._failures, *self._lost, *self._writers))
+        recovered = [instance for instance in self.verdicts if instance not in affected]
+        self._decide([*affected, *recovered], now)
+        # Give the decisions the order of `affected`.
+        self.verdicts = RecoveryDecisions.of(self.verdicts[instance] for instance in affected)
+
+    def _decide_slice(self, changed_instances: list[str], now: float) -> None:
+        """Decide a limited number of changed and of queued instances. Queue the remaining ones."""
+        max_changed = 2 * SLICE
+        max_reviews = SLICE // 8 if self.gives_way else SLICE
+        self._review_queue.update(dict.fromkeys(changed_instances[max_changed:]))
+        reviewed = take(self._review_queue, max_reviews)
+        self._decide((*changed_instances[:max_changed], *reviewed), now)
+
+    def _decide(self, instances: Collection[str], now: float) -> None:
+        """Make the decision for each of these instances, or drop it if the instance needs none."""
+        if not instances:
+            return
+        ledger = self._ledger
+        failures = self._all_failures(now)
+        inputs = RecoveryInputs(
+            failures,
+            down=self._gate.down.by_type,
+            replacing=self._being_replaced,
+            history=ledger.history,
+            disaster=self.disaster,
+            paused={instance for instance in instances if recovery_pause(ledger, instance)},
+            back=self._unreachable.back,
+            serving={spec.type: self._count_serving(spec) for spec in ledger.service.pods},
+            writers=self._writers,
+            replicated=self._storage_usable_since,
+            rebuilt=awaits_operator(ledger.orders),
+            members=self._quorum_specs(),
+            duplicates=self._duplicates.advice(),
+        )
+        for instance in instances:
+            if instance in failures:
+                spec = ledger.service.pod(type_of(instance))
+                self._set_decision(verdict(instance, spec, inputs), now)
+            elif instance in self._writers:
+                self._set_decision(self._decision_for_blocked_start(instance, now), now)
+            else:
+                self.verdicts = self.verdicts.without(instance)
+                self._set_deadline(instance, None)
+
+    def _decision_for_blocked_start(self, instance: str, now: float) -> RecoveryDecision:
+        """Return the decision for an instance that has not failed, but waits for a writer.
+
+        The writer is an unreachable task that may still use the instance's external volumes.
+        """
+        pod = self._ledger.pods.get(instance)
+        previous = self.verdicts.get(instance)
+        since = previous.since if previous else now
+        # `holdfast recover` proposes to replace an UNREACHABLE instance. An instance that has a
+        # reservation needs no replacement.
+        has_reservation = pod is not None and pod.reservation is not None
+        cause = FailureCause.BLOCKED if has_reservation else FailureCause.UNREACHABLE
+        return RecoveryDecision(instance, Choice.ASK, self._writers[instance], since, cause=cause)
+
+    def _set_decision(self, decision: RecoveryDecision, now: float) -> None:
+        """Keep the decision, and log it, unless it equals the previous decision."""
+        if decision == self.verdicts.get(decision.pod):
+            return
+        self.verdicts = self.verdicts.with_decision(decision)
+        self._set_deadline(decision.pod, decision.deadline)
+        text = str(decision)
+        if decision.deadline:
+            seconds_left = max(0.0, decision.deadline - now)
+            text = f"{text} (in {seconds_left:.0f} s)"
+        spec = self._ledger.service.pod(type_of(decision.pod))
+        self._outbox.log(text, warning=needs_operator(decision, spec))
+
+    def _set_deadline(self, instance: str, deadline: float | None) -> None:
+        self._past_deadline.discard(instance)
+        self._deadlines.set(instance, inf if deadline is None else deadline)
+
+    # -- inputs of surveys and decisions ----------------------------------------------------------
+
     def _all_failures(self, now: float) -> Mapping[str, Failure]:
+        """Return the failures, including stranded instances, adjusted for planned maintenance."""
         failures = self._failures | dict(self._lost) if self._lost else self._failures
         return serviced(failures, self._ledger.windows, now)
 
-    def _survey(self, now: float) -> None:
-        """Find what depends on all failures, and have all reviewed if that can matter to them."""
-        ledger, failures = self._ledger, self._all_failures(now)
-        self._unsurveyed, self._surveyed_at = 0, now
-        if failures or self.disaster:
-            self._note_disaster(failures, now)
-        self._writers = {
-            name: what_to_do(ledger, name, found) for name, found in waiting_instances(ledger)
-        }
-        if self._has_few:
-            self._shared = None
-            return
-        specs = ledger.service.pods
-        shared = (
-            *(self._orders(), ledger.history, stage(ledger.windows.values(), now)),
-            *(self._lost, self._replicated_since, self._writers),
-            self._duplicates.advice(),
-            self.disaster and len(failures).bit_length(),  # decisions quote its size
-            [only_copy(spec, self._serving(spec)) is None for spec in specs],
-            [lost_majority(spec, failures, self._replacing) for spec in self._quorums().values()],
-        )
-        counts_others = not self.disaster and any(spec.replacement for spec in specs)
-        if counts_others or shared != self._shared:
-            self._shared = shared
-            self._review.update(dict.fromkeys((*failures, *self._writers, *self.verdicts)))
+    def _quorum_specs(self) -> dict[str, PodSpec]:
+        """Return the pod types that need a majority, by name.
 
-    def _decide(self, names: Collection[str], now: float) -> None:
-        if not names:
-            return
-        service, failures = self._ledger.service, self._all_failures(now)
-        situation = RecoveryInputs(
-            failures,
-            self._gate.down.by_type,
-            self._replacing,
-            self._ledger.history,
-            self.disaster,
-            {name for name in names if recovery_pause(self._ledger, name)},
-            self._unreachable.back,
-            {spec.type: self._serving(spec) for spec in service.pods},
-            self._writers,
-            self._replicated_since,
-            awaits_operator(self._ledger.orders),
-            self._quorums(),
-            self._duplicates.advice(),
-        )
-        for name in names:
-            if name in failures:
-                self._put(verdict(name, service.pod(type_of(name)), situation), now)
-            elif name in self._writers:
-                self._put(self._cannot_start(name, self._writers[name], now), now)
-            else:
-                self.verdicts = self.verdicts.without(name)
-                self._set_deadline(name, None)
-
-    def _quorums(self) -> dict[str, PodSpec]:
-        ledger = self._ledger
-        deployed = ledger.configs.get(ledger.deployed or "")
-        specs = (spec for spec in ledger.service.pods if spec.lost_majority)
-        return {spec.type: members(spec, deployed, ledger.pods) for spec in specs}
-
-    def _put(self, decision: RecoveryDecision, now: float) -> None:
-        if decision == self.verdicts.get(decision.pod):
-            return
-        self.verdicts = self.verdicts.put(decision)
-        self._set_deadline(decision.pod, decision.deadline)
-        left = max(0.0, (decision.deadline or now) - now)
-        text = f"{decision} (in {left:.0f} s)" if decision.deadline else str(decision)
-        spec = self._ledger.service.pod(type_of(decision.pod))
-        self._out.log(text, warning=needs_operator(decision, spec))
-
-    def _set_deadline(self, name: str, deadline: float | None) -> None:
-        self._past_deadline.discard(name)
-        self._deadlines.set(name, inf if deadline is None else deadline)
-
-    def _replicated(self) -> tuple[dict[str, Failure], dict[str, float]]:
-        """Return the `stranded` instances, and for all failed ones with replicated volumes since
-        when their storage answers."""
-        ledger = self._ledger
-        if not self._replicates:
-            return {}, {}
-        lost = dict(stranded(ledger, self._unreachable, self._failures))
-        since = max((seen.since for seen in ledger.replicas.storages.values()), default=0.0)
-        return lost, {n: since for n in (*self._failures, *lost) if ledger.pods[n].replicated}
-
-    def _cannot_start(self, name: str, why: str, now: float) -> RecoveryDecision:
-        """Return the decision about an instance that has not failed, but waits for a writer."""
-        pod, before = self._ledger.pods.get(name), self.verdicts.get(name)
-        # Where it has a reservation, nothing is to be replaced.
-        cause = (
-            FailureCause.UNREACHABLE
-            if pod is None or pod.reservation is None
-            else FailureCause.BLOCKED
-        )
-        return RecoveryDecision(name, Choice.ASK, why, before.since if before else now, cause=cause)
-
-    def _serving(self, spec: PodSpec) -> int:
-        """Return how many instances of the type serve, and do not take over from another one.
-
-        If that is surely enough for `min-serving-copies`, it may be more.
+        Their `count` leaves out the instances that an update has yet to add.
         """
-        filled = self._filled.get(spec.type, set())
-        down = self._gate.down.by_type.get(spec.type, ())
-        at_least = max(0, len(filled) - len(down))
-        if at_least >= (spec.min_serving_copies or 0):
-            return at_least
-        return len(filled) - len(filled.intersection(down))
-
-    def _note(self, name: str) -> None:
-        """Whether the instance has failed, and whether it takes over from another."""
-        pod = self._ledger.pods.get(name)
-        wanted = pod is not None and self._ledger.rank(name) is not None
-        failure = None
-        if pod is not None and wanted and pod.tasks and not pod.has_live_tasks:
-            failure = failure_of(pod, self._ledger.spec_of(pod))
-        if pod is not None and wanted and pod.replace_at is not None:
-            self.ordered.add(name)
-        else:
-            self.ordered.discard(name)
-        if failure is not None:
-            self._failures[name] = failure
-        else:
-            self._failures.pop(name, None)
-        if pod is not None and wanted and activities(self._ledger, name, NEW_DATA):
-            self._replacing.setdefault(pod.type, set()).add(name)
-        else:
-            self._replacing.get(type_of(name), set()).discard(name)
-        if pod is not None and wanted and has_copy(pod):
-            self._filled.setdefault(pod.type, set()).add(name)
-        else:
-            self._filled.get(type_of(name), set()).discard(name)
-
-    def _note_disaster(self, failures: Mapping[str, Failure], now: float) -> None:
-        """Whether the failures are a disaster; its begin and its end are stored."""
         ledger = self._ledger
-        instances = sum(spec.count for spec in ledger.service.pods)
-        self.disaster = disaster(ledger.service.disaster, failures, instances)
-        before = ledger.history
-        if self.disaster and before.disaster is None:
-            ledger.put_history(ReplacementHistory(before.replacements, now, before.ended))
-            text = f"disaster: {self.disaster}; automatic replacement is off until it is over"
-            self._out.log(text, warning=True)
-        elif not self.disaster and before.disaster is not None:
-            ledger.put_history(ReplacementHistory(before.replacements, None, now))
-            self._out.log("the disaster is over; automatic replacement is on again")
+        deployed_service = ledger.configs.get(ledger.deployed or "")
+        specs = (spec for spec in ledger.service.pods if spec.lost_majority)
+        return {spec.type: members(spec, deployed_service, ledger.pods) for spec in specs}
+
+    def _count_serving(self, spec: PodSpec) -> int:
+        """Return how many instances of the pod type are up and have a copy of the data.
+
+        If a quick lower bound already satisfies `min-serving-copies`, that bound is returned.
+        """
+        with_data = self._with_data.get(spec.type, set())
+        down = self._gate.down.by_type.get(spec.type, ())
+        lower_bound = max(0, len(with_data) - len(down))
+        if lower_bound >= (spec.min_serving_copies or 0):
+            return lower_bound
+        return len(with_data) - len(with_data.intersection(down))

@@ -1,4 +1,13 @@
-"""Has offers at hand when a failover is due, so that it is launched in the step that decides it."""
+"""Collects offers shortly before a failover, so that the launch needs no further wait.
+
+A *failover* starts a failed pod instance on another agent, with its replicated volumes. It happens
+at a deadline that is known in advance. Without preparation, the scheduler would ask for offers only
+at that deadline, and then ask the offering agents whether they can attach the volumes. The instance
+would be down for these round trips, too. With preparation, the launch happens in the same step of
+the core as the failover.
+
+The core calls `FailoverCountdown.update` in each step, before it matches offers.
+"""
 
 from collections.abc import Collection
 
@@ -10,33 +19,70 @@ from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.mesos.messages import Offer
 from holdfast.service.instance_names import type_of
 
-ASK_SECONDS = 10.0
-KEEP_SECONDS = 3.0
-"""So long before a failover all agents are asked for offers again, and their offers are kept."""
+REQUEST_OFFERS_SECONDS = 10.0
+"""This long before a failover, the scheduler asks for new offers of all agents."""
+
+KEEP_OFFERS_SECONDS = 3.0
+"""This long before a failover, the scheduler begins to keep the offers that it gets."""
 
 
 class Countdown:
-    """`needs` are the keys for which offers are wanted. While it `keeps_offers`, none is used."""
+    """The preparation for the upcoming failovers of one service."""
 
     def __init__(self, ledger: Ledger, recovery: RecoveryPolicy, inspections: Inspections) -> None:
-        self._ledger, self._recovery, self._inspections = ledger, recovery, inspections
+        self._ledger = ledger
+        """The records of the service."""
+        self._recovery = recovery
+        """Has the decisions about failed instances, with their deadlines."""
+        self._inspections = inspections
+        """Asks agents which features they support, and remembers their answers."""
         self.needs: Collection[str] = ()
+        """One key for each upcoming failover. The core revives offers when a key is new."""
         self.keeps_offers = False
+        """Whether a failover is so close that the core must neither use nor decline any offer."""
 
     def look(self, offers: Collection[Offer], now: float) -> Collection[str]:
-        """Have the agents asked what they support. Return those that are to offer again soon."""
-        self.needs, self.keeps_offers = (), False
+        """Update the public attributes, and have the offering agents inspected.
+
+        Return the ids of the agents whose offers are needed again soon, so that the core declines
+        them only for a short time.
+        """
+        self.needs = ()
+        self.keeps_offers = False
         if not self._ledger.replicated.volumes:
             return ()
-        failed = [each for each in self._recovery.verdicts.values() if each.keeps_data]
-        left = {each.pod: each.deadline - now for each in failed if each.deadline is not None}
-        soon = [name for name, seconds in left.items() if 0 < seconds <= ASK_SECONDS]
-        self.needs = [f"the failover of {name}" for name in soon]
-        self.keeps_offers = any(left[name] <= KEEP_SECONDS for name in soon)
-        lost = [each.pod for each in failed if each.cause is not FailureCause.DOWN]
-        types = sorted(set(map(type_of, (*lost, *soon))))
-        agents = list(pools(offers).values()) if types else []
-        for pod_type in types:
-            for pool in agents:
+
+        # Only an instance with replicated volumes keeps its data on another agent.
+        decisions = [
+            decision for decision in self._recovery.verdicts.values() if decision.keeps_data
+        ]
+        seconds_left = {
+            decision.pod: decision.deadline - now
+            for decision in decisions
+            if decision.deadline is not None
+        }
+        due_soon = [
+            instance
+            for instance, seconds in seconds_left.items()
+            if 0 < seconds <= REQUEST_OFFERS_SECONDS
+        ]
+        self.needs = [f"the failover of {instance}" for instance in due_soon]
+        self.keeps_offers = any(seconds_left[name] <= KEEP_OFFERS_SECONDS for name in due_soon)
+
+        without_agent = [
+            decision.pod for decision in decisions if decision.cause is not FailureCause.DOWN
+        ]
+        self._inspect_agents(offers, (*without_agent, *due_soon), now)
+        return [offer.agent_id for offer in offers] if due_soon else ()
+
+    def _inspect_agents(
+        self, offers: Collection[Offer], instances: Collection[str], now: float
+    ) -> None:
+        """Have each offering agent asked whether it supports what these instances need."""
+        if not instances:
+            return
+        agent_pools = list(pools(offers).values())
+        for pod_type in sorted({type_of(instance) for instance in instances}):
+            for pool in agent_pools:
+                # Only the side effect matters: an agent with unknown features will be asked.
                 self._inspections.refusal(self._ledger.service.pod(pod_type), pool, now)
-        return [offer.agent_id for offer in offers] if soon else ()

@@ -1,4 +1,20 @@
-"""Makes one decision for each failed pod instance."""
+"""Decides what happens to one failed pod instance, and explains the decision to the operator.
+
+There are four choices:
+
+- *Wait* until the instance can restart on its own agent, where its data is. This is the default.
+- *Replace* the instance: start it on another agent with EMPTY volumes. This happens if an operator
+  has marked the agent as gone, or after the timeout of the `replacement-failure-policy`.
+- *Fail over*: start it on another agent with its *replicated volumes*, which are images in Ceph.
+  This happens if the agent is marked as gone, or after the timeout of the `failover` policy.
+- *Ask* the operator, if an automatic replacement or failover is not safe.
+
+A replacement gives up data. So a policy replaces nothing during a *disaster* (many agents were lost
+at once), while too many other instances are down, or if the instance may have the only copy.
+
+The functions are pure. `assessment.py` calls `decide_recovery`, and `policy.py` carries out a
+decision at its deadline. Times are seconds since the epoch.
+"""
 
 from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field, replace
@@ -13,18 +29,39 @@ from holdfast.core.instances.copies import only_copy
 from holdfast.core.records.overrides import AFTER_REBUILD
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
 from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import PodSpec
 
-EMPTY = "starts it elsewhere with an EMPTY volume"
-STARTS_AGAIN = "it restarts there, where its data is, when that agent's offer arrives"
-WAITS_FOR_DUPLICATE = "while another host offers its volumes"
-
 OFFER_SECONDS = 60
-"""An instance whose agent is in reach does not fail over before it has waited so long."""
+"""The minimum wait before the failover of an instance whose agent is reachable."""
+
+WAITS_FOR_DUPLICATE = "while another host offers its volumes"
+"""The end of a message that says why an instance is not replaced yet."""
+
+_STARTS_EMPTY = "starts it elsewhere with an EMPTY volume"
+"""The part of a message that says what a replacement does."""
+
+_RESTARTS_IN_PLACE = "it restarts there, where its data is, when that agent's offer arrives"
+"""The part of a message about an instance that is down on a reachable agent."""
+
+_FAILURE_TEXTS = {
+    FailureCause.MARKED_GONE: "agent {host} was marked gone in Mesos",
+    FailureCause.DRAINED: "Mesos drained its agent {host}",
+    FailureCause.SERVICED: "its agent {host} is in maintenance, as scheduled in Mesos",
+    FailureCause.UNREACHABLE: "agent {host} is unreachable",
+    FailureCause.DOWN: "it is not running on {host}",
+}
+"""The description of each kind of failure, with which most messages begin."""
+
+_WITHOUT_AGENT = (FailureCause.UNREACHABLE, FailureCause.MARKED_GONE, FailureCause.DRAINED)
+"""The kinds of failure in which an instance cannot be expected to restart soon."""
+
+_PLANNED_ABSENCE = (FailureCause.DRAINED, FailureCause.SERVICED)
+"""The kinds of failure that an operator has caused on purpose."""
 
 
 class Choice(StrEnum):
-    """What is to become of a failed pod instance."""
+    """What happens to a failed pod instance. The module's docstring explains the choices."""
 
     WAIT = "wait in place"
     REPLACE = "replace"
@@ -34,21 +71,24 @@ class Choice(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RecoveryDecision:
-    """The decision about a pod instance that failed at `since`, and why.
-
-    It is replaced or failed over at `deadline`, unless it is back; seconds since the epoch.
-    """
+    """The decision about one failed pod instance."""
 
     pod: str
+    """The name of the instance."""
     choice: Choice
+    """What happens to the instance."""
     reason: str
+    """The explanation for the operator, often with the commands that help."""
     since: float
+    """When the failure began."""
     deadline: float | None = None
+    """When the instance is replaced or fails over, unless it is back; otherwise None."""
     cause: FailureCause = FailureCause.DOWN
+    """The kind of failure."""
     keeps_data: bool = False
-    """Whether its volumes are replicated, so that it has them on any agent."""
+    """Whether the instance has replicated volumes, so that it has its data on any agent."""
     can_join: bool = True
-    """Whether a replacement could join the other instances."""
+    """Whether a replacement could join the other instances. It cannot if they lack a majority."""
 
     def __str__(self) -> str:
         return f"{self.pod}: {self.choice}: {self.reason}"
@@ -56,261 +96,354 @@ class RecoveryDecision:
 
 @dataclass(frozen=True, slots=True)
 class RecoveryInputs:
-    """What decisions depend on besides the policy.
-
-    By pod type, `down` are the instances that do not serve, `replacing` those that take over from
-    a predecessor and have not yet. `paused` are instances whose recovery an operator holds up,
-    `back` those whose agent has come back without what they hold, under the id given. `serving` is
-    how many instances serve, by pod type. `writers` says of instances who may still write to their
-    external volumes, and what to do about it. `replicated` has those with replicated volumes, and
-    since when their storage can be used. `rebuilt` says that pauses and closed hosts were lost.
-    `members` has the pod types without the instances that have yet to join. `duplicates` has the
-    instances whose volumes another host offers, and how to use those volumes.
-    """
+    """The facts about the service that decisions depend on. Instances are given by name."""
 
     failures: Mapping[str, Failure]
+    """The failure of each failed instance."""
     down: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """By pod type, the instances that do not serve, for whatever reason."""
     replacing: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """By pod type, the instances that have new volumes and have not got their data yet."""
     history: ReplacementHistory = field(default_factory=ReplacementHistory)
+    """The times of the recent automatic replacements, and of the last disaster."""
     disaster: str | None = None
+    """A description of the present disaster; None if there is none."""
     paused: Container[str] = ()
+    """The instances whose recovery an operator has paused."""
     back: Mapping[str, str] = field(default_factory=dict)
+    """The instances whose agent has returned with another id, but without their reservation. The
+    values are the new agent ids."""
     serving: Mapping[str, int] = field(default_factory=dict)
+    """By pod type, how many instances serve and have a copy of the data."""
     writers: Mapping[str, str] = field(default_factory=dict)
+    """The instances to whose external volumes (of a Docker or CSI driver) an unreachable task may
+    still write. The values explain that, and say what an operator can do."""
     replicated: Mapping[str, float] = field(default_factory=dict)
+    """The failed instances with replicated volumes, each with since when the storage answers."""
     rebuilt: bool = False
+    """Whether the records were rebuilt from Mesos, and no operator has resumed recovery since. A
+    rebuild loses the pauses of plans, and the hosts that were closed for maintenance."""
     members: Mapping[str, PodSpec] = field(default_factory=dict)
+    """The pod types that need a majority, by name, without the instances that have yet to join."""
     duplicates: Mapping[str, str] = field(default_factory=dict)
+    """The instances whose volumes another host offers, for example a clone of the machine. The
+    values say how an operator can use these volumes."""
 
 
 def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
-    """Return whether nothing goes on until one acts: he is asked, or it is out of reach and has no
-    policy."""
+    """Return whether the scheduler will not end this failure by itself.
+
+    That is so if the decision asks the operator. It is also so if the instance waits for an agent
+    that is not available, and svc.yml has no policy that would end the wait.
+    """
     if decision.choice is Choice.ASK:
         return True
-    waits = decision.choice is Choice.WAIT and decision.cause is not FailureCause.DOWN
-    return waits and (spec.failover if decision.keeps_data else spec.replacement) is None
+    waits_for_agent = decision.choice is Choice.WAIT and decision.cause is not FailureCause.DOWN
+    policy = spec.failover if decision.keeps_data else spec.replacement
+    return waits_for_agent and policy is None
 
 
-def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
-    """Return what to do about the failed instance `name`; `spec` is its pod as it is asked for
-    now."""
-    cause = situation.failures[name].cause
-    if cause is FailureCause.DOWN and name in situation.writers:
-        cause = FailureCause.BLOCKED
-    if name in situation.replicated and name not in situation.writers:
-        return _with_replicas(name, spec, situation)
-    if cause is FailureCause.UNREACHABLE and name not in situation.writers:
-        failure = situation.failures[name]
-        quorum = situation.members.get(spec.type, spec)
-        if why := lost_majority(quorum, situation.failures, situation.replacing):
+def verdict(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
+    """Return the decision about a failed instance. `spec` is its present pod type."""
+    failure = inputs.failures[instance]
+    is_replicated = instance in inputs.replicated
+    has_writer = instance in inputs.writers
+    if is_replicated and not has_writer:
+        return _with_replicas(instance, spec, inputs)
+
+    cause = failure.cause
+    if cause is FailureCause.UNREACHABLE and not has_writer:
+        quorum_spec = inputs.members.get(spec.type, spec)
+        why_cannot_join = lost_majority(quorum_spec, inputs.failures, inputs.replacing)
+        if why_cannot_join:
             choice = Choice.WAIT if spec.replacement is None else Choice.ASK
-            why = f"{_state(name, situation)}. {why}"
-            return RecoveryDecision(name, choice, why, failure.since, cause=cause, can_join=False)
-    decision = _verdict(name, spec, situation)
-    if decision.choice is Choice.REPLACE and name in situation.duplicates:
-        decision = _with_duplicate(name, spec, situation)
-    return replace(decision, cause=cause, keeps_data=name in situation.replicated)
+            reason = f"{_describe_failure(instance, inputs)}. {why_cannot_join}"
+            return RecoveryDecision(
+                instance, choice, reason, failure.since, cause=cause, can_join=False
+            )
 
-
-def _with_duplicate(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
-    """Return the decision that takes the place of an automatic replacement."""
-    failure = situation.failures[name]
-    why = f"There is no automatic replacement {WAITS_FOR_DUPLICATE}"
-    if failure.cause is FailureCause.DOWN:
-        why = f"{_state(name, situation)}; {STARTS_AGAIN}. {why}"
-        return RecoveryDecision(name, Choice.WAIT, why, failure.since)
-    why = f"{_state(name, situation)}. {why}. If that host is a clone, {WAYS_OUT}"
-    return RecoveryDecision(name, Choice.ASK, why, failure.since)
+    if is_replicated:  # A writer prevents the failover, and no policy gives it empty volumes.
+        decision = RecoveryDecision(instance, Choice.ASK, inputs.writers[instance], failure.since)
+    else:
+        decision = _decide_without_replicas(instance, spec, inputs)
+    if decision.choice is Choice.REPLACE and instance in inputs.duplicates:
+        decision = _decide_with_duplicate(instance, inputs)
+    if cause is FailureCause.DOWN and has_writer:
+        cause = FailureCause.BLOCKED
+    return replace(decision, cause=cause, keeps_data=is_replicated)
 
 
 def lost_majority(
     spec: PodSpec, failures: Mapping[str, Failure], replacing: Mapping[str, Collection[str]]
-) -> str:
-    """Return why no replacement can join the instances of the type, and the way out; or ""."""
+) -> str | None:
+    """Return why a replacement cannot join the instances of the pod type; None if it can.
+
+    This concerns only a pod type with `lost-majority` in svc.yml, such as etcd. That key has the
+    advice for the operator. `failures` and `replacing` are as in `RecoveryInputs`.
+    """
     if not spec.lost_majority:
-        return ""
-    lost = sum(
-        name in replacing.get(spec.type, ()) or (name in failures and failures[name].cause in _LOST)
-        for name in (f"{spec.type}-{index}" for index in range(spec.count))
-    )
-    if not lost or loss_with(spec, spec.count - lost) in (None, Loss.COPIES):
-        return ""
+        return None
+    being_replaced = replacing.get(spec.type, ())
+    lost_count = 0
+    for index in range(spec.count):
+        instance = f"{spec.type}-{index}"
+        lacks_agent = instance in failures and failures[instance].cause in _WITHOUT_AGENT
+        if lacks_agent or instance in being_replaced:
+            lost_count += 1
+    if not lost_count:
+        return None
+    loss = loss_with(spec, spec.count - lost_count)
+    if loss in (None, Loss.COPIES):  # the remaining instances are still a majority
+        return None
     return (
-        f"{lost} of {spec.count} instances of {spec.type} are lost, drained or still empty, and a"
-        " replacement cannot join without a majority. Bring the agents back. If they are lost for"
-        f" good: {spec.lost_majority.rstrip('.')}"
+        f"{lost_count} of {spec.count} instances of {spec.type} are lost, drained or still empty,"
+        " and a replacement cannot join without a majority. Bring the agents back. If they are"
+        f" lost for good: {spec.lost_majority.rstrip('.')}"
     )
 
 
-def _with_replicas(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
-    """Its data is not on its agent, so another one can take over and nothing is lost."""
-    failure, policy = situation.failures[name], spec.failover
-    cause, host, since = failure.cause, failure.host, failure.since
-    state = _STATES[cause].format(host=host)
-    command = f"`holdfast pod failover {name}` starts it on another agent, with its data"
+# -- instances with replicated volumes ------------------------------------------------------------
 
-    def decided(choice: Choice, why: str, deadline: float | None = None) -> RecoveryDecision:
-        return RecoveryDecision(name, choice, why, since, deadline, cause, keeps_data=True)
+
+def _with_replicas(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> RecoveryDecision:
+    """Decide about an instance whose data is not on its agent, so that a failover loses nothing."""
+    failure = inputs.failures[instance]
+    cause = failure.cause
+    policy = spec.failover
+    state = _FAILURE_TEXTS[cause].format(host=failure.host)
+    advice = f"`holdfast pod failover {instance}` starts it on another agent, with its data"
+
+    def decision(choice: Choice, reason: str) -> RecoveryDecision:
+        return RecoveryDecision(
+            instance, choice, reason, failure.since, cause=cause, keeps_data=True
+        )
 
     if cause is FailureCause.MARKED_GONE:
-        return decided(Choice.FAILOVER, state, since)
-    if name in situation.paused:
-        return decided(Choice.WAIT, f"{state}. Its recovery is paused")
-    if cause is FailureCause.DOWN and (policy is None or situation.disaster):
-        return decided(Choice.WAIT, f"{state}; it restarts there when that agent's offer arrives")
+        return replace(decision(Choice.FAILOVER, state), deadline=failure.since)
+    if instance in inputs.paused:
+        return decision(Choice.WAIT, f"{state}. Its recovery is paused")
+    if cause is FailureCause.DOWN and (policy is None or inputs.disaster):
+        return decision(Choice.WAIT, f"{state}; it restarts there when that agent's offer arrives")
     if policy is None:
-        return decided(Choice.WAIT, f"{state}. It waits for that agent. {command}")
-    if situation.disaster:
-        why = f"There is no automatic failover during a disaster: {situation.disaster}"
-        return decided(Choice.ASK, f"{state}. {why}. {command}")
-    after = policy.after
-    if cause is FailureCause.DOWN:  # it may only wait for its storage, or for the next offer
-        since, after = max(since, situation.replicated[name]), max(after, OFFER_SECONDS)
-    return decided(Choice.FAILOVER, f"{state}; it will have been down for {after} s", since + after)
+        return decision(Choice.WAIT, f"{state}. It waits for that agent. {advice}")
+    if inputs.disaster:
+        why_not = f"There is no automatic failover during a disaster: {inputs.disaster}"
+        return decision(Choice.ASK, f"{state}. {why_not}. {advice}")
+
+    since = failure.since
+    timeout = policy.after
+    if cause is FailureCause.DOWN:
+        # The agent is reachable. The instance may only wait for its storage, or for the next offer.
+        since = max(since, inputs.replicated[instance])
+        timeout = max(timeout, OFFER_SECONDS)
+    reason = f"{state}; it will have been down for {timeout} s"
+    return RecoveryDecision(
+        instance, Choice.FAILOVER, reason, since, since + timeout, cause, keeps_data=True
+    )
 
 
-_LOST = (FailureCause.UNREACHABLE, FailureCause.MARKED_GONE, FailureCause.DRAINED)
-
-_STATES = {
-    FailureCause.MARKED_GONE: "agent {host} was marked gone in Mesos",
-    FailureCause.DRAINED: "Mesos drained its agent {host}",
-    FailureCause.SERVICED: "its agent {host} is in maintenance, as scheduled in Mesos",
-    FailureCause.UNREACHABLE: "agent {host} is unreachable",
-    FailureCause.DOWN: "it is not running on {host}",
-}
+# -- all other instances. `decide_recovery` adds `cause` to these decisions. ----------------------
 
 
-def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
-    failure = situation.failures[name]
-    host, since = failure.host, failure.since
-    if name in situation.replicated:  # no policy gives it empty volumes
-        return RecoveryDecision(name, Choice.ASK, situation.writers[name], since)
+def _decide_without_replicas(
+    instance: str, spec: PodSpec, inputs: RecoveryInputs
+) -> RecoveryDecision:
+    """Decide between waiting, replacing and asking. The first rule that applies wins."""
+    failure = inputs.failures[instance]
+    since = failure.since
     if failure.cause is FailureCause.MARKED_GONE:
-        why = f"agent {host} and its volumes were marked gone in Mesos"
-        return RecoveryDecision(name, Choice.REPLACE, why, since, since)
+        reason = f"agent {failure.host} and its volumes were marked gone in Mesos"
+        return RecoveryDecision(instance, Choice.REPLACE, reason, since, deadline=since)
     if failure.cause is FailureCause.DRAINED:
-        command = replace_command(name, spec.disruption_check is not None)
-        then = f"{command} {_elsewhere(spec, situation)}"
-        if name in situation.writers:
-            then = f"But {situation.writers[name]}"
-        where = f"on {host}" if name in situation.duplicates else "there"
-        why = (
-            f"{_state(name, situation)}. It restarts {where} when the agent is reactivated"
-            f" (REACTIVATE_AGENT). {then}"
-        )
-        return RecoveryDecision(name, Choice.WAIT, why, since)
+        reason = _explain_drain(instance, spec, inputs)
+        return RecoveryDecision(instance, Choice.WAIT, reason, since)
     if failure.cause is FailureCause.SERVICED:
-        why = (
-            f"its agent {host} is in maintenance {_until(failure.service_ends)}, as scheduled in"
-            " Mesos. It restarts there afterwards"
-        )
-        return RecoveryDecision(name, Choice.WAIT, why, since)
-    state = _state(name, situation)
-    if name in situation.writers:
-        return RecoveryDecision(name, Choice.ASK, f"{state}; {situation.writers[name]}", since)
+        return RecoveryDecision(instance, Choice.WAIT, _explain_maintenance(failure), since)
+
+    # The instance is down on a reachable agent, or its agent is unreachable.
+    state = _describe_failure(instance, inputs)
+    is_agent_reachable = failure.cause is FailureCause.DOWN
     policy = spec.replacement
-    if name in situation.paused and (policy is not None or failure.cause is FailureCause.DOWN):
-        return RecoveryDecision(name, Choice.WAIT, f"{state}. Its recovery is paused", since)
-    if policy is None and failure.cause is FailureCause.DOWN:
-        return RecoveryDecision(name, Choice.WAIT, f"{state}; {STARTS_AGAIN}", since)
+    if instance in inputs.writers:
+        reason = f"{state}; {inputs.writers[instance]}"
+        return RecoveryDecision(instance, Choice.ASK, reason, since)
+    if instance in inputs.paused and (policy is not None or is_agent_reachable):
+        return RecoveryDecision(instance, Choice.WAIT, f"{state}. Its recovery is paused", since)
+    if policy is None and is_agent_reachable:
+        return RecoveryDecision(instance, Choice.WAIT, f"{state}; {_RESTARTS_IN_PLACE}", since)
     if policy is None:
-        waits = f"When that is back, {name} restarts there"
-        if name in situation.duplicates:
-            waits = f"Otherwise {name} waits for {host}"
-        elif name in situation.back:
-            waits = (
-                "It waits for that: mount a missing disk or work directory, and restart the agent"
-            )
-        why = f"{state}. {waits}. If it never comes back, {WAYS_OUT}"
-        return RecoveryDecision(name, Choice.WAIT, why, since)
-    if situation.disaster:
-        why = (
-            f"{state}. There is no automatic replacement during a disaster: {situation.disaster}."
+        reason = f"{state}. {_explain_wait(instance, inputs)}. If it never comes back, {WAYS_OUT}"
+        return RecoveryDecision(instance, Choice.WAIT, reason, since)
+
+    return (
+        _objection_by_other_instances(instance, spec, inputs, state)
+        or _objection_by_data(instance, spec, inputs, state)
+        or _scheduled_replacement(instance, policy, inputs, state)
+    )
+
+
+def _objection_by_other_instances(
+    instance: str, spec: PodSpec, inputs: RecoveryInputs, state: str
+) -> RecoveryDecision | None:
+    """Return the decision if the state of other instances forbids an automatic replacement.
+
+    Return None if it does not. `state` is the description of the failure, which begins the reason.
+    """
+    since = inputs.failures[instance].since
+    if inputs.disaster:
+        reason = (
+            f"{state}. There is no automatic replacement during a disaster: {inputs.disaster}."
             f" Bring the agents back. Otherwise {WAYS_OUT}"
         )
-        return RecoveryDecision(name, Choice.ASK, why, since)
-    limit, down = spec.max_unavailable, situation.down.get(spec.type, ())
-    if exceeds(limit, down, (name,)):  # although it is down: a timer must not replace a lost quorum
-        others = list(islice((other for other in down if other != name), limit))
-        if not all(_has_failed(situation.failures.get(other)) for other in others):
-            also = ", ".join(others)
-            return RecoveryDecision(
-                name, Choice.WAIT, f"{state}. {also} must be running again first", since
-            )
-        why = (
-            f"{state}. {', '.join(others)} failed, too: more than max-unavailable ({limit}) of this"
+        return RecoveryDecision(instance, Choice.ASK, reason, since)
+
+    # The limit applies although this instance is down already: a timer must not replace the members
+    # of a lost quorum.
+    limit = spec.max_unavailable
+    down = inputs.down.get(spec.type, ())
+    if exceeds(limit, down, (instance,)):
+        others = list(islice((other for other in down if other != instance), limit))
+        names = ", ".join(others)
+        if not all(_is_unplanned(inputs.failures.get(other)) for other in others):
+            reason = f"{state}. {names} must be running again first"
+            return RecoveryDecision(instance, Choice.WAIT, reason, since)
+        reason = (
+            f"{state}. {names} failed, too: more than max-unavailable ({limit}) of this"
             f" type. Bring the agents back. Otherwise {WAYS_OUT}"
         )
-        return RecoveryDecision(name, Choice.ASK, why, since)
-    under_way = min((n for n in situation.replacing.get(spec.type, ()) if n != name), default="")
-    if under_way:
-        why = f"{state}. The replacement of {under_way} is still in progress"
-        return RecoveryDecision(name, Choice.WAIT, why, since)
-    alone = only_copy(spec, situation.serving.get(spec.type, 0)) if spec.volumes else None
-    is_held = situation.rebuilt and bool(spec.volumes)
-    if (alone is not None or is_held) and failure.cause is FailureCause.DOWN:
-        return RecoveryDecision(name, Choice.WAIT, f"{state}; {STARTS_AGAIN}", since)
-    if alone is not None:
-        why = (
+        return RecoveryDecision(instance, Choice.ASK, reason, since)
+
+    being_replaced = [other for other in inputs.replacing.get(spec.type, ()) if other != instance]
+    if being_replaced:
+        reason = f"{state}. The replacement of {min(being_replaced)} is still in progress"
+        return RecoveryDecision(instance, Choice.WAIT, reason, since)
+    return None
+
+
+def _is_unplanned(failure: Failure | None) -> bool:
+    """Return whether this is a failure that an operator must fix, and no planned absence."""
+    return failure is not None and failure.cause not in _PLANNED_ABSENCE
+
+
+def _objection_by_data(
+    instance: str, spec: PodSpec, inputs: RecoveryInputs, state: str
+) -> RecoveryDecision | None:
+    """Return the decision if an automatic replacement might lose data; otherwise None."""
+    if not spec.volumes:
+        return None
+    why_only_copy = only_copy(spec, inputs.serving.get(spec.type, 0))
+    if why_only_copy is None and not inputs.rebuilt:
+        return None
+    failure = inputs.failures[instance]
+    if failure.cause is FailureCause.DOWN:
+        reason = f"{state}; {_RESTARTS_IN_PLACE}"
+        return RecoveryDecision(instance, Choice.WAIT, reason, failure.since)
+    if why_only_copy is not None:
+        reason = (
             f"{state}. Its data may be the only copy, so there is no automatic replacement:"
-            f" {alone}. Bring the agent back. Otherwise {WAYS_OUT}"
+            f" {why_only_copy}. Bring the agent back. Otherwise {WAYS_OUT}"
         )
-        return RecoveryDecision(name, Choice.ASK, why, since)
-    if is_held:
-        why = f"{state}. There is no automatic replacement: {AFTER_REBUILD}. {WAYS_OUT}"
-        return RecoveryDecision(name, Choice.ASK, why, since)
-    deadline, why = since + policy.timeout, f"it will have been down for {policy.timeout} s"
+    else:
+        reason = f"{state}. There is no automatic replacement: {AFTER_REBUILD}. {WAYS_OUT}"
+    return RecoveryDecision(instance, Choice.ASK, reason, failure.since)
+
+
+def _scheduled_replacement(
+    instance: str, policy: ReplacementPolicy, inputs: RecoveryInputs, state: str
+) -> RecoveryDecision:
+    """Return the decision to replace the instance at the earliest time that the policy allows."""
+    failure = inputs.failures[instance]
+    history = inputs.history
+    replacement_times = sorted(history.replacements)
+
+    timeout_text = f"it will have been down for {policy.timeout} s"
     if failure.service_ends is not None:
-        why = f"{why}, not counting the maintenance of its agent"
-    history = situation.history
-    earlier = sorted(history.replacements)
-    limits = [(deadline, why)]
+        timeout_text = f"{timeout_text}, not counting the maintenance of its agent"
+    # Each limit is an earliest time and its explanation. The latest of these times is the deadline.
+    limits = [(failure.since + policy.timeout, timeout_text)]
     if history.ended is not None:
         limits.append((history.ended + policy.delay, "a disaster has just ended"))
-    if earlier:
-        limits.append((earlier[-1] + policy.delay, "another instance was just replaced"))
-    if len(earlier) >= policy.per_hour:
-        limits.append(
-            (earlier[-policy.per_hour] + HOUR, (f"the limit is {policy.per_hour} per hour"))
-        )
-    deadline, why = max(limits, key=lambda limit: limit[0])
-    return RecoveryDecision(name, Choice.REPLACE, f"{state}; {why}", since, deadline)
+    if replacement_times:
+        limits.append((replacement_times[-1] + policy.delay, "another instance was just replaced"))
+    if len(replacement_times) >= policy.per_hour:
+        hour_ends = replacement_times[-policy.per_hour] + HOUR
+        limits.append((hour_ends, f"the limit is {policy.per_hour} per hour"))
+    deadline, explanation = max(limits, key=lambda limit: limit[0])
+    reason = f"{state}; {explanation}"
+    return RecoveryDecision(instance, Choice.REPLACE, reason, failure.since, deadline)
 
 
-def _state(name: str, situation: RecoveryInputs) -> str:
-    """Return what has happened to the instance, and which other host offers its volumes."""
-    failure = situation.failures[name]
-    state = _STATES[failure.cause].format(host=failure.host)
-    if failure.cause is FailureCause.UNREACHABLE and name in situation.back:
+def _decide_with_duplicate(instance: str, inputs: RecoveryInputs) -> RecoveryDecision:
+    """Return the decision that overrides a replacement while another host offers the volumes."""
+    failure = inputs.failures[instance]
+    state = _describe_failure(instance, inputs)
+    why_not = f"There is no automatic replacement {WAITS_FOR_DUPLICATE}"
+    if failure.cause is FailureCause.DOWN:
+        reason = f"{state}; {_RESTARTS_IN_PLACE}. {why_not}"
+        return RecoveryDecision(instance, Choice.WAIT, reason, failure.since)
+    reason = f"{state}. {why_not}. If that host is a clone, {WAYS_OUT}"
+    return RecoveryDecision(instance, Choice.ASK, reason, failure.since)
+
+
+# -- parts of messages ----------------------------------------------------------------------------
+
+
+def _describe_failure(instance: str, inputs: RecoveryInputs) -> str:
+    """Return what has happened to the instance, and which other host offers its volumes, if any."""
+    failure = inputs.failures[instance]
+    state = _FAILURE_TEXTS[failure.cause].format(host=failure.host)
+    if failure.cause is FailureCause.UNREACHABLE and instance in inputs.back:
         state = (
-            f"agent {failure.host} is back with another id ({situation.back[name]}) but without its"
-            " reservation"
+            f"agent {failure.host} is back with another id ({inputs.back[instance]}) but without"
+            " its reservation"
         )
-    if name in situation.duplicates and failure.cause is not FailureCause.DOWN:
-        return f"{state}. {situation.duplicates[name]}"
+    if instance in inputs.duplicates and failure.cause is not FailureCause.DOWN:
+        return f"{state}. {inputs.duplicates[instance]}"
     return state
 
 
-def _elsewhere(spec: PodSpec, situation: RecoveryInputs) -> str:
-    """Return what replacing an instance does."""
+def _explain_wait(instance: str, inputs: RecoveryInputs) -> str:
+    """Return what an instance on an unreachable agent waits for, if it has no policy."""
+    if instance in inputs.duplicates:
+        return f"Otherwise {instance} waits for {inputs.failures[instance].host}"
+    if instance in inputs.back:
+        return "It waits for that: mount a missing disk or work directory, and restart the agent"
+    return f"When that is back, {instance} restarts there"
+
+
+def _explain_maintenance(failure: Failure) -> str:
+    """Return the reason for an instance whose agent is in a maintenance window."""
+    duration = "for a while"
+    if failure.service_ends is not None:
+        duration = f"until {datetime.fromtimestamp(failure.service_ends, UTC):%F %R} UTC"
+    return (
+        f"its agent {failure.host} is in maintenance {duration}, as scheduled in"
+        " Mesos. It restarts there afterwards"
+    )
+
+
+def _explain_drain(instance: str, spec: PodSpec, inputs: RecoveryInputs) -> str:
+    """Return the reason for an instance on a drained agent, with the alternative to waiting."""
+    if instance in inputs.writers:
+        alternative = f"But {inputs.writers[instance]}"
+    else:
+        command = replace_command(instance, spec.disruption_check is not None)
+        alternative = f"{command} {_describe_replacement(spec, inputs)}"
+    # If the message also names a host with a duplicate, "there" would be ambiguous.
+    where = f"on {inputs.failures[instance].host}" if instance in inputs.duplicates else "there"
+    return (
+        f"{_describe_failure(instance, inputs)}. It restarts {where} when the agent is reactivated"
+        f" (REACTIVATE_AGENT). {alternative}"
+    )
+
+
+def _describe_replacement(spec: PodSpec, inputs: RecoveryInputs) -> str:
+    """Return what a replacement means for the data of an instance of this pod type."""
     if not spec.volume_paths and spec.external_volumes:
         return "starts it elsewhere, with the same external volumes"
     if not spec.volume_paths:
         return "starts it elsewhere, as it has no volumes"
-    has_copies = only_copy(spec, situation.serving.get(spec.type, 0)) is None
-    return f"{EMPTY}, which the others fill with their data" if has_copies else EMPTY
-
-
-def _has_failed(failure: Failure | None) -> bool:
-    """Return whether it is for an operator to help; what is being serviced serves again after
-    that."""
-    return failure is not None and failure.cause not in (
-        FailureCause.DRAINED,
-        FailureCause.SERVICED,
-    )
-
-
-def _until(end: float | None) -> str:
-    """For how long an agent is serviced, in words; `end` is that of the accepted window."""
-    return "for a while" if end is None else f"until {datetime.fromtimestamp(end, UTC):%F %R} UTC"
+    others_have_copies = only_copy(spec, inputs.serving.get(spec.type, 0)) is None
+    if others_have_copies:
+        return f"{_STARTS_EMPTY}, which the others fill with their data"
+    return _STARTS_EMPTY

@@ -1,54 +1,92 @@
-"""Detects disasters, in which automatic replacement would make matters worse.
+"""Detects a disaster: the loss of so many agents that automatic replacement would do harm.
 
-A rack or a network that fails looks like many dead machines, and comes back. The idea is that of
-Singularity's disaster detection.
+A failed rack or network looks like many dead machines, but these machines come back with their
+data. A replacement would start their pod instances elsewhere with EMPTY volumes. So there is no
+automatic replacement or failover during a disaster. The idea comes from the disaster detection of
+the Mesos framework Singularity.
+
+svc.yml sets the limits. By default it is a disaster if, within 10 minutes, three agents were lost,
+or more than 33 % of the service's instances (and at least two). `assessment.py` calls this module.
 """
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from holdfast.core.recovery.failure import Failure, FailureCause
 from holdfast.service.failure_model import DisasterSpec
 
+_MIN_LOST_INSTANCES = 2
+"""Fewer lost instances never exceed the percentage, however small the service is."""
 
-def disaster(spec: DisasterSpec, failures: Mapping[str, Failure], instances: int) -> str | None:
-    """Return what is lost too much, in words; None when it is not. `instances` is how many there
-    are.
 
-    Counts what is lost still, by when it was lost: it ends when enough is back, or replaced. What
-    was on agents that an operator has marked gone is replaced at once, and no riddle.
+class _LossCount(NamedTuple):
+    """The losses within one period. Counts compare by instances first."""
+
+    instances: int
+    """The number of lost pod instances."""
+    agents: int
+    """The number of agents that these instances were on."""
+
+
+def disaster(
+    spec: DisasterSpec, failures: Mapping[str, Failure], instance_count: int
+) -> str | None:
+    """Return a description of the disaster, or None if the failures are no disaster.
+
+    `failures` are the present failures by instance, and `instance_count` is the size of the
+    service.
+
+    The function counts the instances that are still lost, by the time of their loss. So a disaster
+    does not end with time, but when enough instances are back or have been replaced. An agent that
+    an operator has marked as gone does not count: its loss is certain, and its instances are
+    replaced immediately.
     """
-    counted = (f for f in failures.values() if f.lost and f.cause is not FailureCause.MARKED_GONE)
-    lost = sorted(counted, key=lambda failure: failure.since)
+    losses = [
+        failure
+        for failure in failures.values()
+        if failure.lost and failure.cause is not FailureCause.MARKED_GONE
+    ]
+    losses.sort(key=lambda failure: failure.since)
+    counts = _counts_per_period(losses, spec.window)
     worst = max(
-        (
-            (pods, agents)
-            for pods, agents in _windows(lost, spec.window)
-            if (pods >= 2 and pods * 100 > spec.pods_percent * instances) or agents >= spec.agents
-        ),
-        default=None,
+        (count for count in counts if _is_disaster(count, spec, instance_count)), default=None
     )
     if worst is None:
         return None
     return (
-        f"{worst[0]} of {instances} pod instances on {worst[1]} agents"
+        f"{worst.instances} of {instance_count} pod instances on {worst.agents} agents"
         f" were lost within {spec.window} s"
     )
 
 
-def _windows(lost: Sequence[Failure], seconds: float) -> Iterator[tuple[int, int]]:
-    """Yield the numbers of instances and agents of each window that no other one contains."""
-    agents: Counter[str] = Counter()
-    times, end = [failure.since for failure in lost], 0
-    for first, earliest in enumerate(lost):
-        before = end
-        while end < len(times) and times[end] - earliest.since <= seconds:
+def _is_disaster(count: _LossCount, spec: DisasterSpec, instance_count: int) -> bool:
+    """Return whether the losses of one period are a disaster."""
+    if count.agents >= spec.agents:
+        return True
+    is_over_percentage = count.instances * 100 > spec.pods_percent * instance_count
+    return count.instances >= _MIN_LOST_INSTANCES and is_over_percentage
+
+
+def _counts_per_period(losses: Sequence[Failure], seconds: float) -> Iterator[_LossCount]:
+    """Slide a period of `seconds` over the losses, which are sorted by time, and yield the counts.
+
+    The period begins at each loss in turn, and covers `losses[start:end]`. A period is skipped if
+    it has no loss that the previous period lacks. This takes linear time.
+    """
+    losses_per_agent: Counter[str] = Counter()
+    times = [failure.since for failure in losses]
+    end = 0
+    for start, first_loss in enumerate(losses):
+        previous_end = end
+        while end < len(times) and times[end] - first_loss.since <= seconds:
             end += 1
-        if end > before:
-            agents.update([failure.agent_id for failure in lost[before:end]])
-            yield end - first, len(agents)
+        if end > previous_end:
+            losses_per_agent.update([failure.agent_id for failure in losses[previous_end:end]])
+            yield _LossCount(end - start, len(losses_per_agent))
         if end == len(times):
             return
-        agents[earliest.agent_id] -= 1
-        if not agents[earliest.agent_id]:
-            del agents[earliest.agent_id]
+        # The first loss leaves the period.
+        losses_per_agent[first_loss.agent_id] -= 1
+        if not losses_per_agent[first_loss.agent_id]:
+            del losses_per_agent[first_loss.agent_id]

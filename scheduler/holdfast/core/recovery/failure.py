@@ -1,4 +1,13 @@
-"""Finds out which pod instances have failed, how, and since when."""
+"""Finds out from a pod instance's record whether the instance has failed, how, and since when.
+
+An instance has failed if none of its tasks is live, although a task should run. The kind of failure
+says what is known about the instance's agent, where its data is. For example, an instance on a
+healthy agent simply restarts there, while an instance on an unreachable agent may have to be
+replaced.
+
+`assessment.py` calls `failure_of` for each changed record. It then adjusts the failures for planned
+maintenance, during which an absent agent is expected.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -6,7 +15,7 @@ from enum import StrEnum
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.maintenance import Window
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec
 
@@ -19,97 +28,138 @@ LOST_STATES = frozenset(
         TaskState.GONE_BY_OPERATOR,
     }
 )
-"""Mesos says that the agent or the executor is lost; the others are about the task alone."""
+"""The task states in which Mesos has lost the agent or the executor, and not only the task."""
 
-_DATA_AT_HAND = (CauseCode.BACK_AS_ANOTHER, CauseCode.VACANT)
+_VOLUMES_OFFERED_AGAIN = (CauseCode.BACK_AS_ANOTHER, CauseCode.VACANT)
+"""The codes of a task that the scheduler itself has set to lost, because an offer has its volumes.
+
+The data of such a task is within reach, and the instance starts again on that agent.
+"""
 
 
 class FailureCause(StrEnum):
-    """What is known of the place of a failed instance."""
+    """The kinds of failure, by what is known about the instance's agent."""
 
     MARKED_GONE = "marked gone"
+    """An operator has marked the agent as gone in Mesos."""
     DRAINED = "drained"
+    """Mesos has ended the tasks to drain the agent."""
     SERVICED = "serviced"
+    """The agent is in a maintenance window that the scheduler has accepted."""
     UNREACHABLE = "unreachable"
+    """The master cannot reach the agent. The tasks may still run."""
     DOWN = "down"
+    """The tasks have ended, and nothing is known to be wrong with the agent."""
     BLOCKED = "blocked"
-    """Its place is in reach, but an unreachable task may still write to its external volume."""
+    """The agent is reachable, but an unreachable task may still write to an external volume."""
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A pod instance without any task that runs, though one should. `since`: seconds, epoch.
-
-    `lost` when Mesos lost its agent or executor, other than in a drain or a maintenance window;
-    `host` and `agent_id` where it was. `service_ends` is the end of that window, if it has one.
-    """
+    """The failure of one pod instance. Times are seconds since the epoch."""
 
     cause: FailureCause
+    """The kind of failure."""
     since: float
+    """From when the time of the failure counts. During a crash backoff this is in the future."""
     host: str
+    """The hostname of the instance's agent."""
     agent_id: str
+    """The id of that agent."""
     lost: bool
+    """Whether Mesos has lost the agent or the executor, other than in a drain or in maintenance.
+    Only such failures can make a disaster."""
     service_ends: float | None = None
+    """The end of the maintenance window during which the instance was down, if there is an end."""
 
 
 def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
-    """Return the failure of a pod instance launched as `spec`; None while something of it runs.
+    """Return the failure of an instance that was launched with `spec`; None if it has not failed.
 
-    What a plan or an operator stopped on purpose has not failed, nor what has reached its goal.
-    A pause after failures (`not_before`) is not counted: it is tried again only after that.
-    A drained agent that dies is drained still: its data may be there, until it is marked gone.
+    A crash backoff does not count as time of failure, because the instance may not try to start
+    before the backoff ends. A drained agent that becomes unreachable still counts as drained: its
+    data may still exist, until an operator marks the agent as gone.
     """
-    held = pod.reservation
-    if held is None or pod.has_live_tasks:
+    reservation = pod.reservation
+    if reservation is None or pod.has_live_tasks:
         return None
-    since_all_ended = max((task.since for task in pod.tasks), default=0.0)
-    gone = [task for task in pod.tasks if task.state is TaskState.GONE_BY_OPERATOR]
-    # What an offer proves to be lost has its data at hand: it starts again there.
-    back = {task.id for task in pod.tasks if task.message.code in _DATA_AT_HAND}
-    hidden = [task for task in pod.tasks if task.uncertain and task.id not in back]
-    if gone:
-        cause, since = FailureCause.MARKED_GONE, min(task.since for task in gone)
-    elif hidden and not pod.drained:
-        cause, since = FailureCause.UNREACHABLE, since_all_ended
+    last_state_change = max((task.since for task in pod.tasks), default=0.0)
+    gone_tasks = [task for task in pod.tasks if task.state is TaskState.GONE_BY_OPERATOR]
+    unexplained = [task for task in pod.tasks if task.message.code not in _VOLUMES_OFFERED_AGAIN]
+
+    if gone_tasks:
+        cause = FailureCause.MARKED_GONE
+        since = min(task.since for task in gone_tasks)
+    elif any(task.uncertain for task in unexplained) and not pod.drained:
+        cause = FailureCause.UNREACHABLE
+        since = last_state_change
     else:
-        # A backup that has failed is a matter of its run, and no reason to recover anything.
-        goals = {task.name: task.goal for task in spec.tasks if not task.backup or pod.source}
-        failed = [
-            task
-            for task in pod.tasks
-            if task.stopping is None
-            and task.name in goals
-            and (goals[task.name] is Goal.RUNNING or task.reached is None)
-        ]
-        if not failed:
+        failed_tasks = _tasks_that_should_run(pod, spec)
+        if not failed_tasks:
             return None
         cause = FailureCause.DRAINED if pod.drained else FailureCause.DOWN
-        since = max(since_all_ended, *(task.not_before for task in failed))
-    lost = cause is not FailureCause.DRAINED and any(
-        task.state in LOST_STATES and task.id not in back for task in pod.tasks
+        since = max(last_state_change, *(task.not_before for task in failed_tasks))
+
+    is_lost = cause is not FailureCause.DRAINED and any(
+        task.state in LOST_STATES for task in unexplained
     )
-    return Failure(cause, since, held.hostname, held.agent_id, lost)
+    return Failure(cause, since, reservation.hostname, reservation.agent_id, is_lost)
+
+
+def _tasks_that_should_run(pod: Pod, spec: PodSpec) -> list[Task]:
+    """Return the tasks whose absence is a failure of the instance. These tasks are left out:
+
+    - a task that a plan or an operator has stopped on purpose;
+    - a ONCE or FINISH task that has reached its goal;
+    - a backup's task, unless it restores the instance: the backup's run handles its failure.
+    """
+    is_being_restored = pod.source is not None
+    goals = {task.name: task.goal for task in spec.tasks if not task.backup or is_being_restored}
+    return [
+        task
+        for task in pod.tasks
+        if task.stopping is None
+        and task.name in goals
+        and (goals[task.name] is Goal.RUNNING or task.reached is None)
+    ]
 
 
 def serviced(
     failures: Mapping[str, Failure], windows: Mapping[str, Window], now: float
 ) -> Mapping[str, Failure]:
-    """Return the failures as the accepted windows, by agent id, explain them.
+    """Return the failures, by instance, adjusted for the accepted maintenance windows, by agent id.
 
-    What is down in a window is not lost; what still is after it has been down since its end.
+    An instance that is down during a window is not lost. If it is still down after the window, its
+    failure counts from the end of the window.
     """
-    return _Serviced(failures, windows, now) if windows else failures
+    return _FailuresWithMaintenance(failures, windows, now) if windows else failures
 
 
-class _Serviced(Mapping[str, Failure]):
+def window_states(windows: Iterable[Window], now: float) -> frozenset[tuple[Window, bool, bool]]:
+    """Return each window with whether it is in effect, and whether it is over.
+
+    While this value stays the same, `adjusted_for_maintenance` adjusts each failure in the same
+    way.
+    """
+    return frozenset((window, window.going(now), window.over(now)) for window in windows)
+
+
+class _FailuresWithMaintenance(Mapping[str, Failure]):
+    """A mapping that adjusts each failure when it is read, so that many failures need no copy."""
+
     def __init__(
         self, failures: Mapping[str, Failure], windows: Mapping[str, Window], now: float
     ) -> None:
-        self._failures, self._windows, self._now = failures, windows, now
+        self._failures = failures
+        """The unadjusted failures, by instance."""
+        self._windows = windows
+        """The maintenance windows, by agent id."""
+        self._now = now
+        """The time for which the windows are evaluated."""
 
-    def __getitem__(self, name: str) -> Failure:
-        failure = self._failures[name]
-        return _explained(failure, self._windows.get(failure.agent_id), self._now)
+    def __getitem__(self, instance: str) -> Failure:
+        failure = self._failures[instance]
+        return _adjusted_for_window(failure, self._windows.get(failure.agent_id), self._now)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._failures)
@@ -118,16 +168,11 @@ class _Serviced(Mapping[str, Failure]):
         return len(self._failures)
 
 
-def stage(windows: Iterable[Window], now: float) -> frozenset[tuple[Window, bool, bool]]:
-    """Return what `serviced` depends on besides the failures."""
-    return frozenset((window, window.going(now), window.over(now)) for window in windows)
-
-
-def _explained(failure: Failure, window: Window | None, now: float) -> Failure:
-    waits_anyhow = failure.cause in (FailureCause.MARKED_GONE, FailureCause.DRAINED)
-    if window is None or waits_anyhow:
+def _adjusted_for_window(failure: Failure, window: Window | None, now: float) -> Failure:
+    """Return the failure, adjusted for the maintenance window of its agent."""
+    if window is None or failure.cause in (FailureCause.MARKED_GONE, FailureCause.DRAINED):
         return failure
-    if window.going(now):
+    if window.going(now):  # the window is in effect, or begins within minutes
         return replace(failure, cause=FailureCause.SERVICED, lost=False, service_ends=window.end)
     if window.end is not None and failure.since < window.end <= now:
         return replace(failure, since=window.end, service_ends=window.end)

@@ -1,8 +1,25 @@
-"""Replaces failed pod instances, or fails them over, when their decision is due."""
+"""Replaces failed pod instances, or fails them over, when the deadline of their decision has come.
+
+To *replace* an instance means to start it on another agent with EMPTY volumes. A *failover* starts
+it on another agent with its replicated volumes. `assessment.py` keeps a decision with a deadline
+for each failed instance. An operator can also request a *delayed replacement*, which is cancelled
+if the instance comes back in time. The core calls `RecoveryPolicy.carry_out_due` in each step.
+
+A deadline alone is not enough, because the records may be outdated. The instance may have come back
+while no scheduler was subscribed. So a policy replaces nothing until all of this is true:
+
+- Mesos has reported the instance's tasks since the scheduler subscribed.
+- The agents have had a minute to make offers, or the policy's timeout if that is shorter.
+- The *gate*, which has the rules for stopping an instance on purpose, agrees.
+- The master has just confirmed that the scheduler has received all its status updates.
+
+An agent that an operator has marked as gone needs no timeout. But if the instance was already
+stopped, Mesos reports the gone agent only in a reconciliation. The scheduler reconciles when Mesos
+reports the agent as lost, and by default every 15 minutes.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TypeGuard
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import away_since
@@ -23,170 +40,211 @@ from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.replicated.failover import fail_over
 from holdfast.service.instance_names import type_of
 
-SETTLE_SECONDS = 60.0
-"""After a subscription, how long agents may take to offer what they have: an instance that is down
-on record may only wait for that."""
+FIRST_OFFERS_SECONDS = 60.0
+"""How long the agents may take after a subscription to offer their resources.
 
-HEARD_SECONDS = 15.0
-"""That Mesos tells nothing of a task counts only if offers still came so shortly before the
-deadline. Else the event stream may be broken."""
+An instance that is down according to the records may only be waiting for such an offer.
+"""
+
+RECENT_OFFER_SECONDS = 15.0
+"""Mesos' silence about a task counts only if an offer arrived at most this long before the
+deadline. Without offers, the event stream itself may be broken."""
 
 BY_POLICY = Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
+"""The stored reason of an automatic replacement."""
 
 MOST_REPLACED = 40
-"""So many instances are replaced in one step."""
+"""A step carries out no further decision once it has replaced this many instances."""
 
-_ACTIONS = {Choice.REPLACE: Action.POLICY, Choice.FAILOVER: Action.FAILOVER}
+_GATE_ACTIONS = {Choice.REPLACE: Action.POLICY, Choice.FAILOVER: Action.FAILOVER}
+"""The choices that this module carries out, each with the set of rules that the gate applies."""
 
 
 class RecoveryPolicy:
-    """Follows the records of a ledger, and replaces what is due."""
+    """The automatic replacements and failovers of one service. Instances are given by name."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         gate: Gate,
         unreachable: UnreachableAgents,
         duplicates: Duplicates,
         new_id: Callable[[], str],
     ) -> None:
         self._ledger = ledger
-        self._out = out
+        """The records of the service."""
+        self._outbox = outbox
+        """Takes the log lines."""
         self._gate = gate
+        """Decides whether an instance may be stopped."""
         self._unreachable = unreachable
+        """Knows which agents are unreachable."""
         self._duplicates = duplicates
+        """Knows the volumes that a second host offers, for example a clone of a machine."""
         self._new_id = new_id
-        self.assessment = Assessment(ledger, out, gate, unreachable, duplicates)
-        self._held_up: dict[str, Reason] = {}
-        """Why those are not replaced whose time has come."""
+        """Makes unique ids."""
+        self.assessment = Assessment(ledger, outbox, gate, unreachable, duplicates)
+        """Keeps the decisions up to date."""
+        self._obstacles: dict[str, Reason] = {}
+        """By instance, why the last step did not replace it although its time had come."""
         self.unfinished = False
-        """Whether `act` has left work for the next step."""
+        """Whether `carry_out_due` has left work for the next step."""
 
     @property
     def verdicts(self) -> Mapping[str, RecoveryDecision]:
-        """By pod instance."""
-        verdicts = self.assessment.verdicts
-        for name, why in self._held_up.items():
-            if (each := verdicts.get(name)) is not None:
-                verdicts = verdicts.put(replace(each, reason=f"{each.reason}; but {why.text}"))
-        return verdicts
+        """The decisions by instance, for operators. The reason includes a present obstacle."""
+        decisions = self.assessment.verdicts
+        for instance, obstacle in self._obstacles.items():
+            decision = decisions.get(instance)
+            if decision is not None:
+                reason = f"{decision.reason}; but {obstacle.text}"
+                decisions = decisions.with_decision(replace(decision, reason=reason))
+        return decisions
 
     def act(
-        self, subscribed: float | None, unanswered: Callable[[str], bool], now: float
+        self, subscribed_at: float | None, awaits_answer: Callable[[str], bool], now: float
     ) -> list[str]:
-        """Decide, replace what is due, and return whom.
+        """Update the decisions and carry out the due ones. Return the instances concerned.
 
-        `subscribed` is since when Mesos is heard, None when it is not; `unanswered` tells whether
-        Mesos still owes an answer about a task. What is not known is not acted on.
+        `subscribed_at` is the time of the subscription to Mesos. It is None without a subscription,
+        and while events of Mesos wait unread; nothing is carried out then. `awaits_answer` says
+        whether the reconciliation of a task id is still unanswered.
         """
-        assessment, self._held_up = self.assessment, {}
-        assessment.renew(now)
-        replaced = []
-        if subscribed is not None:
-            replaced = self._carry_out(subscribed + SETTLE_SECONDS, unanswered, now)
+        self._obstacles = {}
+        self.assessment.renew(now)
+        replaced: list[str] = []
+        if subscribed_at is not None:
+            replaced = self._carry_out_delayed_replacements(subscribed_at, awaits_answer, now)
             if replaced:
-                assessment.renew(now)
-        while subscribed is not None and len(replaced) < MOST_REPLACED:
-            if (due := self._next_due(subscribed, unanswered, now)) is None:
-                break
-            self._replace(due, now)
-            assessment.renew(now)
-            replaced.append(due.pod)
-        self.unfinished = assessment.reviews or len(replaced) >= MOST_REPLACED
+                self.assessment.renew(now)
+            while len(replaced) < MOST_REPLACED:
+                decision = self._next_due_decision(subscribed_at, awaits_answer, now)
+                if decision is None:
+                    break
+                self._carry_out_decision(decision, now)
+                self.assessment.renew(now)  # one replacement can forbid or delay the next one
+                replaced.append(decision.pod)
+        self.unfinished = self.assessment.has_pending_reviews or len(replaced) >= MOST_REPLACED
         return replaced
 
-    def _next_due(
-        self, subscribed: float, unanswered: Callable[[str], bool], now: float
-    ) -> RecoveryDecision | None:
-        """Return a decision to carry out, made of all that is known now."""
+    def _carry_out_delayed_replacements(
+        self, subscribed_at: float, awaits_answer: Callable[[str], bool], now: float
+    ) -> list[str]:
+        """Cancel or carry out an operator's delayed replacements. Return the replaced instances."""
+        first_offers_due = subscribed_at + FIRST_OFFERS_SECONDS
+        replaced = []
+        for instance in sorted(self.assessment.delayed_replacements):
+            pod = self._ledger.pods[instance]
+            is_back = pod.has_live_tasks and away_since(pod, self._unreachable.away) is None
+            if is_back:
+                self._ledger.put_pod(replace(pod, replace_at=None))
+                self._outbox.log(f"{instance} is back with its data: its replacement is cancelled")
+                continue
+            is_due = pod.replace_at is not None and now >= max(pod.replace_at, first_offers_due)
+            if not is_due or any(awaits_answer(task.id) for task in pod.tasks):
+                continue
+            if instance in self._duplicates.advice():
+                text = f"its ordered replacement waits {WAITS_FOR_DUPLICATE}"
+                self._obstacles[instance] = Reason(text)
+            elif self._may_stop(Action.DELAYED_REPLACE, instance, ORDERED, now):
+                self._gate.checks.done(instance)  # the approval of its disruption check is used up
+                self._outbox.log(replace_pod(self._ledger, instance, self._new_id, now))
+                replaced.append(instance)
+        return replaced
 
-        def is_due(each: RecoveryDecision | None) -> TypeGuard[RecoveryDecision]:
+    def _next_due_decision(
+        self, subscribed_at: float, awaits_answer: Callable[[str], bool], now: float
+    ) -> RecoveryDecision | None:
+        """Return the first decision that may be carried out now; None if there is none."""
+
+        def is_due(decision: RecoveryDecision) -> bool:
             return (
-                each is not None
-                and each.choice in _ACTIONS
-                and self._earliest(each, subscribed) <= now
-                and self._is_known(each, unanswered)
+                decision.choice in _GATE_ACTIONS
+                and self._earliest_time(decision, subscribed_at) <= now
+                and self._are_task_states_known(decision, awaits_answer)
             )
 
-        for name in self.assessment.past_deadline(now):
-            if not is_due(self.assessment.verdicts.get(name)):
+        for instance in self.assessment.past_deadline(now):
+            # The kept decision may be some seconds old, but is much cheaper than a fresh one.
+            kept = self.assessment.verdicts.get(instance)
+            if kept is None or not is_due(kept):
                 continue
-            due = self.assessment.confirmed(name, now)
-            if is_due(due) and self._may_stop(_ACTIONS[due.choice], name, BY_POLICY, now):
-                return due
+            fresh = self.assessment.fresh_decision(instance, now)
+            if fresh is None or not is_due(fresh):
+                continue
+            if self._may_stop(_GATE_ACTIONS[fresh.choice], instance, BY_POLICY, now):
+                return fresh
         return None
 
-    def _carry_out(
-        self, settled: float, unanswered: Callable[[str], bool], now: float
-    ) -> list[str]:
-        """Replace what was ordered replaced, if its time has come and it is not back; whom."""
-        replaced = []
-        for name in sorted(self.assessment.ordered):
-            pod = self._ledger.pods[name]
-            if pod.has_live_tasks and away_since(pod, self._unreachable.away) is None:
-                self._ledger.put_pod(replace(pod, replace_at=None))
-                text = f"{name} is back with its data: its replacement is cancelled"
-                self._out.log(text)
-                continue
-            due = pod.replace_at is not None and now >= max(pod.replace_at, settled)
-            if not due or any(unanswered(task.id) for task in pod.tasks):
-                continue
-            if name in self._duplicates.advice():
-                self._held_up[name] = Reason(f"its ordered replacement waits {WAITS_FOR_DUPLICATE}")
-            elif self._may_stop(Action.DELAYED_REPLACE, name, ORDERED, now):
-                self._gate.checks.done(name)
-                self._out.log(replace_pod(self._ledger, name, self._new_id, now))
-                replaced.append(name)
-        return replaced
+    def _earliest_time(self, decision: RecoveryDecision, subscribed_at: float) -> float:
+        """Return the decision's deadline, delayed if the first offers could change the decision."""
+        deadline = decision.deadline or 0.0
+        if decision.cause is FailureCause.MARKED_GONE:
+            # If the replacement was due before this subscription, another host that offers the
+            # volumes may have delayed it. Only the first offers show such a host again.
+            was_due_earlier = decision.choice is Choice.REPLACE and deadline < subscribed_at
+            return subscribed_at + FIRST_OFFERS_SECONDS if was_due_earlier else deadline
+        if decision.choice is Choice.FAILOVER and decision.cause is not FailureCause.DOWN:
+            return deadline  # Mesos' answer about the tasks suffices, as no data is given up
+        policy = self._ledger.service.pod(type_of(decision.pod)).replacement
+        wait_seconds = FIRST_OFFERS_SECONDS
+        if policy is not None:
+            wait_seconds = min(FIRST_OFFERS_SECONDS, policy.timeout)
+        return max(deadline, subscribed_at + wait_seconds)
 
-    def _is_known(self, due: RecoveryDecision, unanswered: Callable[[str], bool]) -> bool:
-        """Return whether Mesos has answered for its tasks, or is not going to."""
-        pod = self._ledger.pods[due.pod]
+    def _are_task_states_known(
+        self, decision: RecoveryDecision, awaits_answer: Callable[[str], bool]
+    ) -> bool:
+        """Return whether Mesos has answered for the instance's tasks, or is not going to answer."""
+        pod = self._ledger.pods[decision.pod]
         if pod.has_live_tasks:
-            return self._unreachable.last_offer >= (due.deadline or 0.0) - HEARD_SECONDS
-        return not any(unanswered(task.id) for task in pod.tasks)
+            # The instance counts as failed only because the master is silent about its agent.
+            deadline = decision.deadline or 0.0
+            return self._unreachable.last_offer >= deadline - RECENT_OFFER_SECONDS
+        return not any(awaits_answer(task.id) for task in pod.tasks)
 
-    def _earliest(self, due: RecoveryDecision, subscribed: float) -> float:
-        deadline = due.deadline or 0.0
-        if due.cause is FailureCause.MARKED_GONE:
-            # It may have waited for a duplicate, which only the first offers show again.
-            has_waited = due.choice is Choice.REPLACE and deadline < subscribed
-            return subscribed + SETTLE_SECONDS if has_waited else deadline
-        if due.choice is Choice.FAILOVER and due.cause is not FailureCause.DOWN:
-            return deadline  # Mesos has answered for its tasks, and nothing is given up
-        policy = self._ledger.service.pod(type_of(due.pod)).replacement
-        settle = SETTLE_SECONDS if policy is None else min(SETTLE_SECONDS, policy.timeout)
-        return max(deadline, subscribed + settle)
-
-    def _may_stop(self, action: Action, name: str, reason: Cause, now: float) -> bool:
-        pod = self._ledger.pods[name]
-        tasks = [task.name for task in pod.tasks if not task.dead]
-        if denial := self._gate.denial(StopRequest(action, pod, tasks, reason), now):
-            self._held_up[name] = denial.reason
+    def _may_stop(self, action: Action, instance: str, cause: Cause, now: float) -> bool:
+        """Return whether the gate agrees and the records are current. If not, keep the obstacle."""
+        pod = self._ledger.pods[instance]
+        task_names = [task.name for task in pod.tasks if not task.dead]
+        denial = self._gate.denial(StopRequest(action, pod, task_names, cause), now)
+        if denial:
+            self._obstacles[instance] = denial.reason
             return False
-        if not (is_confirmed := self._gate.news.is_confirmed(now)):
-            self._held_up[name] = Reason("the Mesos master has yet to confirm that it is not back")
-        return is_confirmed
+        if not self._gate.news.is_confirmed(now):
+            text = "the Mesos master has yet to confirm that it is not back"
+            self._obstacles[instance] = Reason(text)
+            return False
+        return True
 
-    def _replace(self, due: RecoveryDecision, now: float) -> None:
-        self._gate.checks.done(due.pod)
-        if due.choice is Choice.FAILOVER:
-            text = fail_over(self._ledger, due.pod, due.reason, self._new_id, now)
-            self._out.log(f"{text}: {due.reason}")
+    def _carry_out_decision(self, decision: RecoveryDecision, now: float) -> None:
+        """Change the records so that the instance starts on another agent, and log that."""
+        ledger = self._ledger
+        instance = decision.pod
+        self._gate.checks.done(instance)  # the approval of its disruption check is used up
+        if decision.choice is Choice.FAILOVER:
+            text = fail_over(ledger, instance, decision.reason, self._new_id, now)
+            self._outbox.log(f"{text}: {decision.reason}")
             return
-        marked = due.cause is FailureCause.MARKED_GONE
-        held = self._ledger.pods[due.pod].reservation
-        reason = replace(BY_POLICY, text=f"{BY_POLICY}: {due.reason}")
-        if marked:
-            reason = Cause(CauseCode.MARKED_GONE, due.reason)
-        text = replace_pod(self._ledger, due.pod, self._new_id, now, reason)
-        if not marked:
-            self._ledger.put_history(self._ledger.history.with_replacement(now))
-        elif held is not None and held.volumes:
-            text = (
-                f"{due.pod} is being replaced and starts with an EMPTY volume. If the machine does"
-                f" come back, `holdfast volumes restore {held.volumes[0].id}` returns to the former"
-                f" data{before_last_move(self._ledger, due.pod)}"
-            )
-        self._out.log(f"{text}. {due.reason}")
+        if decision.cause is FailureCause.MARKED_GONE:
+            text = self._replace_on_gone_agent(decision, now)
+        else:
+            cause = replace(BY_POLICY, text=f"{BY_POLICY}: {decision.reason}")
+            text = replace_pod(ledger, instance, self._new_id, now, cause)
+            ledger.put_history(ledger.history.with_replacement(now))  # for the policy's rate limits
+        self._outbox.log(f"{text}. {decision.reason}")
+
+    def _replace_on_gone_agent(self, decision: RecoveryDecision, now: float) -> str:
+        """Replace an instance whose agent is marked as gone, and return the text for the log."""
+        instance = decision.pod
+        old_reservation = self._ledger.pods[instance].reservation
+        cause = Cause(CauseCode.MARKED_GONE, decision.reason)
+        text = replace_pod(self._ledger, instance, self._new_id, now, cause)
+        if old_reservation is None or not old_reservation.volumes:
+            return text
+        return (
+            f"{instance} is being replaced and starts with an EMPTY volume. If the machine does"
+            f" come back, `holdfast volumes restore {old_reservation.volumes[0].id}` returns to the"
+            f" former data{before_last_move(self._ledger, instance)}"
+        )

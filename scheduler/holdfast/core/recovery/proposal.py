@@ -1,4 +1,10 @@
-"""Proposes the commands that fix what is broken."""
+"""Lists the commands that `holdfast recover` proposes to the operator.
+
+The scheduler does not give up data by itself unless svc.yml has a policy for that. So after a
+failure, an operator often has to decide. `holdfast recover` first shows the proposal of this
+module. When the operator agrees, the core builds the proposal again, and `recover.py` carries out
+the agreed commands.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,45 +16,64 @@ from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.volumes.proposed import ProposedGrowth
 
 REPLACE_POD = "pod replace"
+"""The command that starts a pod instance on another agent, with EMPTY volumes."""
+
 FAIL_OVER = "pod failover"
+"""The command that starts a pod instance on another agent, with its replicated volumes."""
+
 CONTINUE_PLAN = "plan continue"
+"""The command that resumes a paused plan."""
+
 GROW_VOLUME = "volumes grow"
+"""The command that enlarges a volume."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProposedCommand:
-    """One order, such as `pod replace etcd-0`, and why."""
+    """One proposed command, such as `pod replace etcd-0`."""
 
     order: str
+    """The command without its arguments: one of the constants above."""
     target: str
+    """The name of the pod instance or the plan that the command is for."""
     why: str
+    """The reason for the proposal, for the operator."""
     growth: ProposedGrowth | None = None
+    """For GROW_VOLUME, the volume and its new size. Otherwise None."""
 
     @property
     def name(self) -> str:
+        """The command with its arguments. An operator agrees to a proposal by this text."""
         return self.growth.command if self.growth else f"{self.order} {self.target}"
 
 
 def proposal(
-    verdicts: Iterable[RecoveryDecision],
-    orders: PlanOverrides | None,
-    growth: Iterable[ProposedGrowth] = (),
+    decisions: Iterable[RecoveryDecision],
+    overrides: PlanOverrides | None,
+    growths: Iterable[ProposedGrowth] = (),
 ) -> tuple[ProposedCommand, ...]:
-    """Return the orders that mend what is broken; `orders` are those on the recovery plan.
+    """Return the commands that fix the present failures.
 
-    An unreachable instance is replaced, or failed over if its volumes are replicated. One that is
-    down on a reachable agent is retried there by itself: no order takes away why it fails, unless
-    its volume is full. Agents marked gone need no word. A replacement that cannot join is left out.
+    `decisions` are about the failed instances. `overrides` says whether an operator has
+    paused the recovery plan. `growths` are the volumes that may grow once an operator agrees.
+
+    - An instance with replicated volumes fails over if its agent is unreachable or drained.
+    - Any other instance on an unreachable agent is replaced, unless the replacement could not join
+      the remaining instances.
+    - An instance that is down on a reachable agent gets no command. The scheduler retries it there,
+      and no command removes the cause of its failure, except the growth of a full volume.
+    - An instance on an agent that is marked as gone needs no command: the scheduler acts by itself.
     """
-    actions = []
-    if orders is not None and (orders.interrupted or orders.phases):
-        actions.append(
-            ProposedCommand(CONTINUE_PLAN, RECOVERY, "it is paused, in part or as a whole")
-        )
-    for verdict in verdicts:
-        if verdict.keeps_data and verdict.cause in (FailureCause.UNREACHABLE, FailureCause.DRAINED):
-            actions.append(ProposedCommand(FAIL_OVER, verdict.pod, verdict.reason))
-        elif verdict.cause is FailureCause.UNREACHABLE and verdict.can_join:
-            actions.append(ProposedCommand(REPLACE_POD, verdict.pod, verdict.reason))
-    actions += [ProposedCommand(GROW_VOLUME, each.pod, each.why, each) for each in growth]
-    return tuple(actions)
+    commands = []
+    if overrides is not None and (overrides.interrupted or overrides.phases):
+        why = "it is paused, in part or as a whole"
+        commands.append(ProposedCommand(CONTINUE_PLAN, RECOVERY, why))
+    for decision in decisions:
+        is_unreachable = decision.cause is FailureCause.UNREACHABLE
+        is_drained = decision.cause is FailureCause.DRAINED
+        if decision.keeps_data and (is_unreachable or is_drained):
+            commands.append(ProposedCommand(FAIL_OVER, decision.pod, decision.reason))
+        elif is_unreachable and decision.can_join:
+            commands.append(ProposedCommand(REPLACE_POD, decision.pod, decision.reason))
+    commands += [ProposedCommand(GROW_VOLUME, growth.pod, growth.why, growth) for growth in growths]
+    return tuple(commands)

@@ -1,4 +1,13 @@
-"""Carries out `holdfast recover`: the commands that were proposed."""
+"""Carries out `holdfast recover`: the proposed commands to which an operator has agreed.
+
+The operator first sees a proposal from `proposal.py`, for example `pod replace etcd-0`. The request
+then names the agreed commands. The situation may have changed in between: the agent may be back,
+and a replacement would give up its data. So the command handler builds the proposal again, and
+nothing is done unless each agreed command is still proposed.
+
+The functions only change the records of the service (the *ledger*). The core then stops and starts
+the tasks.
+"""
 
 from collections.abc import Callable, Collection
 from dataclasses import replace
@@ -14,41 +23,48 @@ from holdfast.core.volumes.grow import grow
 from holdfast.core.volumes.named import find_volumes
 
 
-def chosen(actions: Collection[ProposedCommand], names: Collection[str]) -> list[ProposedCommand]:
-    """Those of the proposed actions that the operator agreed to, in their order.
+def chosen(
+    proposed: Collection[ProposedCommand], agreed_names: Collection[str]
+) -> list[ProposedCommand]:
+    """Return the proposed commands to which the operator has agreed, in the proposal's order.
 
-    Raises CommandRefused when one of `names` is not proposed any more: what it is about may be
-    well again.
+    Raises Conflict if an agreed command is no longer proposed. Also raises Conflict if the operator
+    has agreed to nothing, but commands are proposed by now.
     """
-    known = {action.name for action in actions}
-    if not known.issuperset(names) or (known and not names):
-        found = ", ".join(action.name for action in actions) or "nothing"
+    proposed_names = {command.name for command in proposed}
+    has_obsolete_command = not proposed_names.issuperset(agreed_names)
+    has_missed_proposal = bool(proposed_names) and not agreed_names
+    if has_obsolete_command or has_missed_proposal:
+        needed = ", ".join(command.name for command in proposed) or "nothing"
         raise Conflict(
-            f"the situation has changed, so nothing was done. What is needed now: {found}. Check"
+            f"the situation has changed, so nothing was done. What is needed now: {needed}. Check"
             " it, then repeat the command",
         )
-    return [action for action in actions if action.name in names]
+    return [command for command in proposed if command.name in agreed_names]
 
 
 def recover(
     ledger: Ledger,
-    actions: Collection[ProposedCommand],
+    commands: Collection[ProposedCommand],
     new_id: Callable[[], str],
     now: float,
 ) -> str:
-    """Carry out all of `actions`."""
-    texts = []
-    for action in actions:
-        if action.order == CONTINUE_PLAN:
-            orders = ledger.orders.get(RECOVERY, PlanOverrides(RECOVERY))
-            ledger.put_orders(replace(orders, interrupted=False, phases=frozenset()))
-            texts.append(f"{RECOVERY} was resumed")
-        elif action.order == FAIL_OVER:
-            texts.append(fail_over(ledger, action.target, ORDERED.text, new_id, now))
-        elif action.growth is not None:
-            growth = action.growth
-            named = find_volumes(ledger, growth.pod, growth.path)
-            texts.append(grow(ledger, named, growth.size_mb, now))
-        else:
-            texts.append(replace_pod(ledger, action.target, new_id, now))
-    return "; ".join(texts) or "nothing needed to be done"
+    """Carry out the commands, and return the reply to the operator. `new_id` makes unique ids."""
+    replies = [_carry_out_command(ledger, command, new_id, now) for command in commands]
+    return "; ".join(replies) or "nothing needed to be done"
+
+
+def _carry_out_command(
+    ledger: Ledger, command: ProposedCommand, new_id: Callable[[], str], now: float
+) -> str:
+    """Carry out one command, and return its part of the reply."""
+    if command.order == CONTINUE_PLAN:
+        overrides = ledger.orders.get(RECOVERY, PlanOverrides(RECOVERY))
+        ledger.put_orders(replace(overrides, interrupted=False, phases=frozenset()))
+        return f"{RECOVERY} was resumed"
+    if command.order == FAIL_OVER:
+        return fail_over(ledger, command.target, ORDERED.text, new_id, now)
+    if command.growth is not None:
+        volumes = find_volumes(ledger, command.growth.pod, command.growth.path)
+        return grow(ledger, volumes, command.growth.size_mb, now)
+    return replace_pod(ledger, command.target, new_id, now)

@@ -1,7 +1,14 @@
-"""Finds instances with replicated volumes whose agent is lost, though none of their tasks says so.
+"""Finds pod instances with replicated volumes whose agent is lost, though no task's state shows it.
 
-Their tasks had ended before, or a new master reports nothing about them for ten minutes. They need
-not wait for certainty: the storage cuts off whatever still runs.
+Normally the scheduler learns of a lost agent from TASK_UNREACHABLE. That update is missing in two
+cases, which leave the instance *stranded*:
+
+- The tasks had ended before the agent was lost.
+- A new master does not answer for the tasks of an agent that has not reregistered, for ten minutes.
+
+A replicated volume is an image in Ceph that any agent can attach. An instance with such volumes
+need not wait until its old tasks are certainly dead, because the storage cuts these tasks off. So
+`assessment.py` treats a stranded instance as unreachable, and the instance can fail over.
 """
 
 from collections.abc import Iterator, Mapping
@@ -13,25 +20,39 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.recovery.failure import Failure, FailureCause
 
 
-def stranded(
-    ledger: Ledger, agents: UnreachableAgents, failures: Mapping[str, Failure]
+def stranded_instances(
+    ledger: Ledger, agents: UnreachableAgents, task_failures: Mapping[str, Failure]
 ) -> Iterator[tuple[str, Failure]]:
-    """Yield their names and failures. `failures` are those that the tasks tell."""
-    for agent_id, since in sorted(agents.away.items()):
-        # Offers of others show that the silence is that of this agent, and not of the master.
-        is_silent = agent_id in agents.silent and agents.last_offer >= since
-        for name in ledger.index.on_agent(agent_id):
-            pod, known = ledger.pods[name], failures.get(name)
-            if not pod.data_outlives_agent or pod.reservation is None or ledger.rank(name) is None:
+    """Yield the name of each stranded instance, with its failure.
+
+    `task_failures` are the failures that the states of the tasks show, by instance.
+    """
+    for agent_id, lost_since in sorted(agents.away.items()):
+        # If offers have arrived since, the master works, and its silence is about this agent.
+        is_agent_silent = agent_id in agents.silent and agents.last_offer >= lost_since
+        for instance in ledger.index.on_agent(agent_id):
+            pod = ledger.pods[instance]
+            if not pod.data_outlives_agent or pod.reservation is None:
                 continue
-            if known is not None and known.cause is not FailureCause.DOWN:
+            if ledger.rank(instance) is None:  # svc.yml no longer asks for the instance
                 continue
-            if is_silent if pod.has_live_tasks else known is not None or _is_to_start(ledger, pod):
+            if _is_stranded(ledger, pod, task_failures.get(instance), is_agent_silent):
                 host = pod.reservation.hostname
-                yield name, Failure(FailureCause.UNREACHABLE, since, host, agent_id, lost=True)
+                failure = Failure(FailureCause.UNREACHABLE, lost_since, host, agent_id, lost=True)
+                yield instance, failure
 
 
-def _is_to_start(ledger: Ledger, pod: Pod) -> bool:
-    """One that was stopped for the maintenance of its host waits for the end of that."""
+def _is_stranded(
+    ledger: Ledger, pod: Pod, task_failure: Failure | None, is_agent_silent: bool
+) -> bool:
+    """Return whether an instance on a lost agent is stranded."""
+    if task_failure is not None and task_failure.cause is not FailureCause.DOWN:
+        return False  # the tasks already show what has happened to the agent
+    if pod.has_live_tasks:
+        return is_agent_silent
+    if task_failure is not None:
+        return True
+    # The tasks have ended without a failure, as in a restart. The instance should start again,
+    # unless it was stopped for the maintenance of its host: then it waits for the end of that.
     assert pod.reservation is not None
     return is_down(ledger, pod) and pod.reservation.hostname not in ledger.cordons
