@@ -1,12 +1,49 @@
-"""The rule that finds the leader of one endpoint, by what the instances say of themselves.
+"""Decides which instance gets the clients of one endpoint, from the answers of the instances.
 
-A former leader may still say that it leads: when it was cut off, or after a restart. So a claim
-alone does not move the clients. There must be a sign of an election; without one the claim is
-withheld, and an operator is told. All functions return a new `Election`; times are in seconds.
+An endpoint with a `role` in svc.yml points at the *leader* of a service, for example the primary of
+a database. The service elects its leader itself. The scheduler asks each instance once a second
+whether it leads. An instance that says yes *claims* the lead, and one without an answer is
+*silent*.
+
+A former leader may still claim the lead, after it was cut off or restarted. Writes to it would be
+lost. So a claim alone does not move the clients: there must be a sign of an election. Otherwise the
+claim is *withheld*, and the operator gets a warning. The scheduler stores which instances have led.
+
+The rules for competing leaders:
+
+    the instance that claims the lead          gets the clients
+    -----------------------------------------  ---------------------------------------------------
+    had the clients last                       yes; if it is silent, it keeps them for 10 s
+    has never led, and
+      the leader says no or is gone            immediately
+      the leader is silent                     immediately if it followed, otherwise after 10 s
+      the leader still says yes                immediately if it followed for 5 s after its start;
+                                               otherwise not, and after 3 s the instance counts as
+                                               one that has led before
+    has led before, and
+      then followed its successor              as soon as the successor says no, is silent or gone
+      the successor steps down for it          immediately
+      the successor says no after a restart    when the successor's readiness check passes, or
+                                               after 25 s if the successor has no such check
+      claimed together with its successor      when all answer and the successor said no for 25 s
+      did not follow, and the successor is     only by an operator's command
+      silent or gone
+
+An instance *follows* when it says no while another instance leads. A no during its start does not
+count: with a `readiness-check` until that check passes, otherwise for the first 5 s. An instance
+that has followed for a minute with a passed readiness check counts as one that has never led, until
+it restarts.
+
+Without a readiness check, a slow start cannot be distinguished from following. So such an instance
+never takes the clients from a leader that still says yes, however long it said no, if it was
+restarted, replaced or added after the first deployment. The instances of the first deployment do
+take the clients, after a no of 5 s.
+
+`leaders.py` calls the functions. They are pure, and return a new `Election`. Times are in seconds.
 """
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from typing import TypeVar
@@ -16,307 +53,443 @@ from immutables import Map
 T = TypeVar("T")
 
 SILENT_SECONDS = 10.0
-"""A leader that does not answer keeps its clients for so long: it may only be busy."""
+"""How long a silent leader keeps its clients. It may only be busy."""
 
 HANDOVER_SECONDS = 3.0
-"""Instances are not asked at the same moment, so two claims can overlap for so long in a
-handover."""
+"""How long two claims may overlap in a clean handover. Instances are asked at different times."""
 
 FOLLOW_SECONDS = 5.0
-"""A shorter no after a start may be recovery, not following."""
+"""How long a no must last to count as following. A shorter no may be a server that recovers."""
 
 YIELD_SECONDS = 25.0
-"""A shorter no of a leader may be a fault that passes, so a doubted claim does not win by it."""
+"""How long a leader must say no before a doubted claim wins. A shorter no may be a brief fault."""
 
 PROVEN_SECONDS = 60.0
-"""A former leader that follows for so long while its readiness check passes is like any other."""
+"""How long a former leader must follow, with a passed readiness check, to be trusted again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What a task said. `leads` is None if it did not answer. `ready` is False while it starts or
-    is being stopped, True if its readiness check has passed, and None if it has no such check."""
+    """The answer of one task to the question whether it leads."""
 
     instance: str
+    """The name of the pod instance."""
     task_id: str
+    """The task that was asked."""
     leads: bool | None
+    """Whether the task says that it leads; None if it did not answer."""
     ready: bool | None = None
+    """False while the task starts or is being stopped. Otherwise True if the task has a readiness
+    check, which has then passed, and None if it has no such check."""
 
 
-class Standing(IntEnum):
-    """How sure it is that a task has accepted another leader. The values are stored."""
+class FollowerStanding(IntEnum):
+    """How certain it is that a task has accepted another leader. The values are stored."""
 
     UNKNOWN = 0
+    """The task was not seen to follow."""
     FOLLOWED = 1
+    """After its start, the task said no while the leader said yes."""
     PROVEN = 2
+    """The task did so for PROVEN_SECONDS, with a passed readiness check."""
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
-    """What is known of the running task of an instance.
+class AnswerHistory:
+    """A summary of the answers of the running task of one instance.
 
-    `leads` and `ready` are its last answer, given without a break from `since` until `at`. `silent`
-    says that it has not answered after that. `claimed`: it has ever said that it leads. `rose`: its
-    claim followed a no, and nobody was elected since. `rivals` claimed at the same time.
-    `settled`: it has followed after its start, so that its no was no recovery.
+    The last three fields are not stored. So a new scheduler finds the task silent at first.
     """
 
     task_id: str
+    """The task that gave the answers."""
     leads: bool
+    """The last yes or no of the task."""
     ready: bool | None = None
-    claimed: bool = False
-    rose: bool = False
-    standing: Standing = Standing.UNKNOWN
+    """The `ready` of that answer."""
+    has_claimed: bool = False
+    """Whether the task has ever said yes."""
+    was_promoted: bool = False
+    """Whether the task went from no to yes after its start, which is the sign of an election. It is
+    reset when any instance gets the clients."""
+    standing: FollowerStanding = FollowerStanding.UNKNOWN
+    """How certainly the task follows, or followed before its present claim."""
     rivals: frozenset[str] = frozenset()
-    settled: bool = False
+    """The instances whose claims have overlapped with the task's present claim."""
+    followed_after_start: bool = False
+    """Whether the task said no for FOLLOW_SECONDS under a leader, and certainly had finished its
+    start. Such a no was real following, and not the recovery of a server."""
     silent: bool = True
+    """Whether the task has failed to answer since its last yes or no."""
     since: float = -math.inf
-    at: float = -math.inf
+    """Since when the task has given its last answer without a break."""
+    answered_at: float = -math.inf
+    """When the task last said yes or no."""
 
     @property
     def claims(self) -> bool:
+        """Whether the task says at present that it leads."""
         return self.leads and not self.silent
 
 
 @dataclass(frozen=True, slots=True)
 class Election:
-    """What is known of an endpoint.
+    """The state of one endpoint. Instances are given by name. The first four fields are stored.
 
-    `elected` got the clients last; it is the `leader` while it says so. `former` have led before,
-    or claimed to. `running` has the task id of each instance that runs. Nothing is decided until
-    all of them were `asked` by this scheduler; then it is `known`. `late` have restarted, or joined
-    a service that was deployed already.
-
-    The rest spares a look at all instances. `claimants` are those of `seen` that claim. `changed`
-    are those with news in `seen` or `running`; its reader empties it. `new_leader` says that the
-    others have not been compared with `elected` yet.
+    The last three fields only save time: with them, an answer needs no loop over all instances.
     """
 
     elected: str | None = None
+    """The instance that got the clients last, even if it has lost them since."""
     former: frozenset[str] = frozenset()
-    seen: Mapping[str, Seen] = field(default_factory=dict)
+    """The other instances that have led before, or have claimed to. Their claims are doubted."""
+    seen: Mapping[str, AnswerHistory] = field(default_factory=dict)
+    """The answers of each instance's running task, if that task has ever answered."""
     late: frozenset[str] = frozenset()
+    """The instances that have restarted, or have joined after the service's first deployment."""
     running: Mapping[str, str] = field(default_factory=dict)
+    """The id of the running task, by instance."""
     asked: Mapping[str, bool] = field(default_factory=dict)
+    """The instances that this scheduler has asked, as a set: the values are always True."""
     known: bool = False
+    """Whether this scheduler has asked all running instances. Until then it decides nothing."""
     leader: str | None = None
+    """The instance that has the clients now: `elected` while that says yes, otherwise None."""
     claimants: frozenset[str] = frozenset()
+    """The instances that claim the lead at present."""
     changed: frozenset[str] = frozenset()
+    """The instances whose answers or running task have changed. `leaders.py` empties this set."""
     new_leader: bool = False
+    """Whether the other instances have yet to be compared with a newly `elected` instance."""
 
     @property
     def withheld(self) -> tuple[str, ...]:
-        """The instances that say they lead, and do not get the clients."""
+        """The instances that claim the lead but do not get the clients, sorted."""
         return tuple(sorted(self.claimants - {self.leader})) if self.known else ()
+
+
+# -- inputs: which tasks run, what they answer, and an operator's choice --------------------------
 
 
 def with_running(
     election: Election, running: Mapping[str, str], now: float, *, deployed: bool = False
 ) -> Election:
-    """Take in all tasks that run, as `with_tasks` does."""
-    tasks = {name: running.get(name) for name in (*running, *election.running, *election.seen)}
-    return with_tasks(election, tasks, now, deployed=deployed)
+    """Return the election in which exactly these tasks run. `running` has task ids by instance.
 
-
-def with_tasks(
-    election: Election, tasks: Mapping[str, str | None], now: float, *, deployed: bool = False
-) -> Election:
-    """Take in which task runs in each of these instances, if any. What other tasks said is
-    forgotten, but not who has led.
-
-    `deployed` says that the service's first deployment was complete before.
+    For `deployed`, see `with_changed_tasks`.
     """
-    seen = election.seen
-    ended = {name for name, id_ in tasks.items() if name in seen and seen[name].task_id != id_}
-    other = {name: id_ for name, id_ in tasks.items() if election.running.get(name) != id_}
-    if ended or other:
-        new = {name for name, id_ in other.items() if deployed and id_ and name not in seen}
-        late = (ended | new) - election.late
+    instances = (*running, *election.running, *election.seen)
+    task_ids = {instance: running.get(instance) for instance in instances}
+    return with_changed_tasks(election, task_ids, now, deployed=deployed)
+
+
+def with_changed_tasks(
+    election: Election, task_ids: Mapping[str, str | None], now: float, *, deployed: bool = False
+) -> Election:
+    """Return the election with these running tasks, by instance. None means that no task runs.
+
+    The answers of a task that has ended are forgotten, but not whether its instance has led.
+    `deployed` says that the service's first deployment was already complete.
+    """
+    histories = election.seen
+    ended = {
+        instance
+        for instance, task_id in task_ids.items()
+        if instance in histories and histories[instance].task_id != task_id
+    }
+    changed_ids = {
+        instance: task_id
+        for instance, task_id in task_ids.items()
+        if election.running.get(instance) != task_id
+    }
+    if ended or changed_ids:
+        joined = {
+            instance
+            for instance, task_id in changed_ids.items()
+            if deployed and task_id and instance not in histories
+        }
+        newly_late = (ended | joined) - election.late
         election = replace(
-            _with_seen(election, dict.fromkeys(ended)),
-            running=_updated(election.running, other),
-            late=election.late | late if late else election.late,
-            changed=election.changed.union(ended, other),
+            _with_histories(election, dict.fromkeys(ended)),
+            running=_updated_map(election.running, changed_ids),
+            late=election.late | newly_late if newly_late else election.late,
+            changed=election.changed.union(ended, changed_ids),
         )
-    return _decided(election, now)
+    return _with_decision(election, now)
 
 
 def with_answer(election: Election, answer: Answer, now: float) -> Election:
-    """Take in an answer. One from a task that has ended meanwhile is ignored."""
-    name = answer.instance
-    if election.running.get(name) != answer.task_id:
+    """Return the election after an answer. The answer of a task that has ended is ignored."""
+    instance = answer.instance
+    if election.running.get(instance) != answer.task_id:
         return election
-    own = election.seen.get(name)
+    history = election.seen.get(instance)
     if answer.leads is not None:
-        own = _after(own, answer, answer.leads, now)
-    elif own is not None:
-        own = replace(own, silent=True)
-    election = _with_seen(election, {name: own})
-    # A follower is compared with the leader alone, and a claimant with the other claimants.
-    concerns_all = name == election.elected or election.new_leader
-    names = election.seen if concerns_all else election.claimants | ({name} if own else set())
-    compared = ((each, _compared(election, each)) for each in names)
-    news = {each: seen for each, seen in compared if seen is not election.seen[each]}
-    asked = _updated(election.asked, {name: True})
-    return _decided(replace(_with_seen(election, news), asked=asked, new_leader=False), now)
+        history = _history_after_answer(history, answer, answer.leads, now)
+    elif history is not None:
+        history = replace(history, silent=True)
+    election = _with_histories(election, {instance: history})
+    election = _with_histories(election, _histories_changed_by_comparison(election, instance))
+    asked = _updated_map(election.asked, {instance: True})
+    return _with_decision(replace(election, asked=asked, new_leader=False), now)
 
 
-def _with_seen(election: Election, news: Mapping[str, Seen | None]) -> Election:
-    """Change `seen`, and what follows from it. None forgets an instance."""
-    if not news:
+def with_leader(election: Election, instance: str) -> Election:
+    """Return the election in which the instance has the clients.
+
+    The previous leader, and each other instance whose last answer was yes, is doubted from now on.
+    The earlier signs in favour of these claims are used up.
+    """
+    reset_claims = {
+        claimant: replace(history, was_promoted=False, standing=FollowerStanding.UNKNOWN)
+        for claimant, history in election.seen.items()
+        if history.leads
+    }
+    previous_leader = (election.elected,) if election.elected else ()
+    doubted = election.former.union(reset_claims, previous_leader) - {instance}
+    election = _with_histories(election, reset_claims)
+    return replace(election, elected=instance, leader=instance, former=doubted, new_leader=True)
+
+
+def _with_histories(election: Election, changes: Mapping[str, AnswerHistory | None]) -> Election:
+    """Return the election with these histories, by instance. None removes a history."""
+    if not changes:
         return election
-    claiming = (name for name, seen in news.items() if seen is not None and seen.claims)
+    claiming = (name for name, history in changes.items() if history is not None and history.claims)
     return replace(
         election,
-        seen=_updated(election.seen, news),
-        claimants=election.claimants.difference(news).union(claiming),
-        changed=election.changed.union(news),
+        seen=_updated_map(election.seen, changes),
+        claimants=election.claimants.difference(changes).union(claiming),
+        changed=election.changed.union(changes),
     )
 
 
-def _updated(known: Mapping[str, T], news: Mapping[str, T | None]) -> Mapping[str, T]:
-    """Return a changed copy, which shares the rest with the former one."""
-    new = (known if isinstance(known, Map) else Map(known)).mutate()
-    for name, value in news.items():
+def _updated_map(original: Mapping[str, T], changes: Mapping[str, T | None]) -> Mapping[str, T]:
+    """Return a copy with the changes, in which None removes a key. It shares the other entries."""
+    copy = (original if isinstance(original, Map) else Map(original)).mutate()
+    for key, value in changes.items():
         if value is not None:
-            new[name] = value
-        elif name in new:
-            del new[name]
-    return new.finish()
+            copy[key] = value
+        elif key in copy:
+            del copy[key]
+    return copy.finish()
 
 
-def with_leader(election: Election, name: str) -> Election:
-    """Give the clients to that instance. All others that have led or claim to are doubted."""
-    claims = {
-        each: replace(seen, rose=False, standing=Standing.UNKNOWN)
-        for each, seen in election.seen.items()
-        if seen.leads
-    }
-    former = election.former.union(claims, (election.elected,) if election.elected else ())
-    election = _with_seen(election, claims)
-    return replace(election, elected=name, leader=name, former=former - {name}, new_leader=True)
+# -- the history of one instance ------------------------------------------------------------------
 
 
-def _after(before: Seen | None, answer: Answer, leads: bool, now: float) -> Seen:
-    if before is None:
-        before = Seen(answer.task_id, leads)
-    same = before.leads == leads
-    unbroken = same and not before.silent and (leads or before.ready == answer.ready)
-    had_started = before.ready is not False or before.standing >= Standing.FOLLOWED
-    return Seen(
+def _history_after_answer(
+    previous: AnswerHistory | None, answer: Answer, leads: bool, now: float
+) -> AnswerHistory:
+    """Return the history of a task after it has said yes or no. `leads` is that answer."""
+    if previous is None:
+        previous = AnswerHistory(answer.task_id, leads)
+    is_same_answer = previous.leads == leads
+    steps_down = previous.leads and not leads
+    # A no begins anew when the task becomes ready, so that the time of its start does not count.
+    is_unbroken = (
+        is_same_answer and not previous.silent and (leads or previous.ready == answer.ready)
+    )
+    if not leads:
+        was_promoted = False
+    elif is_same_answer:
+        was_promoted = previous.was_promoted
+    else:  # A change from no to yes proves nothing if the task said no only while it started.
+        had_followed = previous.standing >= FollowerStanding.FOLLOWED
+        was_promoted = previous.ready is not False or had_followed
+    return AnswerHistory(
         answer.task_id,
         leads,
         answer.ready,
-        claimed=before.claimed or leads,
-        rose=leads and (before.rose if same else had_started),
-        standing=before.standing if same or leads else Standing.UNKNOWN,
-        rivals=before.rivals if same else frozenset(),
-        settled=before.settled and (same or leads),
+        has_claimed=previous.has_claimed or leads,
+        was_promoted=was_promoted,
+        standing=FollowerStanding.UNKNOWN if steps_down else previous.standing,
+        rivals=previous.rivals if is_same_answer else frozenset(),
+        followed_after_start=previous.followed_after_start and not steps_down,
         silent=False,
-        since=before.since if unbroken else now,
-        at=now,
+        since=previous.since if is_unbroken else now,
+        answered_at=now,
     )
 
 
-def _compared(election: Election, name: str) -> Seen:
-    """Return what is known of an instance, with what follows from the answers of the others."""
-    own = election.seen[name]
-    if own.claims:
-        slack = HANDOVER_SECONDS if election.elected else -math.inf
-        rivals = {
-            other
-            for other in election.claimants
-            if other != name and _together(own, election.seen[other]) >= slack
-        }
-        return own if rivals <= own.rivals else replace(own, rivals=own.rivals | rivals)
-    leader = election.seen.get(election.elected or "")
-    if own.silent or own.ready is False or leader is None or not leader.claims:
-        return own
-    standing = Standing.UNKNOWN
-    if own.ready and _together(own, leader) >= PROVEN_SECONDS:
-        standing = Standing.PROVEN
-    elif leader.at >= own.since and (own.claimed or own.ready or _lasted(own) >= FOLLOW_SECONDS):
-        standing = Standing.FOLLOWED
-    settled = _lasted(own) >= FOLLOW_SECONDS and _start_is_known(election, name)
-    if standing <= own.standing and (own.settled or not settled):
-        return own
-    return replace(own, standing=max(own.standing, standing), settled=own.settled or settled)
+def _histories_changed_by_comparison(election: Election, asked: str) -> dict[str, AnswerHistory]:
+    """Compare the instances that an answer of `asked` concerns. Return the changed histories.
 
-
-def _start_is_known(election: Election, name: str) -> bool:
-    """Return whether a long no of the instance can be told from its start.
-
-    Without a readiness check it cannot: a server may recover or copy data for any time. Only the
-    instances of the first deployment have none to recover.
+    A follower is compared only with the leader, and a claimant only with the other claimants. So
+    only an answer of the leader, or a new leader, concerns all instances.
     """
-    return election.seen[name].ready is not None or name not in election.late
+    if asked == election.elected or election.new_leader:
+        concerned: Iterable[str] = election.seen
+    else:
+        concerned = election.claimants | ({asked} if asked in election.seen else set())
+    changes = {}
+    for instance in concerned:
+        history = _compared(election, instance)
+        if history is not election.seen[instance]:
+            changes[instance] = history
+    return changes
 
 
-def _together(one: Seen, other: Seen) -> float:
-    return min(one.at, other.at) - max(one.since, other.since)
+def _compared(election: Election, instance: str) -> AnswerHistory:
+    """Return the instance's history with the conclusions from the answers of the other instances.
+
+    A claimant may gain rivals, and a follower may gain standing. Otherwise the result is the same
+    object.
+    """
+    history = election.seen[instance]
+    if history.claims:
+        return _with_rivals(election, instance)
+    leader = election.seen.get(election.elected or "")
+    if history.silent or history.ready is False or leader is None or not leader.claims:
+        return history
+
+    # The instance says no, is not starting or stopping, and the leader says yes.
+    is_long_no = _answer_seconds(history) >= FOLLOW_SECONDS
+    leader_answered_meanwhile = leader.answered_at >= history.since
+    standing = FollowerStanding.UNKNOWN
+    if history.ready and _overlap_seconds(history, leader) >= PROVEN_SECONDS:
+        standing = FollowerStanding.PROVEN
+    elif leader_answered_meanwhile and (history.has_claimed or history.ready or is_long_no):
+        standing = FollowerStanding.FOLLOWED
+    standing = max(history.standing, standing)
+    followed = history.followed_after_start or (is_long_no and _start_is_known(election, instance))
+    if standing == history.standing and followed == history.followed_after_start:
+        return history
+    return replace(history, standing=standing, followed_after_start=followed)
 
 
-def _lasted(seen: Seen) -> float:
-    return seen.at - seen.since
+def _with_rivals(election: Election, claimant: str) -> AnswerHistory:
+    """Return the claimant's history with all its rivals, or the same object if none is new.
+
+    Before the first leader there can be no handover, so any other claimant is a rival.
+    """
+    history = election.seen[claimant]
+    least_overlap = HANDOVER_SECONDS if election.elected else -math.inf
+    rivals = {
+        other
+        for other in election.claimants
+        if other != claimant and _overlap_seconds(history, election.seen[other]) >= least_overlap
+    }
+    return history if rivals <= history.rivals else replace(history, rivals=history.rivals | rivals)
 
 
-def _decided(election: Election, now: float) -> Election:
-    if not election.known and not all(name in election.asked for name in election.running):
+def _start_is_known(election: Election, instance: str) -> bool:
+    """Return whether a long no of the instance can be distinguished from a slow start.
+
+    That needs a readiness check, because a server may recover or copy data for any length of time.
+    The instances of the first deployment are the exception: they have no data to recover.
+    """
+    has_readiness_check = election.seen[instance].ready is not None
+    return has_readiness_check or instance not in election.late
+
+
+def _overlap_seconds(first: AnswerHistory, second: AnswerHistory) -> float:
+    """Return for how long the last answers of two tasks overlap; negative if they do not."""
+    return min(first.answered_at, second.answered_at) - max(first.since, second.since)
+
+
+def _answer_seconds(history: AnswerHistory) -> float:
+    """Return for how long the task has given its last answer without a break."""
+    return history.answered_at - history.since
+
+
+# -- the decision ---------------------------------------------------------------------------------
+
+
+def _with_decision(election: Election, now: float) -> Election:
+    """Return the election with the instance that has the clients now.
+
+    The clients move only if exactly one claimant wins. Otherwise each claimant that is a rival of
+    the elected instance is doubted from now on.
+    """
+    if not election.known and not all(instance in election.asked for instance in election.running):
         return election
-    last = election.seen.get(election.elected or "")
-    holds = last is not None and last.leads and (last.claims or now - last.at <= SILENT_SECONDS)
-    election = replace(election, known=True, leader=election.elected if holds else None)
-    claimants = election.claimants - {election.elected}
-    winners = [name for name in claimants if _wins(election, name)]
+    leader = election.elected if _keeps_clients(election, now) else None
+    election = replace(election, known=True, leader=leader)
+    challengers = election.claimants - {election.elected}
+    winners = [instance for instance in challengers if _wins(election, instance)]
     if len(winners) == 1:
         return with_leader(election, winners[0])
-    doubted = {name for name in claimants if election.elected in election.seen[name].rivals}
+    doubted = {name for name in challengers if election.elected in election.seen[name].rivals}
     return replace(election, former=election.former | doubted)
 
 
-def _wins(election: Election, name: str) -> bool:
-    """Return whether there is a sign that the instance, which claims to lead, was elected."""
-    own, last = election.seen[name], election.seen.get(election.elected or "")
-    doubted = name in election.former
-    opponents = own.rivals if doubted else own.rivals - election.former
-    if (
-        own.rose
-        and (not doubted or own.standing is Standing.PROVEN)
-        and _may_replace(election, name)
-    ):
-        return all(not _rose(election, other) for other in opponents)
-    if last is not None and last.claims:
+def _keeps_clients(election: Election, now: float) -> bool:
+    """Return whether the elected instance says yes, or has only been silent briefly after a yes."""
+    history = election.seen.get(election.elected or "")
+    if history is None or not history.leads:
         return False
-    if own.rose and own.standing >= Standing.FOLLOWED and not own.rivals:
+    return history.claims or now - history.answered_at <= SILENT_SECONDS
+
+
+def _wins(election: Election, claimant: str) -> bool:
+    """Return whether there is a sign that the service has elected the claimant."""
+    history = election.seen[claimant]
+    is_doubted = claimant in election.former
+    # A claimant that has never led need not wait for former leaders to give up their claims.
+    opponents = history.rivals if is_doubted else history.rivals - election.former
+
+    # A trusted follower was promoted. It wins unless an opponent was promoted, too.
+    is_trusted = not is_doubted or history.standing is FollowerStanding.PROVEN
+    if history.was_promoted and is_trusted and _may_replace(election, claimant):
+        return not any(_was_promoted(election, opponent) for opponent in opponents)
+
+    # No other claim wins against an elected instance that still says yes.
+    elected = election.seen.get(election.elected or "")
+    if elected is not None and elected.claims:
+        return False
+
+    # A follower was promoted, and no claim has overlapped with its own. It may be a former leader.
+    has_followed = history.standing >= FollowerStanding.FOLLOWED
+    if history.was_promoted and has_followed and not history.rivals:
         return True
+
+    # The elected instance is silent, but still has its clients.
     if election.leader is not None:
         return False
-    if doubted and election.elected is not None:
+
+    # No instance has the clients. All opponents must have given up their claims. For a former
+    # leader, its successor is always an opponent.
+    if is_doubted and election.elected is not None:
         opponents |= {election.elected}
-    return all(_has_yielded(election, other, name) for other in opponents)
+    return all(_has_yielded(election, opponent, claimant) for opponent in opponents)
 
 
-def _may_replace(election: Election, name: str) -> bool:
-    """Return whether the instance has followed surely enough to take the clients of the leader."""
-    own = election.seen[name]
-    if election.leader is None or own.settled:
+def _may_replace(election: Election, claimant: str) -> bool:
+    """Return whether the claimant has followed certainly enough to take the leader's clients."""
+    history = election.seen[claimant]
+    if election.leader is None or history.followed_after_start:
         return True
-    return election.seen[election.leader].silent and own.standing >= Standing.FOLLOWED
+    return election.seen[election.leader].silent and history.standing >= FollowerStanding.FOLLOWED
 
 
-def _rose(election: Election, name: str) -> bool:
-    return name in election.seen and election.seen[name].rose
+def _was_promoted(election: Election, instance: str) -> bool:
+    return instance in election.seen and election.seen[instance].was_promoted
 
 
-def _has_yielded(election: Election, name: str, to: str) -> bool:
-    """Return whether an instance has given up its claim. Silence is no sign of that, and neither
-    is the no of a server that starts or stops."""
-    seen, claim = election.seen.get(name), election.seen[to]
-    if seen is None or seen.leads or seen.silent or seen.ready is False:
+def _has_yielded(election: Election, opponent: str, claimant: str) -> bool:
+    """Return whether the opponent has given up the lead in favour of the claimant.
+
+    The opponent must say no. Silence is no sign, and neither is the no of a server that starts or
+    stops.
+    """
+    history = election.seen.get(opponent)
+    claim = election.seen[claimant]
+    if history is None or history.leads or history.silent or history.ready is False:
         return False
-    if not claim.rivals and (seen.claimed or seen.ready):
+
+    # The same task has gone from yes to no, so this is not the no of a restarted server.
+    has_stepped_down = history.has_claimed
+    # The claims never overlapped, and the opponent has stepped down or passes its readiness check.
+    if not claim.rivals and (has_stepped_down or history.ready):
         return True
-    if seen.claimed and (to not in election.former or claim.settled):
+    # The opponent has stepped down for a claimant that has never led, or has really followed.
+    if has_stepped_down and (claimant not in election.former or claim.followed_after_start):
         return True
-    all_answer = all(n in election.seen and not election.seen[n].silent for n in election.running)
-    return _lasted(seen) >= YIELD_SECONDS and (all_answer or not claim.rivals)
+
+    # Otherwise the no must last. After overlapping claims, all instances must also answer.
+    all_answer = all(
+        instance in election.seen and not election.seen[instance].silent
+        for instance in election.running
+    )
+    return _answer_seconds(history) >= YIELD_SECONDS and (all_answer or not claim.rivals)

@@ -1,7 +1,18 @@
-"""Keeps the elections of all endpoints of a service, and has them stored before they are shown."""
+"""Keeps track of the leader of each endpoint of a service, stores it, and logs its changes.
 
-from collections.abc import Iterable, Iterator, Mapping
+An endpoint with a `role` in svc.yml points at the *leader* of a service, for example the primary of
+a database. The scheduler asks each instance once a second whether it leads. An `Election` holds the
+answers for one endpoint, and `election.py` decides from them which instance gets the clients.
+
+`framework/service.py` has one `EndpointLeaders` for each service. It passes the answers on, and
+calls `step` after them and after each step of the core. `step` changes the published `status` and
+yields the write to ZooKeeper together. So clients never see a leader that is not stored, and a new
+scheduler knows which instances have led.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 from holdfast.core import effects as ef
 from holdfast.core.errors import Conflict, NotFound
@@ -13,9 +24,9 @@ from holdfast.core.roles.election import (
     Answer,
     Election,
     with_answer,
+    with_changed_tasks,
     with_leader,
     with_running,
-    with_tasks,
 )
 from holdfast.core.roles.records import ROLES_PATH, elections_to_json, stored_elections
 from holdfast.core.roles.role import Role, role_of
@@ -27,73 +38,99 @@ from holdfast.service.model import ServiceSpec
 
 
 def listening_tasks(
-    service: ServiceSpec, pods: Mapping[str, Pod], spec: EndpointSpec
+    service: ServiceSpec, pods: Mapping[str, Pod], endpoint: EndpointSpec
 ) -> dict[str, Task]:
-    """Return by instance the task that listens on the endpoint's port, if it may run."""
-    assert spec.pod is not None, "an endpoint with a role has a pod"
-    found = {}
-    for index in range(service.pod(spec.pod).count):
-        name = f"{spec.pod}-{index}"
-        if (task := listening_task(pods.get(name), spec)) is not None:
-            found[name] = task
-    return found
+    """Return the `listening_task` of each instance that has one, by the name of the instance."""
+    assert endpoint.pod is not None, "an endpoint with a role has a pod"
+    tasks = {}
+    for index in range(service.pod(endpoint.pod).count):
+        instance = f"{endpoint.pod}-{index}"
+        if (task := listening_task(pods.get(instance), endpoint)) is not None:
+            tasks[instance] = task
+    return tasks
 
 
-def listening_task(pod: Pod | None, spec: EndpointSpec) -> Task | None:
-    """Return the task of the instance that listens on the endpoint's port, if it may run."""
+def listening_task(pod: Pod | None, endpoint: EndpointSpec) -> Task | None:
+    """Return the task of the instance that has the endpoint's port; None unless it may be running.
+
+    A task on an unreachable agent may be running.
+    """
     if pod is None or pod.reservation is None:
         return None
-    name = next((port.task for port in pod.reservation.ports if port.name == spec.port), None)
-    task = pod.server(name) if name is not None else None
-    runs = task is not None and (task.uncertain or task.state is TaskState.RUNNING)
-    return task if runs else None
+    ports = pod.reservation.ports
+    task_name = next((port.task for port in ports if port.name == endpoint.port), None)
+    task = pod.server(task_name) if task_name is not None else None
+    may_run = task is not None and (task.uncertain or task.state is TaskState.RUNNING)
+    return task if may_run else None
+
+
+class _EndpointScope(NamedTuple):
+    """The parts of svc.yml that decide which tasks belong to an endpoint."""
+
+    pod_type: str | None
+    """The pod type of the instances."""
+    port: str | None
+    """The name of the port."""
+    instance_count: int
+    """The `count` of the pod type."""
 
 
 class EndpointLeaders:
-    """The leaders of one service. `status` has the endpoints whose leader is known; it changes
-    only in `step`, together with the record."""
+    """The elections of all endpoints with a `role` of one service."""
 
     def __init__(self, ledger: Ledger, stored: Stored) -> None:
-        """`stored` are the records of the service. Raises BadRecord."""
+        """Load the elections from `stored`, the records of the service. Raises BadRecord."""
         self._ledger = ledger
+        """The records of the service in memory."""
         self._elections = stored_elections(stored)
+        """The elections, by the name of the endpoint."""
         self._record = elections_to_json(self._elections)
-        self._deployed = ledger.deployed is not None
+        """The elections as they were last stored."""
+        self._was_deployed = ledger.deployed is not None
+        """Whether the service's first deployment was complete at the previous step."""
         self._roles: Mapping[str, Role] = {}
+        """The last result of `roles`."""
         self.status: Mapping[str, RoleStatus] = {}
-        self._changes: dict[str, None] = {}
-        self._followed: dict[str, tuple[str | None, str | None, int]] = {}
-        """By endpoint, the pod type, port and count for which all records have been looked at."""
+        """The published state, by endpoint. An endpoint is missing until all its instances have
+        been asked. Only `step` changes this attribute."""
+        self._changed_instances: dict[str, None] = {}
+        """The instances whose record has changed since the last step. The ledger adds them."""
+        self._scanned_scopes: dict[str, _EndpointScope] = {}
+        """By endpoint, the scope for which all instances have been scanned. While the scope stays
+        the same, a step reads only the changed instances."""
         self.follow()
 
     def follow(self) -> None:
-        """Follow the changes of the ledger. Repeat that after its `begin_anew`."""
-        left, self._changes = self._changes, self._ledger.changes.follow()
-        self._changes.clear()
-        self._changes.update(left)
+        """Register with the ledger for changes of instances.
+
+        Call this again after a change of svc.yml, because the ledger then drops all registrations.
+        """
+        unprocessed = self._changed_instances
+        self._changed_instances = self._ledger.changes.follow()
+        self._changed_instances.clear()  # a new registration begins with all instances
+        self._changed_instances.update(unprocessed)
 
     def roles(self, now: float) -> Mapping[str, Role]:
-        """Return what is sure of each endpoint with a `role`, for the next step of the core."""
-        before, elections = self._roles, self._elections
-        self._roles = {
-            spec.name: role_of(
-                _of_pod(elections.get(spec.name, Election()), spec),
-                spec.pod,
-                before.get(spec.name),
-                now,
-            )
-            for spec in self._ledger.service.endpoints
-            if spec.role is not None and spec.pod is not None
-        }
-        return self._roles
+        """Return the current role of each endpoint, by name, for the next step of the core."""
+        roles = {}
+        for endpoint in self._ledger.service.endpoints:
+            if endpoint.role is not None and endpoint.pod is not None:
+                election = self._election_of(endpoint)
+                previous = self._roles.get(endpoint.name)
+                roles[endpoint.name] = role_of(election, endpoint.pod, previous, now)
+        self._roles = roles
+        return roles
 
     def heard(self, endpoint: str, answer: Answer, now: float) -> None:
-        """Take in what an instance said."""
+        """Add the answer of an instance to the election of the endpoint."""
         if endpoint in self._elections:
             self._elections[endpoint] = with_answer(self._elections[endpoint], answer, now)
 
     def set_leader(self, endpoint: str, instance: str) -> str:
-        """Carry out an operator's decision, and return the answer. Raises CommandRefused."""
+        """Give the clients to the instance that an operator has chosen, and return the reply.
+
+        Raises NotFound or Conflict. The instance must itself say that it leads.
+        """
         election = self._elections.get(endpoint)
         if election is None:
             raise NotFound(f"there is no endpoint {endpoint!r} with a `role`; nothing was changed")
@@ -104,95 +141,155 @@ class EndpointLeaders:
                 f"{instance} does not say that it leads; nothing was changed. This command elects"
                 " nobody: first promote the instance with the tools of the service"
             )
-        self._elections[endpoint] = election = with_leader(election, instance)
-        text = f"{instance} gets the clients of {endpoint}"
+        election = with_leader(election, instance)
+        self._elections[endpoint] = election
+        reply = f"{instance} gets the clients of {endpoint}"
         if election.withheld:
-            text += f". Stop or demote {', '.join(election.withheld)}, which may still take writes"
-        return text
+            reply += f". Stop or demote {', '.join(election.withheld)}, which may still take writes"
+        return reply
 
     def step(self, now: float) -> Iterator[ef.Effect]:
-        """Take in which tasks run. Yield the record if it has changed, and lines for the log."""
-        ledger, changed = self._ledger, take(self._changes, len(self._changes))
-        specs = [spec for spec in ledger.service.endpoints if spec.role is not None]
-        elections = {spec.name: self._with_tasks(spec, changed, now) for spec in specs}
-        self._followed = {spec.name: self._basis(spec) for spec in specs}
-        self._deployed = ledger.deployed is not None
-        record = elections_to_json(elections, self._record)
-        before, self._record = self._record, record
-        done = ledger.uninstalling is not None and ledger.uninstalling.deregistering
-        if record != before and not done:
+        """Update the elections with the tasks that run now, and publish the new `status`.
+
+        Yield the write of the record if it has changed, and the lines to log. The caller must
+        consume the iterator completely.
+        """
+        ledger = self._ledger
+        changed_instances = take(self._changed_instances, len(self._changed_instances))
+        endpoints = [endpoint for endpoint in ledger.service.endpoints if endpoint.role is not None]
+        elections = {
+            endpoint.name: self._election_with_current_tasks(endpoint, changed_instances, now)
+            for endpoint in endpoints
+        }
+        self._scanned_scopes = {endpoint.name: self._scope_of(endpoint) for endpoint in endpoints}
+        self._was_deployed = ledger.deployed is not None
+
+        previous_record = self._record
+        record = elections_to_json(elections, previous_record)
+        self._record = record
+        # In the last stage of an uninstall, the records of the service are being deleted.
+        is_being_deleted = ledger.uninstalling is not None and ledger.uninstalling.deregistering
+        if record != previous_record and not is_being_deleted:
             yield ef.Write(ROLES_PATH, record)
-        status = {
-            name: _status(election, self.status.get(name), now)
+
+        statuses = {
+            name: _status_of(election, self.status.get(name), now)
             for name, election in elections.items()
             if election.known
         }
+        # The record and the statuses have now used each election's set of changed instances.
         self._elections = {
             name: replace(election, changed=frozenset()) for name, election in elections.items()
         }
-        for name, each in status.items():
-            told = self.status.get(name)
-            if told is not None and each == replace(told, starting=each.starting):
-                continue
-            if each.withheld:
-                # In a switchover claims overlap for a moment. If that lasts, its failure tells.
-                if not any(s.is_running and s.endpoint == name for s in ledger.switchovers):
-                    yield ef.Log(each.alarm(name), warning=True)
-            elif each.elected is not None:
-                yield ef.Log(f"endpoint {name}: {each.leader or 'no instance'} leads")
-        self.status = status
+        for name, status in statuses.items():
+            yield from self._log_change(name, status)
+        self.status = statuses
 
-    def _basis(self, spec: EndpointSpec) -> tuple[str | None, str | None, int]:
-        return spec.pod, spec.port, self._ledger.service.pod(spec.pod or "").count
+    def _log_change(self, endpoint: str, status: RoleStatus) -> Iterator[ef.Log]:
+        """Yield a log line if the leader or the withheld claims differ from the published ones."""
+        published = self.status.get(endpoint)
+        if published is not None and status == replace(published, starting=status.starting):
+            return
+        if status.withheld:
+            # In a switchover, claims overlap for a moment. If the overlap lasts, the switchover
+            # fails and logs that itself.
+            is_switching_over = any(
+                switchover.is_running and switchover.endpoint == endpoint
+                for switchover in self._ledger.switchovers
+            )
+            if not is_switching_over:
+                yield ef.Log(status.alarm(endpoint), warning=True)
+        elif status.elected is not None:
+            yield ef.Log(f"endpoint {endpoint}: {status.leader or 'no instance'} leads")
 
-    def _with_tasks(self, spec: EndpointSpec, changed: Iterable[str], now: float) -> Election:
-        """Return the election of the endpoint with the tasks that run now."""
+    def _scope_of(self, endpoint: EndpointSpec) -> _EndpointScope:
+        instance_count = self._ledger.service.pod(endpoint.pod or "").count
+        return _EndpointScope(endpoint.pod, endpoint.port, instance_count)
+
+    def _election_of(self, endpoint: EndpointSpec) -> Election:
+        """Return the endpoint's election, without its leaders if svc.yml changed its pod type."""
+        election = self._elections.get(endpoint.name, Election())
+        if election.elected is None:
+            return election
+        elected_pod_type = election.elected.rpartition("-")[0]
+        if elected_pod_type == endpoint.pod:
+            return election
+        return replace(election, elected=None, former=frozenset(), known=False, leader=None)
+
+    def _election_with_current_tasks(
+        self, endpoint: EndpointSpec, changed_instances: Iterable[str], now: float
+    ) -> Election:
+        """Return the endpoint's election with the tasks that run now."""
         ledger = self._ledger
-        election = _of_pod(self._elections.get(spec.name, Election()), spec)
-        if self._followed.get(spec.name) != self._basis(spec):
-            tasks = listening_tasks(ledger.service, ledger.pods, spec)
-            running = {name: task.id for name, task in tasks.items()}
-            return with_running(election, running, now, deployed=self._deployed)
-        own = (
-            name for name in changed if type_of(name) == spec.pod and ledger.rank(name) is not None
-        )
-        found = ((name, listening_task(ledger.pods.get(name), spec)) for name in own)
-        ids = {name: task.id if task else None for name, task in found}
-        return with_tasks(election, ids, now, deployed=self._deployed)
+        election = self._election_of(endpoint)
+        if self._scanned_scopes.get(endpoint.name) != self._scope_of(endpoint):
+            tasks = listening_tasks(ledger.service, ledger.pods, endpoint)
+            running = {instance: task.id for instance, task in tasks.items()}
+            return with_running(election, running, now, deployed=self._was_deployed)
+
+        task_ids: dict[str, str | None] = {}
+        for instance in changed_instances:
+            # An instance has no rank if svc.yml no longer asks for it.
+            if type_of(instance) == endpoint.pod and ledger.rank(instance) is not None:
+                task = listening_task(ledger.pods.get(instance), endpoint)
+                task_ids[instance] = task.id if task else None
+        return with_changed_tasks(election, task_ids, now, deployed=self._was_deployed)
 
 
-def _status(election: Election, before: RoleStatus | None, now: float) -> RoleStatus:
-    """`before` is the status as it was when `changed` was last emptied."""
-    names = election.changed if before else frozenset(election.running)
-    before = before or RoleStatus(None, since=now)
-    leader, withheld = election.leader, election.withheld
-    same = bool(withheld) if before.withheld else not withheld and leader == before.leader
-    silent, starting = before.silent, before.starting
-    if other := {name for name in names if _is_silent(election, name) != (name in silent)}:
-        kept = {name: since for name, since in silent.items() if name not in other}
-        silent = kept | {name: now for name in sorted(other) if name not in silent}
-    if other := {name for name in names if _is_starting(election, name) != (name in starting)}:
-        starting ^= other
-    lapsed = before.lapsed
-    if other := {n for n in names if (n in silent and n in election.seen) != (n in lapsed)}:
-        lapsed ^= other
-    # The time for the first election begins when the instances have started.
-    is_too_early = election.elected is None and not withheld and bool(before.starting)
-    since = before.since if same and not is_too_early else now
-    return RoleStatus(leader, withheld, election.elected, since, silent, starting, lapsed)
+def _status_of(election: Election, previous: RoleStatus | None, now: float) -> RoleStatus:
+    """Return the status of an endpoint.
+
+    `previous` is the status from the time when `election.changed` was last emptied. Only the
+    changed instances are checked again. Without a previous status, all running instances are.
+    """
+    to_check = election.changed if previous else frozenset(election.running)
+    previous = previous or RoleStatus(None, since=now)
+
+    silent = previous.silent
+    toggled = {name for name in to_check if _is_silent(election, name) != (name in silent)}
+    if toggled:
+        still_silent = {name: since for name, since in silent.items() if name not in toggled}
+        newly_silent = {name: now for name in sorted(toggled) if name not in silent}
+        silent = still_silent | newly_silent
+    starting = _updated_set(previous.starting, to_check, lambda name: _is_starting(election, name))
+    stopped_answering = _updated_set(
+        previous.lapsed, to_check, lambda name: name in silent and name in election.seen
+    )
+
+    withheld = election.withheld
+    if previous.withheld:  # a dispute keeps its time for as long as any claim is withheld
+        is_same_state = bool(withheld)
+    else:
+        is_same_state = not withheld and election.leader == previous.leader
+    # The wait for the first leader begins only when the instances have finished their start.
+    still_starts = election.elected is None and not withheld and bool(previous.starting)
+    since = previous.since if is_same_state and not still_starts else now
+    return RoleStatus(
+        election.leader, withheld, election.elected, since, silent, starting, stopped_answering
+    )
 
 
-def _is_silent(election: Election, name: str) -> bool:
-    return name in election.running and (name not in election.seen or election.seen[name].silent)
+def _updated_set(
+    members: frozenset[str], to_check: Iterable[str], belongs: Callable[[str], bool]
+) -> frozenset[str]:
+    """Return the set after each name in `to_check` was added or removed, as `belongs` says.
+
+    Without a change, the result is the same object, so that a large set is not copied.
+    """
+    toggled = {name for name in to_check if belongs(name) != (name in members)}
+    return members ^ toggled if toggled else members
 
 
-def _is_starting(election: Election, name: str) -> bool:
-    seen = election.seen.get(name)
-    return seen is not None and seen.ready is False and not (seen.leads or seen.silent)
+def _is_silent(election: Election, instance: str) -> bool:
+    """Return whether the instance runs, but has never answered or has stopped answering."""
+    if instance not in election.running:
+        return False
+    return instance not in election.seen or election.seen[instance].silent
 
 
-def _of_pod(election: Election, spec: EndpointSpec) -> Election:
-    """Forget the leaders of another pod, which the endpoint had before an update."""
-    if election.elected is None or election.elected.rpartition("-")[0] == spec.pod:
-        return election
-    return replace(election, elected=None, former=frozenset(), known=False, leader=None)
+def _is_starting(election: Election, instance: str) -> bool:
+    """Return whether the instance has answered no while it was not ready."""
+    history = election.seen.get(instance)
+    if history is None or history.leads or history.silent:
+        return False
+    return history.ready is False

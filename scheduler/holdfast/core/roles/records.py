@@ -1,39 +1,81 @@
-"""Stores who has led the endpoints of a service, in one record that earlier releases ignore."""
+"""Converts the elections of a service to and from the JSON record in ZooKeeper.
+
+An endpoint with a `role` in svc.yml points at the leader of a service, for example the primary of a
+database. Its `Election` says which instance got the clients, which instances have led before, and
+what each instance has answered to the question whether it leads. A new scheduler needs these facts,
+or it could send the clients to a former leader that still says yes.
+
+All endpoints of a service share one record, which releases without this feature ignore. The record
+has no times, so it changes rarely although the instances answer every second. Its keys must never
+change, and some differ from the names of the fields. `election.py` explains the fields.
+"""
 
 from collections.abc import Mapping
 from typing import Any
 
 from holdfast.core.records.load import Record, Stored, read_record
-from holdfast.core.roles.election import Election, Seen, Standing
+from holdfast.core.roles.election import AnswerHistory, Election, FollowerStanding
 
 ROLES_PATH = "roles"
+"""The path of the record among the records of the service."""
 
 
 def elections_to_json(
-    elections: Mapping[str, Election], before: Record | None = None
+    elections: Mapping[str, Election], previous: Record | None = None
 ) -> Record | None:
-    """Return the record; None without endpoints. It has no times, so it changes rarely.
+    """Return the record for the elections, which are by endpoint; None if there is no election.
 
-    `before` is the record as it was when `changed` was last emptied. The rest is taken from it.
+    `previous` only saves time. It must be the record from the time when each `Election.changed` was
+    last emptied. Then only the changed instances are encoded, and the rest is taken from it.
     """
-    known = before["endpoints"] if before else {}
-    endpoints = {name: _to_json(each, known.get(name)) for name, each in elections.items()}
+    previous_endpoints = previous["endpoints"] if previous else {}
+    endpoints = {
+        name: _election_to_json(election, previous_endpoints.get(name))
+        for name, election in elections.items()
+    }
     return {"endpoints": endpoints} if endpoints else None
 
 
-def _to_json(election: Election, before: Record | None) -> Record:
-    seen, late = (before["seen"], before["late"]) if before else ({}, [])
-    names = sorted(election.changed if before else election.seen)
-    entries = {n: _seen_to_json(election.seen[n]) if n in election.seen else None for n in names}
-    if news := {name: entry for name, entry in entries.items() if entry != seen.get(name)}:
-        seen = seen | news
-        for name in (name for name, entry in news.items() if entry is None):
-            del seen[name]
+def _election_to_json(election: Election, previous: Record | None) -> Record:
+    late_starters = previous["late"] if previous else []
+    if len(late_starters) != len(election.late):  # the set only grows, so its size shows a change
+        late_starters = sorted(election.late)
     return {
         "elected": election.elected,
         "former": sorted(election.former),
-        "late": late if len(late) == len(election.late) else sorted(election.late),  # it only grows
-        "seen": seen,
+        "late": late_starters,
+        "seen": _histories_to_json(election, previous),
+    }
+
+
+def _histories_to_json(election: Election, previous: Record | None) -> dict[str, Any]:
+    """Return the encoded answer history of each instance. `previous` is not modified."""
+    entries: dict[str, Any] = previous["seen"] if previous else {}
+    changed_entries = {}
+    for instance in sorted(election.changed if previous else election.seen):
+        history = election.seen.get(instance)
+        entry = None if history is None else _history_to_json(history)
+        if entry != entries.get(instance):
+            changed_entries[instance] = entry
+    if not changed_entries:
+        return entries
+    entries = entries | changed_entries
+    for instance, entry in changed_entries.items():
+        if entry is None:
+            del entries[instance]
+    return entries
+
+
+def _history_to_json(history: AnswerHistory) -> dict[str, Any]:
+    return {
+        "task": history.task_id,
+        "leads": history.leads,
+        "ready": history.ready,
+        "claimed": history.has_claimed,
+        "rose": history.was_promoted,
+        "standing": int(history.standing),
+        "rivals": sorted(history.rivals),
+        "settled": history.followed_after_start,
     }
 
 
@@ -45,36 +87,26 @@ def stored_elections(stored: Stored) -> dict[str, Election]:
 def _elections_from_json(record: Record) -> dict[str, Election]:
     return {
         endpoint: Election(
-            data["elected"],
-            frozenset(data["former"]),
-            {name: _seen_from_json(seen) for name, seen in data["seen"].items()},
-            frozenset(data.get("late", ())),
+            elected=data["elected"],
+            former=frozenset(data["former"]),
+            seen={instance: _history_from_json(entry) for instance, entry in data["seen"].items()},
+            late=frozenset(data.get("late", ())),  # records of earlier releases lack this key
         )
         for endpoint, data in record["endpoints"].items()
     }
 
 
-def _seen_to_json(seen: Seen) -> dict[str, Any]:
-    return {
-        "task": seen.task_id,
-        "leads": seen.leads,
-        "ready": seen.ready,
-        "claimed": seen.claimed,
-        "rose": seen.rose,
-        "standing": int(seen.standing),
-        "rivals": sorted(seen.rivals),
-        "settled": seen.settled,
-    }
-
-
-def _seen_from_json(data: Mapping[str, Any]) -> Seen:
-    return Seen(
-        data["task"],
-        data["leads"],
-        data["ready"],
-        data["claimed"],
-        data["rose"],
-        Standing(data["standing"]),
-        frozenset(data["rivals"]),
-        data.get("settled", data["standing"] >= Standing.FOLLOWED and not data["leads"]),
+def _history_from_json(data: Mapping[str, Any]) -> AnswerHistory:
+    return AnswerHistory(
+        task_id=data["task"],
+        leads=data["leads"],
+        ready=data["ready"],
+        has_claimed=data["claimed"],
+        was_promoted=data["rose"],
+        standing=FollowerStanding(data["standing"]),
+        rivals=frozenset(data["rivals"]),
+        # Records of earlier releases lack this key. For them, each present follower counts.
+        followed_after_start=data.get(
+            "settled", data["standing"] >= FollowerStanding.FOLLOWED and not data["leads"]
+        ),
     )

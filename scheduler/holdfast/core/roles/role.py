@@ -1,88 +1,116 @@
-"""The role of an endpoint, as the decisions on stops and switchovers need to know it."""
+"""Summarizes which instance leads an endpoint right now, for decisions on stops and switchovers.
+
+An endpoint with a `role` in svc.yml points at the *leader* of a service, for example the primary of
+a database. The scheduler asks each instance once a second whether it leads, and an `Election` holds
+the answers. The core stops the leader last, and first hands the lead to a follower (a
+*switchover*).
+
+These decisions need more certainty than the routing of clients does. So only fresh answers count
+here, and the leader counts as unknown as soon as a second instance says that it leads.
+`leaders.py` calls `role_of` before each step of the core.
+"""
 
 from collections.abc import Callable, Container
 from dataclasses import dataclass
 
-from holdfast.core.roles.election import Election, Seen, Standing
+from holdfast.core.roles.election import AnswerHistory, Election, FollowerStanding
 
 FRESH_SECONDS = 5.0
-"""An older answer is no evidence: instances are asked once a second, and get 3 s to answer."""
+"""An older answer does not count. Instances are asked once a second, and get 3 s to answer."""
 
 
 @dataclass(frozen=True, slots=True)
 class Role:
-    """Who leads an endpoint of the pod type `pod`.
-
-    The `leader` gets the clients, has just said that it leads, and no other instance says so.
-    Without one, `doubt` says why, which has been so `since` then. The `likely` leader had the
-    clients last, and has not said since that it does not lead. The `claimants` say that they lead.
-    Those that `deny` it have just said so. Of them, the `followers` are known to have accepted the
-    leader, so that the clients would go to them after an election.
-    """
+    """The leader and the followers of one endpoint, by fresh answers."""
 
     pod: str
+    """The pod type of the endpoint."""
     leader: str | None = None
+    """The instance that has the clients, if it says that it leads and no other instance says so."""
     doubt: str = ""
+    """Why there is no `leader`; "" if there is one."""
     since: float = 0.0
+    """Since when there has been no `leader`, in seconds since the epoch. With a leader: now."""
     likely: str | None = None
+    """The instance that had the clients last, unless its fresh answer is that it does not lead."""
     claimants: frozenset[str] = frozenset()
+    """The instances that say that they lead."""
     deny: Container[str] = frozenset()
+    """The instances that say that they do not lead."""
     followers: Container[str] = frozenset()
+    """The non-leaders that are known to have accepted the leader. If the service elects one of
+    them, that instance gets the clients."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Saying(Container[str]):
-    """The instances whose answer is fresh at that time, and passes the test."""
+class _InstancesWithAnswer(Container[str]):
+    """The instances whose answer is fresh and fulfils a condition.
+
+    Membership is tested on demand, so that a step needs no loop over all instances.
+    """
 
     election: Election
+    """The source of the answers."""
     now: float
-    test: Callable[[Seen], bool]
+    """The time at which an answer must be fresh."""
+    condition: Callable[[AnswerHistory], bool]
+    """The test for the answers of one instance."""
 
-    def __contains__(self, name: object) -> bool:
-        seen = self.election.seen.get(name) if isinstance(name, str) else None
-        return seen is not None and _is_fresh(seen, self.now) and self.test(seen)
-
-
-def _is_fresh(seen: Seen, now: float) -> bool:
-    return not seen.silent and now - seen.at <= FRESH_SECONDS
+    def __contains__(self, instance: object) -> bool:
+        history = self.election.seen.get(instance) if isinstance(instance, str) else None
+        return history is not None and _is_fresh(history, self.now) and self.condition(history)
 
 
-def _denies(seen: Seen) -> bool:
-    return not seen.leads
-
-
-def _follows(seen: Seen) -> bool:
-    return not seen.leads and seen.ready is not False and seen.standing >= Standing.FOLLOWED
-
-
-def role_of(election: Election, pod: str, before: Role | None, now: float) -> Role:
-    """Return what is sure now. `before` is the last result for that endpoint."""
-    claimants = frozenset(n for n in election.claimants if _is_fresh(election.seen[n], now))
-    deny = _Saying(election, now, _denies)
-    likely = None if election.elected in deny else election.elected
-    doubt = _doubt(election, claimants, likely)
+def role_of(election: Election, pod_type: str, previous: Role | None, now: float) -> Role:
+    """Return the role of an endpoint at this time. `previous` is the last result for it."""
+    claimants = frozenset(
+        instance for instance in election.claimants if _is_fresh(election.seen[instance], now)
+    )
+    non_leaders = _InstancesWithAnswer(election, now, _says_no)
+    likely_leader = None if election.elected in non_leaders else election.elected
+    doubt = _why_leader_is_unknown(election, claimants, likely_leader)
+    since = now
+    if doubt and previous is not None and previous.doubt:
+        since = previous.since
     return Role(
-        pod,
+        pod_type,
         leader=None if doubt else election.leader,
-        doubt=doubt,
-        since=before.since if before is not None and before.doubt and doubt else now,
-        likely=likely,
+        doubt=doubt or "",
+        since=since,
+        likely=likely_leader,
         claimants=claimants,
-        deny=deny,
-        followers=_Saying(election, now, _follows),
+        deny=non_leaders,
+        followers=_InstancesWithAnswer(election, now, _follows),
     )
 
 
-def _doubt(election: Election, claimants: frozenset[str], likely: str | None) -> str:
+def _is_fresh(history: AnswerHistory, now: float) -> bool:
+    return not history.silent and now - history.answered_at <= FRESH_SECONDS
+
+
+def _says_no(history: AnswerHistory) -> bool:
+    return not history.leads
+
+
+def _follows(history: AnswerHistory) -> bool:
+    starts_or_stops = history.ready is False
+    has_followed = history.standing >= FollowerStanding.FOLLOWED
+    return not history.leads and not starts_or_stops and has_followed
+
+
+def _why_leader_is_unknown(
+    election: Election, claimants: frozenset[str], likely_leader: str | None
+) -> str | None:
+    """Return why no instance is certainly the leader; None if the only claimant has the clients."""
     if not election.known:
         return "the instances have not all been asked yet"
     if claimants == {election.leader}:
-        return ""
+        return None
     names = ", ".join(sorted(claimants))
     if len(claimants) > 1:
         return f"several instances say that they lead: {names}"
     if claimants:
         return f"{names} says that it leads, but its election was not seen"
-    if likely is not None and likely in election.running:
-        return f"{likely}, which led last, does not answer"
+    if likely_leader is not None and likely_leader in election.running:
+        return f"{likely_leader}, which led last, does not answer"
     return "no instance says that it leads"
