@@ -44,7 +44,7 @@ from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import surplus
 from holdfast.core.recovery import assessment, policy
 from holdfast.core.recovery.failure import failure_of
-from holdfast.core.tasks import reconciler, tracker
+from holdfast.core.tasks import reconciler, timed_reconciliation, tracker
 from holdfast.core.tasks.kills import AGAIN_SECONDS
 from holdfast_executor.contract.report import READINESS
 from tests.simulation.part import Part
@@ -406,6 +406,7 @@ class Slices(Part):
         patch.setattr(waiters, "FEW", 1)
         patch.setattr(waiters, "MOST_POLLED", 0)
         patch.setattr(tracker, "SLICE", 1)
+        patch.setattr(timed_reconciliation, "SLICE", 1)
         patch.setattr(assessment, "FEW", 0)
         patch.setattr(inboxes, "FEW", 1)
         patch.setattr(inboxes, "MOST_WORK", 1)

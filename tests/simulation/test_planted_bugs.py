@@ -36,7 +36,7 @@ from holdfast.core.records.overrides import Canary
 from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
 from holdfast.core.records.starts import SchedulerStart, StartMeaning, same
 from holdfast.core.recovery import assessment, decision
-from holdfast.core.tasks import kills, readiness, tracker
+from holdfast.core.tasks import consequences, kills, readiness
 from holdfast.core.tasks import reconciler as reconcile
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.reconciler import Reconciler
@@ -288,7 +288,7 @@ def launches_at_once_what_is_replaced(patch: pytest.MonkeyPatch) -> None:
 
 
 def forgets_what_others_owe(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(tracker, "owe_restarts", lambda ledger, replaced: [])
+    patch.setattr(consequences, "owe_restarts", lambda ledger, replaced: [])
 
 
 def lets_go_without_the_last_steps(patch: pytest.MonkeyPatch) -> None:

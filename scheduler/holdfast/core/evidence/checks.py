@@ -1,4 +1,15 @@
-"""The readiness and health checks of a running task, as far as they are known."""
+"""Computes the state of the readiness check and the health check of a running task.
+
+The scheduler learns about checks from two sources:
+
+- An executor sends a *report* once a minute, with the state of each check. The executor has already
+  waited until a failure counts.
+- A task status update has the last result of a check. Executors of earlier releases send nothing
+  else. A single result may be a glitch, so this module does the waiting for that source.
+
+The functions are pure: they take the previous state and the new input, and return the new state.
+`core/tasks/reports.py` calls them. All points in time are seconds since the epoch.
+"""
 
 from collections.abc import Mapping
 from enum import Enum, auto
@@ -9,122 +20,164 @@ from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.service.model import HealthCheckSpec
 from holdfast_executor.contract.report import EVERY_SECONDS, NOTE, CheckState, without_notes
 
-COUNTS_AFTER_SECONDS, ENDS_AFTER_SECONDS = 20.0, 10.0
-"""Without reports, only status updates tell of a check: each one a change of its result. A failure
-counts when it has lasted so long, and is over when a success has."""
+COUNTS_AFTER_SECONDS = 20.0
+"""A failure that is known only from status updates counts once it has lasted this long."""
+
+ENDS_AFTER_SECONDS = 10.0
+"""Such a failure is over once the check has passed for this long."""
 
 LONGEST_WARNINGS = 2000
-"""Characters kept of the warnings of one check. An executor sends fewer, and says what it cuts."""
+"""How many characters of one check's warnings are kept.
+
+This is only a safeguard: an executor sends fewer characters, and says what it has cut.
+"""
 
 
 class Health(Enum):
-    """What the statuses of a task have told of its health check."""
+    """The state of a task's health check, according to the task's status updates."""
 
     NOT_PASSED = auto()
+    """The check has not passed yet."""
     PASSES = auto()
+    """The last result was a success."""
     FAILS_AGAIN = auto()
+    """The check has passed earlier, but the last result was a failure."""
 
 
-def health_after(before: Health | None, healthy: bool | None) -> Health:
-    """Return the health of a task after a status.
+def health_after_status(previous: Health | None, healthy: bool | None) -> Health:
+    """Return the state of the health check after a status update.
 
-    Executors of all releases put the last result that counts into each status, and Mesos repeats
-    it in a reconciliation. A failure within the grace period is no result.
+    `healthy` is that field of the update; None means that the update has no result. Executors of
+    all releases put the last result that counts into each update, and Mesos repeats the result in a
+    reconciliation. A failure within the grace period does not count as a result.
     """
     if healthy:
         return Health.PASSES
-    if before is None or before is Health.NOT_PASSED:
+    if previous is None or previous is Health.NOT_PASSED:
         return Health.NOT_PASSED
-    return before if healthy is None else Health.FAILS_AGAIN
+    return previous if healthy is None else Health.FAILS_AGAIN
 
 
-def first_pass_due(check: HealthCheckSpec, started: float) -> float:
-    """Return until when it is normal that the health check of a task has not passed."""
-    return started + check.delay + check.grace_period + check.interval + check.timeout
+def first_pass_due(check: HealthCheckSpec, started_at: float) -> float:
+    """Return the time by which a task's health check should have passed for the first time."""
+    return started_at + check.delay + check.grace_period + check.interval + check.timeout
 
 
 class Failing(NamedTuple):
-    """A check that fails `since` then, with its last `output`. It counts from `counts_from` until
-    `ends`."""
+    """The failure of one check."""
 
     since: float
+    """When the check began to fail."""
     output: str
+    """The output of the last failed run; "" if it is not known."""
     counts_from: float = 0.0
+    """When the failure has lasted long enough to count."""
     ends: float = inf
+    """When the failure stops counting, because the check passes again; `inf` while it fails."""
 
     def counts(self, now: float) -> bool:
+        """Return whether the check counts as failing at this time."""
         return self.counts_from <= now < self.ends
 
 
-class Checked(NamedTuple):
-    """The oldest `last` result of a task's checks, and when the report of them was `heard` and
-    `expires`. `refusal` says why the agent does not run one of them."""
+class CheckReport(NamedTuple):
+    """A summary of the last report about a task's checks: how fresh their results are."""
 
     last: float
+    """When the check that is refused or overdue had its last result. If all checks deliver their
+    results on time, this is the time of the report."""
     heard: float
+    """When the report arrived."""
     expires: float
+    """When the results become too old to rely on."""
     refusal: str = ""
+    """Why the agent does not run one of the checks; "" if it runs all of them."""
     notes: tuple[str, ...] = ()
+    """Lines of the checks that inform the operator, and are no warnings."""
 
 
-def checked_by(states: Mapping[str, CheckState], now: float) -> Checked:
-    """Return how fresh the results in a report are."""
-    if refused := next((state for state in states.values() if state.refusal), None):
-        return Checked(now - refused.ago, now, now, refused.refusal[:LONGEST_WARNINGS])
-    first = min(states.values(), key=lambda state: state.due)
-    if first.due < 0:  # the check itself gives no result
-        return Checked(now - first.ago, now, now + first.due + SILENT_SECONDS - EVERY_SECONDS)
-    texts = (state.warnings[:LONGEST_WARNINGS] for state in states.values())
-    notes = (n.removeprefix(NOTE) for t in texts for n in t.splitlines() if n.startswith(NOTE))
-    return Checked(now, now, now + SILENT_SECONDS, notes=tuple(notes))
+def summarize_report(states: Mapping[str, CheckState], now: float) -> CheckReport:
+    """Return how fresh the results in a report are. `states` is by kind of check, and not empty."""
+    for state in states.values():
+        if state.refusal:
+            return CheckReport(now - state.ago, now, now, state.refusal[:LONGEST_WARNINGS])
+
+    # `due` is the number of seconds until the next result, and is negative if that result is late.
+    next_due = min(states.values(), key=lambda state: state.due)
+    if next_due.due < 0:
+        expires = now + next_due.due + SILENT_SECONDS - EVERY_SECONDS
+        return CheckReport(now - next_due.ago, now, expires)
+
+    notes = []
+    for state in states.values():
+        for line in state.warnings[:LONGEST_WARNINGS].splitlines():
+            if line.startswith(NOTE):
+                notes.append(line.removeprefix(NOTE))
+    return CheckReport(now, now, now + SILENT_SECONDS, notes=tuple(notes))
 
 
-def failing_by(
-    before: Mapping[str, Failing], states: Mapping[str, CheckState], now: float
+def failing_after_report(
+    previous: Mapping[str, Failing], states: Mapping[str, CheckState], now: float
 ) -> dict[str, Failing]:
-    """Return the failing checks after a report, by kind. Its executor has waited long enough.
+    """Return the failing checks of a task after a report. All mappings are by kind of check.
 
-    It may know of an earlier begin than a status has told to a new scheduler.
+    A reported failure counts immediately, because the executor has waited long enough. The earlier
+    of two start times wins: the executor may know an earlier start than a new scheduler has learnt
+    from a status update.
     """
-    return {
-        kind: Failing(
-            min(before[kind].since, now - state.failing_for)
-            if kind in before and before[kind].counts(now)
-            else now - state.failing_for,
-            state.output,
-        )
-        for kind, state in states.items()
-        if state.failing_for is not None
-    }
+    failing = {}
+    for kind, state in states.items():
+        if state.failing_for is None:
+            continue
+        since = now - state.failing_for
+        if kind in previous and previous[kind].counts(now):
+            since = min(previous[kind].since, since)
+        failing[kind] = Failing(since, state.output)
+    return failing
 
 
 class Warned(NamedTuple):
-    """The warnings of a task's checks, which have had some `since` then."""
+    """The warnings that the checks of one task have printed."""
 
     since: float
+    """Since when the checks have printed warnings without a break, whatever their text."""
     lines: tuple[str, ...]
+    """The warnings of the last run, without duplicates."""
 
 
-def warned_by(before: Warned | None, states: Mapping[str, CheckState], now: float) -> Warned | None:
-    """Return the warnings of a task after a report. Other words do not make them begin again."""
-    warning = [state for state in states.values() if without_notes(state.warnings)]
-    if not warning:
+def warned_by(
+    previous: Warned | None, states: Mapping[str, CheckState], now: float
+) -> Warned | None:
+    """Return the warnings of a task after a report; None if no check warns."""
+    warning_states = [state for state in states.values() if without_notes(state.warnings)]
+    if not warning_states:
         return None
-    since = now - max(0.0, *(state.warning_for for state in warning))
-    lines = (line for state in warning for line in without_notes(state.warnings[:LONGEST_WARNINGS]))
-    return Warned(min(before.since, since) if before else since, tuple(dict.fromkeys(lines)))
+    since = now - max(0.0, *(state.warning_for for state in warning_states))
+    if previous is not None:
+        since = min(previous.since, since)
+    lines: list[str] = []
+    for state in warning_states:
+        lines += without_notes(state.warnings[:LONGEST_WARNINGS])
+    return Warned(since, tuple(dict.fromkeys(lines)))
 
 
-def failing_after(
-    before: Failing | None, passed: bool, output: str, now: float, at_once: bool
+def failing_after_status(
+    previous: Failing | None, passed: bool, output: str, now: float, counts_at_once: bool
 ) -> Failing | None:
-    """Return how a check fails after a status update; `at_once` if that tells of the past."""
-    if before is not None and before.ends <= now:
-        before = None
+    """Return the failure of one check after a status update; None if the check does not fail.
+
+    An executor sends an update only when the result changes. So the returned value has the times at
+    which the failure begins or ceases to count if no further update comes.
+
+    `counts_at_once` is for an update that repeats an old result, as in a reconciliation.
+    """
+    if previous is not None and previous.ends <= now:
+        previous = None
     if passed:
-        if before is None or not before.counts(now):
+        if previous is None or not previous.counts(now):
             return None
-        return before._replace(ends=min(before.ends, now + ENDS_AFTER_SECONDS))
-    if before is None:
-        return Failing(now, output, now if at_once else now + COUNTS_AFTER_SECONDS)
-    return before._replace(output=output or before.output, ends=inf)
+        return previous._replace(ends=min(previous.ends, now + ENDS_AFTER_SECONDS))
+    if previous is None:
+        counts_from = now if counts_at_once else now + COUNTS_AFTER_SECONDS
+        return Failing(now, output, counts_from)
+    return previous._replace(output=output or previous.output, ends=inf)

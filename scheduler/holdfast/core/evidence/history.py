@@ -1,4 +1,9 @@
-"""The use of a volume in the last hours, and its trend."""
+"""Keeps the disk usage of a volume over the last hours, and computes how fast it grows.
+
+Executors measure their volumes and report the results once a minute. `volumes.py` adds each
+measurement to the volume's history, and uses the growth rate to predict a full volume. The history
+is kept only in memory. It is packed into bytes, because a service may have thousands of volumes.
+"""
 
 import struct
 from collections.abc import Iterator, Sequence
@@ -6,29 +11,46 @@ from itertools import pairwise
 from typing import NamedTuple
 
 STEP_SECONDS = 300.0
+"""The minimum distance between two points of a history. Only the newest point may be closer."""
+
 KEPT_SECONDS = 6 * 3600.0
+"""How long a history keeps a point."""
 
 TREND_SECONDS = 2 * 3600.0
+"""The growth rate is computed from the points of this period."""
+
 LEAST_TREND_SECONDS = 1200.0
-"""A trend looks back so far, and needs points that span so long."""
+"""The points must span this many seconds to give a growth rate."""
+
+_TREND_INTERVALS = 3
+"""Into how many intervals the points are divided. Each interval gives one rate."""
+
+_TREND_POINTS = _TREND_INTERVALS + 1
+"""How many points are needed to bound these intervals."""
 
 _POINT = struct.Struct("<Iff")
+"""The packed form of a point: the time in seconds as an integer, the used MB and the free MB."""
 
 
 class Point(NamedTuple):
-    """At that time the files of a volume took `used` MB, and its file system had `free` MB."""
+    """One measurement of a volume."""
 
     at: float
+    """The time of the measurement, in seconds since the epoch."""
     used: float
+    """The MB that the files of the volume took."""
     free: float
+    """The MB that were free on the volume's file system."""
 
 
 class History(NamedTuple):
-    """Points that are STEP_SECONDS apart, and the newest. Packed, they take less than 1 KB."""
+    """The measurements of one volume, about one in STEP_SECONDS, and always the newest one."""
 
     packed: bytes = b""
+    """The points in the form `_POINT`, the oldest first. They take less than 1 KB."""
 
     def points(self) -> list[Point]:
+        """Return the points, the oldest first."""
         return [Point(*numbers) for numbers in _POINT.iter_unpack(self.packed)]
 
     def uses(self) -> Iterator[tuple[int, float]]:
@@ -36,33 +58,49 @@ class History(NamedTuple):
         return ((at, round(used, 2)) for at, used, _ in _POINT.iter_unpack(self.packed))
 
     def with_point(self, point: Point) -> "History":
-        """Return the history with this newest point, and without those that are too old."""
-        size, packed = _POINT.size, self.packed
-        times = [at for at, _, _ in _POINT.iter_unpack(packed[-2 * size :])]
-        if times and point.at < times[-1] + 1:
+        """Return the history with this point as the newest, and without the expired points.
+
+        A point that is not at least one second later than the newest point is ignored.
+        """
+        packed = self.packed
+        point_size = _POINT.size
+        last_two_times = [at for at, _, _ in _POINT.iter_unpack(packed[-2 * point_size :])]
+        if last_two_times and point.at < last_two_times[-1] + 1:
             return self
-        if len(times) == 2 and times[1] - times[0] < STEP_SECONDS:
-            packed = packed[:-size]
+        if len(last_two_times) == 2 and last_two_times[1] - last_two_times[0] < STEP_SECONDS:
+            packed = packed[:-point_size]  # this point was kept only because it was the newest
         while packed and _POINT.unpack_from(packed)[0] < point.at - KEPT_SECONDS:
-            packed = packed[size:]
+            packed = packed[point_size:]
         return History(packed + _POINT.pack(max(0, int(point.at)), point.used, point.free))
 
 
-class Growth(NamedTuple):
-    """MB per second in the three thirds of a time: the `usual` is their median, the `steady` their
-    least. So a single large write is no growth."""
+class GrowthRate(NamedTuple):
+    """How fast an amount grows, in MB per second.
 
-    usual: float = 0.0
-    steady: float = 0.0
+    The rate is measured separately in three consecutive intervals. A single large write raises only
+    one of the three rates, and so changes neither field.
+    """
+
+    median: float = 0.0
+    """The middle one of the three rates."""
+    lowest: float = 0.0
+    """The lowest of the three rates. It is positive only if the amount grew in all intervals."""
 
 
-def growth(points: Sequence[tuple[float, float]]) -> Growth:
-    """Return how fast an amount has grown lately, given pairs of time and amount."""
+def growth_rate(points: Sequence[tuple[float, float]]) -> GrowthRate:
+    """Return how fast an amount has grown lately; zero rates if the points do not suffice.
+
+    `points` are pairs of time and amount, the oldest first.
+    """
     recent = [point for point in points if point[0] >= points[-1][0] - TREND_SECONDS]
-    if len(recent) < 4:  # a huge volume is counted seldom
-        recent = list(points[-4:])
-    if len(recent) < 4 or recent[-1][0] - recent[0][0] < LEAST_TREND_SECONDS:
-        return Growth()
-    marks = [recent[(len(recent) - 1) * third // 3] for third in range(4)]
-    rates = sorted((new - old) / (end - begin) for (begin, old), (end, new) in pairwise(marks))
-    return Growth(rates[1], rates[0])
+    if len(recent) < _TREND_POINTS:  # an executor seldom measures a huge volume
+        recent = list(points[-_TREND_POINTS:])
+    if len(recent) < _TREND_POINTS or recent[-1][0] - recent[0][0] < LEAST_TREND_SECONDS:
+        return GrowthRate()
+    last_index = len(recent) - 1
+    bounds = [recent[last_index * number // _TREND_INTERVALS] for number in range(_TREND_POINTS)]
+    rates = sorted(
+        (end_amount - start_amount) / (end_time - start_time)
+        for (start_time, start_amount), (end_time, end_amount) in pairwise(bounds)
+    )
+    return GrowthRate(median=rates[1], lowest=rates[0])

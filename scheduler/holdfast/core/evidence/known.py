@@ -1,60 +1,82 @@
-"""All evidence of one service."""
+"""Holds all that the executors of one service have reported about their volumes and checks.
+
+Each executor sends a *report* once a minute. `core/tasks/reports.py` puts the reports, and the
+check results from task status updates, into an `Evidence`. The object is immutable, so that the API
+can read it from another thread. It is never stored: a new scheduler begins with empty evidence.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from immutables import Map
 
-from holdfast.core.evidence.checks import Checked, Failing, Health, Warned
+from holdfast.core.evidence.checks import CheckReport, Failing, Health, Warned
 from holdfast.core.evidence.volumes import Measured
 
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """`listening` is since when reports can arrive; None while the scheduler is not subscribed.
+    """The reported state of a service's volumes and checks. Times are seconds since the epoch.
 
-    `volumes` are by id. `checked` and `failing` are by task id, and the latter then by kind of
-    check. Only tasks with a failing check are in it. `health` is by task id, for running tasks with
-    a health check. `ready` is since when running tasks are ready, by their ids. `warned` has the
-    tasks whose checks warn, by id.
+    Each method returns a changed copy, or the same object if nothing changes.
     """
 
     listening: float | None = None
+    """Since when reports can arrive; None while the scheduler is not subscribed to Mesos."""
     volumes: Map[str, Measured] = field(default_factory=Map)
-    checked: Map[str, Checked] = field(default_factory=Map)
+    """The last measurement of each volume, by volume id."""
+    checked: Map[str, CheckReport] = field(default_factory=Map)
+    """The last report about the checks of each task, by task id."""
     failing: Map[str, Mapping[str, Failing]] = field(default_factory=Map)
+    """The failing checks, by task id and then by kind of check. Other tasks have no entry."""
     health: Map[str, Health] = field(default_factory=Map)
+    """The state of the health check of each running task that has such a check, by task id."""
     ready: Map[str, float] = field(default_factory=Map)
+    """Since when each running task is ready, by task id."""
     warned: Map[str, Warned] = field(default_factory=Map)
+    """The warnings that checks have printed, by task id. Other tasks have no entry."""
 
     def subscribed(self, now: float) -> "Evidence":
-        """A new definition has its core subscribe again, although no report was lost."""
+        """Return the evidence after the scheduler has subscribed to Mesos.
+
+        After a change of svc.yml the core gets the event of a subscription again, although the
+        connection was never lost. No report is missing then, so the earlier time stays.
+        """
         return self if self.listening is not None else replace(self, listening=now)
 
     def disconnected(self) -> "Evidence":
+        """Return the evidence after the subscription has ended."""
         return replace(self, listening=None)
 
-    def with_failing(self, task_id: str, failing: Mapping[str, Failing]) -> "Evidence":
-        if failing == self.failing.get(task_id, {}):
+    def with_failing(self, task_id: str, checks: Mapping[str, Failing]) -> "Evidence":
+        """Return the evidence in which exactly these checks of the task fail."""
+        if checks == self.failing.get(task_id, {}):
             return self
-        changed = self.failing.set(task_id, failing) if failing else self.failing.delete(task_id)
-        return replace(self, failing=changed)
+        if not checks:
+            return replace(self, failing=self.failing.delete(task_id))
+        return replace(self, failing=self.failing.set(task_id, checks))
 
-    def with_warned(self, task_id: str, warned: Warned | None) -> "Evidence":
-        if warned == self.warned.get(task_id):
+    def with_warnings(self, task_id: str, warnings: Warned | None) -> "Evidence":
+        """Return the evidence with these warnings of the task. None removes its warnings."""
+        if warnings == self.warned.get(task_id):
             return self
-        changed = self.warned.set(task_id, warned) if warned else self.warned.delete(task_id)
-        return replace(self, warned=changed)
+        if warnings is None:
+            return replace(self, warned=self.warned.delete(task_id))
+        return replace(self, warned=self.warned.set(task_id, warnings))
 
     def without_task(self, task_id: str) -> "Evidence":
-        rest = self.with_failing(task_id, {}).with_warned(task_id, None)
+        """Return the evidence without any entry for the task."""
+        evidence = self.with_failing(task_id, {}).with_warnings(task_id, None)
         if task_id in self.health:
-            rest = replace(rest, health=self.health.delete(task_id))
+            evidence = replace(evidence, health=self.health.delete(task_id))
         if task_id in self.ready:
-            rest = replace(rest, ready=self.ready.delete(task_id))
-        if task_id not in self.checked:
-            return rest
-        return replace(rest, checked=self.checked.delete(task_id))
+            evidence = replace(evidence, ready=self.ready.delete(task_id))
+        if task_id in self.checked:
+            evidence = replace(evidence, checked=self.checked.delete(task_id))
+        return evidence
 
-    def without_volume(self, id_: str) -> "Evidence":
-        return replace(self, volumes=self.volumes.delete(id_)) if id_ in self.volumes else self
+    def without_volume(self, volume_id: str) -> "Evidence":
+        """Return the evidence without the measurement of the volume."""
+        if volume_id not in self.volumes:
+            return self
+        return replace(self, volumes=self.volumes.delete(volume_id))

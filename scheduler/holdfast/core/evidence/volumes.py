@@ -1,6 +1,11 @@
-"""The last measurement of a volume, and what it runs short of.
+"""Keeps the last measurement of a volume, and finds out whether the volume runs out of space.
 
-Each shortage begins at one limit and ends at a lower one, so that it does not come and go.
+An executor sends a *report* about its volumes once a minute. It measures in two ways: a quick
+*probe* of the file system (free space, inodes, faults), and a *count* of the volume's files, which
+can take long. `core/tasks/reports.py` passes each report to `measurement_after_report`.
+
+A *shortage* begins at one threshold and ends at a lower one, so that a warning does not come and
+go. For example, a volume is short of its size from 90 % on, and until its use falls below 85 %.
 """
 
 from collections.abc import Iterator, Mapping
@@ -9,91 +14,146 @@ from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
-from holdfast.core.evidence.history import History, Point, growth
+from holdfast.core.evidence.history import History, Point, growth_rate
 from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_executor.contract.volume_use import NO_SPACE, VolumeState, VolumeUse
 
 SILENT_SECONDS = 300.0
-"""Evidence that should come once a minute is too old after so long."""
+"""A result that should be renewed once a minute is too old after this many seconds."""
 
 OLD_EXECUTOR_SECONDS = 3600.0
-"""Executors up to 0.4.0 are silent while they count and rest, and do not say for how long. They
-get that much time, or three times their last pause."""
+"""The minimum time for which a measurement by an executor up to release 0.4.0 stays valid.
+
+Such an executor sends nothing while it counts files and rests, and does not say for how long.
+"""
+
+_OLD_EXECUTOR_PAUSES = 3
+"""Its measurement also stays valid for this many times the pause between its last two reports."""
+
+_SAME_COUNT_SECONDS = EVERY_SECONDS / 4
+"""Two reports mean the same count if their times for it differ by less. The times are never equal,
+because they are relative to the report, and reports differ in how long they travel."""
 
 
-class Limits(NamedTuple):
+class ShortageThresholds(NamedTuple):
+    """The used shares, from 0 to 1, at which a shortage begins and ends."""
+
     begins: float
+    """A shortage begins at this share."""
     ends: float
+    """An existing shortage ends below this share."""
 
-    def reached(self, amount: float, already: bool) -> bool:
-        return amount >= (self.ends if already else self.begins)
+    def reached(self, used_share: float, was_short: bool) -> bool:
+        """Return whether there is a shortage now. `was_short` is the previous result."""
+        return used_share >= (self.ends if was_short else self.begins)
 
 
-SIZE_USED = Limits(0.9, 0.85)
-DISK_USED = Limits(0.95, 0.93)
-INODES_USED = Limits(0.9, 0.85)
-TREND_USED = Limits(0.5, 0.45)
-"""Shares of the whole. A trend counts only beyond the last: new volumes fill fast at first."""
+SIZE_USED = ShortageThresholds(0.9, 0.85)
+"""For the share of the volume's own size that its files take."""
 
-LEAST_MB, ENOUGH_MB = 1.0, 4.0
+DISK_USED = ShortageThresholds(0.95, 0.93)
+"""For the used share of the file system, which the volume may share with other volumes."""
+
+INODES_USED = ShortageThresholds(0.9, 0.85)
+"""For the used share of the file system's inodes."""
+
+TREND_USED = ShortageThresholds(0.5, 0.45)
+"""Below this used share nothing is predicted, because a new volume fills fast at first."""
+
+LEAST_MB = 1.0
+"""A file system with less free space is full."""
+
+ENOUGH_MB = 4.0
+"""A full file system counts as full until it has this much free space."""
+
 ENOUGH_INODES = 16
-FULL_WITHIN_SECONDS, NOT_FULL_WITHIN_SECONDS = 12 * 3600.0, 24 * 3600.0
+"""A full file system also counts as full until it has this many free inodes."""
+
+_SMALL_DISK_PARTS = 20
+"""On a very small file system, one part in this many takes the place of LEAST_MB and ENOUGH_MB."""
+
+FULL_WITHIN_SECONDS = 12 * 3600.0
+"""A predicted shortage begins when the space will be used up within this time."""
+
+NOT_FULL_WITHIN_SECONDS = 24 * 3600.0
+"""A predicted shortage ends when the space will last for this time."""
 
 
 class Short(Enum):
-    """What a volume runs short of."""
+    """The kinds of shortage of a volume."""
 
-    SIZE = auto()  # of its own size
-    DISK = auto()  # of room on its file system
+    SIZE = auto()
+    """The files take most of the volume's own size."""
+    DISK = auto()
+    """The file system has little free space."""
     INODES = auto()
-    FULL = auto()  # its file system takes no more
+    """The file system has few free inodes."""
+    FULL = auto()
+    """The file system accepts no more data."""
     SIZE_SOON = auto()
+    """At the present growth rate, the files will soon take the volume's entire size."""
     DISK_SOON = auto()
+    """At the present growth rate, the file system will soon be full."""
 
 
 class Fault(NamedTuple):
-    """`kind` is one of the faults in the executor's `volume_use.py`, or one of a later release."""
+    """A fault of a volume's file system, as the executor reports it."""
 
     kind: str
+    """A code from the executor's `volume_use.py`, such as "read-only", or from a later release."""
     since: float
+    """When the fault began, in seconds since the epoch."""
     error: str
+    """The error message of the operating system."""
 
 
 @dataclass(frozen=True, slots=True)
 class Measured:
-    """All that is known of a volume besides its last use. Times are seconds since the epoch.
+    """The state of a volume according to its executor. Times are seconds since the epoch.
 
-    Its executor was `heard` last then. Its file system was `probed`, which is too old at
-    `probe_expires`; its files were `counted`, which is too old at `count_expires`. `disk`, `free`
-    and the inodes are those of its file system; 0 if unknown. `short` has the begin of each
-    shortage, and `rates` the MB per second of those that are a trend. Files that are
-    `deleted` but still open take so many MB of its use. A write to a replicated volume that is
-    mounted with that `epoch` `hangs` since then. It `is_empty` if its folder had no entry.
+    The last `VolumeUse`, with the size of the volume's files, is kept in `ledger.observed`.
     """
 
     heard: float = 0.0
+    """When the last report arrived."""
     probed: float = 0.0
+    """When the file system last answered a probe."""
     probe_expires: float = inf
+    """When that probe becomes too old to rely on."""
     counted: float | None = None
+    """When the executor last counted the files; None if it never has."""
     count_expires: float = inf
+    """When that count becomes too old to rely on."""
     disk: float = 0.0
+    """The size of the file system in MB; 0 if it is not known."""
     free: float = 0.0
+    """The free MB of the file system."""
     inodes: int = 0
+    """The number of inodes of the file system; 0 if it is not known, or has no limit."""
     inodes_free: int = 0
+    """The number of free inodes."""
     deleted: float = 0.0
+    """The MB of the volume's use that belong to deleted files which a process still has open."""
     fault: Fault | None = None
+    """The present fault of the file system, if any."""
     epoch: int = 0
+    """The epoch with which a replicated volume is mounted. A later attachment has a higher one."""
     hangs: float | None = None
+    """Since when a write to a replicated volume hangs; None if no write hangs."""
     is_empty: bool = False
+    """Whether the last probe found no entry in the volume's directory."""
     stamp_error: str = ""
-    """Why its executor could not write its stamp."""
+    """Why the executor could not write the stamp that identifies the volume; "" if it could."""
     history: History = field(default_factory=History)
+    """The used and the free space over the last hours."""
     short: Mapping[Short, float] = field(default_factory=dict)
+    """The present shortages, each with the time at which it began."""
     rates: Mapping[Short, float] = field(default_factory=dict)
+    """The predicted shortages among them, each with the growth rate in MB per second."""
 
     @property
     def next_report(self) -> float:
-        """When its executor should report again."""
+        """When the executor should report again."""
         return self.heard + EVERY_SECONDS
 
 
@@ -104,56 +164,82 @@ def measured_after(
     state: VolumeState | None,
     now: float,
 ) -> Measured:
-    """Return what is known after a report. That of an earlier release has only a `use`."""
-    known = before or Measured()
+    """Return the state of a volume of `size_mb` after a report. `before` is the previous state.
+
+    `use` is the result of the count, and `state` the result of the probe. Either may be missing
+    from the report. An executor up to release 0.4.0 sends only `use`.
+    """
+    measurement = before or Measured()
     if state is not None:
-        known = _with_state(known, state, now)
+        measurement = _with_times_and_flags(measurement, state, now)
+        measurement = _with_file_system_state(measurement, state, now)
     else:
         pause = now - before.heard if before else 0.0
-        expires = now + max(OLD_EXECUTOR_SECONDS, 3 * pause)
-        known = replace(
-            known, heard=now, probed=now, probe_expires=expires, counted=now, count_expires=inf
+        measurement = replace(
+            measurement,
+            heard=now,
+            probed=now,
+            probe_expires=now + max(OLD_EXECUTOR_SECONDS, _OLD_EXECUTOR_PAUSES * pause),
+            counted=now,
+            count_expires=inf,
         )
     if use is not None:
-        point = Point(known.counted or now, use.used, use.free)
-        known = replace(known, disk=use.disk, free=use.free)
-        known = replace(known, history=known.history.with_point(point))
-    used = use.used if use else _last_used(known)
-    rates = dict(_trends(known, size_mb, used))
-    found = [*shortages(known, size_mb, used), *rates]
-    return replace(known, short={each: known.short.get(each, now) for each in found}, rates=rates)
+        point = Point(measurement.counted or now, use.used, use.free)
+        history = measurement.history.with_point(point)
+        measurement = replace(measurement, disk=use.disk, free=use.free, history=history)
+
+    used_mb = use.used if use else _last_used_mb(measurement)
+    growth_rates = dict(_predicted_shortages(measurement, size_mb, used_mb))
+    kinds = [*shortages(measurement, size_mb, used_mb), *growth_rates]
+    short_since = {kind: measurement.short.get(kind, now) for kind in kinds}
+    return replace(measurement, short=short_since, rates=growth_rates)
 
 
-def shortages(known: Measured, size_mb: float, used_mb: float) -> Iterator[Short]:
-    """Yield what a volume of that size is short of now."""
-    short = known.short
-    if SIZE_USED.reached(used_mb / size_mb, Short.SIZE in short):
+def shortages(measurement: Measured, size_mb: float, used_mb: float) -> Iterator[Short]:
+    """Yield the shortages that a volume of `size_mb` has now, without the predicted ones."""
+    previous = measurement.short
+    if SIZE_USED.reached(used_mb / size_mb, Short.SIZE in previous):
         yield Short.SIZE
-    if known.disk and DISK_USED.reached(1 - known.free / known.disk, Short.DISK in short):
-        yield Short.DISK
-    inodes = 1 - known.inodes_free / known.inodes if known.inodes else 0.0
-    if INODES_USED.reached(inodes, Short.INODES in short):
+    if measurement.disk:
+        disk_share = 1 - measurement.free / measurement.disk
+        if DISK_USED.reached(disk_share, Short.DISK in previous):
+            yield Short.DISK
+    inode_share = 1 - measurement.inodes_free / measurement.inodes if measurement.inodes else 0.0
+    if INODES_USED.reached(inode_share, Short.INODES in previous):
         yield Short.INODES
-    least_mb, least_inodes = (ENOUGH_MB, ENOUGH_INODES) if Short.FULL in short else (LEAST_MB, 1)
-    if (
-        (known.disk and known.free < min(least_mb, known.disk / 20))
-        or (known.inodes and known.inodes_free < least_inodes)
-        or (known.fault and known.fault.kind == NO_SPACE)
-    ):
+    if _is_full(measurement):
         yield Short.FULL
 
 
-def _with_state(known: Measured, state: VolumeState, now: float) -> Measured:
-    probed = now - state.probed_ago
-    counted = None if state.counted_ago is None else now - state.counted_ago
-    if counted is None or abs(counted - (known.counted or 0.0)) < EVERY_SECONDS / 4:
-        counted = known.counted  # the same count: reports differ in how long they travel
-    known = replace(
-        known,
+def _is_full(measurement: Measured) -> bool:
+    """Return whether the file system lacks space or inodes, or has refused a write as full."""
+    was_full = Short.FULL in measurement.short
+    needed_mb = min(ENOUGH_MB if was_full else LEAST_MB, measurement.disk / _SMALL_DISK_PARTS)
+    if measurement.disk and measurement.free < needed_mb:
+        return True
+    needed_inodes = ENOUGH_INODES if was_full else 1
+    if measurement.inodes and measurement.inodes_free < needed_inodes:
+        return True
+    return measurement.fault is not None and measurement.fault.kind == NO_SPACE
+
+
+def _with_times_and_flags(measurement: Measured, state: VolumeState, now: float) -> Measured:
+    """Return the measurement with the fields that each report has.
+
+    A report gives times relative to itself, because the clocks of the machines may differ.
+    """
+    probed_at = now - state.probed_ago
+    counted_at = measurement.counted
+    if state.counted_ago is not None:
+        reported_count_time = now - state.counted_ago
+        if abs(reported_count_time - (counted_at or 0.0)) >= _SAME_COUNT_SECONDS:
+            counted_at = reported_count_time
+    return replace(
+        measurement,
         heard=now,
-        probed=probed,
-        probe_expires=probed + SILENT_SECONDS,
-        counted=counted,
+        probed=probed_at,
+        probe_expires=probed_at + SILENT_SECONDS,
+        counted=counted_at,
         count_expires=now + state.count_due + SILENT_SECONDS,
         deleted=state.deleted,
         is_empty=bool(state.disk) and not (state.has_files or state.fault),
@@ -161,38 +247,56 @@ def _with_state(known: Measured, state: VolumeState, now: float) -> Measured:
         epoch=state.epoch,
         hangs=now - state.hangs_for if state.hangs_for > 0 else None,
     )
-    if state.disk:
-        known = replace(
-            known,
+
+
+def _with_file_system_state(measurement: Measured, state: VolumeState, now: float) -> Measured:
+    """Return the measurement with the space, the inodes and the fault of the file system.
+
+    If the file system has not answered this executor yet, the previous values stay.
+    """
+    has_answered = bool(state.disk)
+    if has_answered:
+        measurement = replace(
+            measurement,
             disk=state.disk,
             free=state.free,
             inodes=state.inodes,
             inodes_free=state.inodes_free,
         )
-    if state.fault:
-        same = known.fault if known.fault and known.fault.kind == state.fault else None
-        since = same.since if same else now - state.fault_for
-        return replace(known, fault=Fault(state.fault, since, state.error))
-    return replace(known, fault=None) if state.disk else known  # else it has not answered yet
+    if not state.fault:
+        return replace(measurement, fault=None) if has_answered else measurement
+    since = now - state.fault_for
+    if measurement.fault is not None and measurement.fault.kind == state.fault:
+        since = measurement.fault.since
+    return replace(measurement, fault=Fault(state.fault, since, state.error))
 
 
-def _last_used(known: Measured) -> float:
-    points = known.history.points()
+def _last_used_mb(measurement: Measured) -> float:
+    points = measurement.history.points()
     return points[-1].used if points else 0.0
 
 
-def _trends(known: Measured, size_mb: float, used_mb: float) -> Iterator[tuple[Short, float]]:
-    """Yield the shortages that come soon if it goes on like this, with their MB per second."""
-    for kind, taken, whole in (
+def _predicted_shortages(
+    measurement: Measured, size_mb: float, used_mb: float
+) -> Iterator[tuple[Short, float]]:
+    """Yield each shortage that comes soon at the present growth, with the rate in MB per second.
+
+    A prediction begins only if the use grew fast enough during the entire period (the lowest rate).
+    It then lasts while the median rate is fast enough.
+    """
+    for kind, taken_mb, total_mb in (
         (Short.SIZE_SOON, used_mb, size_mb),
-        (Short.DISK_SOON, known.disk - known.free, known.disk),
+        (Short.DISK_SOON, measurement.disk - measurement.free, measurement.disk),
     ):
-        already = kind in known.short
-        if not whole or not TREND_USED.reached(taken / whole, already):
+        was_short = kind in measurement.short
+        if not total_mb or not TREND_USED.reached(taken_mb / total_mb, was_short):
             continue
-        points = known.history.points()
-        rate = growth([(p.at, p.used if kind is Short.SIZE_SOON else -p.free) for p in points])
-        within = NOT_FULL_WITHIN_SECONDS if already else FULL_WITHIN_SECONDS
-        speed = rate.usual if already else rate.steady
-        if speed > 0 and whole - taken < speed * within:
-            yield kind, rate.usual
+        points = measurement.history.points()
+        if kind is Short.SIZE_SOON:
+            rate = growth_rate([(point.at, point.used) for point in points])
+        else:  # the use of the file system grows as fast as its free space shrinks
+            rate = growth_rate([(point.at, -point.free) for point in points])
+        horizon_seconds = NOT_FULL_WITHIN_SECONDS if was_short else FULL_WITHIN_SECONDS
+        mb_per_second = rate.median if was_short else rate.lowest
+        if mb_per_second > 0 and total_mb - taken_mb < mb_per_second * horizon_seconds:
+            yield kind, rate.median

@@ -1,4 +1,13 @@
-"""Numbers the launches on a reservation, and tells each launch which stamps to expect."""
+"""Gives each launch a number, and lists the stamps that its volumes must have.
+
+A *stamp* is a small record that the executor writes on the directory of a persistent volume. It has
+the volume's id, the number of the last launch, and a counter. Before the executor starts a task, it
+compares the stamps on the disk with the expected stamps in the launch. So it notices a directory
+that is another volume, or an older copy of the right volume.
+
+The core calls this module for each launch on local volumes, also for the tasks that copy volumes
+to another agent.
+"""
 
 from dataclasses import replace
 
@@ -7,20 +16,28 @@ from holdfast.core.records.pods import Reservation
 from holdfast.core.stamps.reports import with_reported_stamps
 from holdfast_executor.contract.stamp import StampCheck
 
+_MILLISECONDS_PER_SECOND = 1000
+
 
 def count_launch(
-    ledger: Ledger, held: Reservation, now: float
+    ledger: Ledger, reservation: Reservation, now: float
 ) -> tuple[Reservation, StampCheck | None]:
-    """Return the reservation with one more launch, which must be stored, and that launch's check.
+    """Choose the number of a new launch on the reservation.
 
-    The number is the time in milliseconds, unless an earlier number is as large. So a scheduler
-    with outdated records never repeats the number of a launch that its records lack.
+    Return the reservation with that number added to each volume, and the check for the executor.
+    The caller must store the reservation. The check is None if the reservation has no volumes.
+
+    The number is the time in milliseconds, unless an earlier number is as large. A plain counter
+    would not do: a scheduler with outdated records would repeat the number of a launch that its
+    records lack.
     """
-    if not held.volumes:
-        return held, None
-    volumes = with_reported_stamps(ledger, held).volumes
-    last = max((number for each in volumes for number in each.stamp.launches), default=0)
-    number = max(last + 1, int(now * 1000))
-    check = StampCheck(number, tuple(each.stamp.expected(each.path, each.id) for each in volumes))
-    counted = tuple(replace(each, stamp=each.stamp.with_launch(number)) for each in volumes)
-    return replace(held, volumes=counted), check
+    if not reservation.volumes:
+        return reservation, None
+    volumes = with_reported_stamps(ledger, reservation).volumes
+    earlier_numbers = (number for volume in volumes for number in volume.stamp.launches)
+    launch_number = max(max(earlier_numbers, default=0) + 1, int(now * _MILLISECONDS_PER_SECOND))
+    expected_stamps = tuple(volume.stamp.expected(volume.path, volume.id) for volume in volumes)
+    updated_volumes = tuple(
+        replace(volume, stamp=volume.stamp.with_launch(launch_number)) for volume in volumes
+    )
+    return replace(reservation, volumes=updated_volumes), StampCheck(launch_number, expected_stamps)

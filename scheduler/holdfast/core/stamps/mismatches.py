@@ -1,7 +1,19 @@
-"""Stores that an executor has found the wrong data in the place of a volume, and ends that.
+"""Records that an executor has found the wrong data in the place of a volume, and clears that.
 
-The instance keeps trying to start, with the usual pauses. So it starts by itself when the right
-folder is back.
+A *stamp* is a small record on the directory of a persistent volume, with the volume's id and a
+counter. The executor refuses to start a task if the stamp is not the one that the launch expects,
+and lists the *mismatch* in the task's status update. This happens, for example, after somebody has
+restored the agent's disk from a snapshot. The task tracker passes such status updates to this
+module, which stores the mismatch in the volume's record (`volume.stamp.wrong`).
+
+A mismatch ends in one of two ways:
+
+- The right directory is back. The pod instance keeps trying to start, with the usual backoff, so
+  it then starts without an operator.
+- An operator accepts the data that is in the directory (`accept_data`).
+
+*First-time work* is what prepares a new volume, such as a ONCE task that formats it. It must never
+run on files that the records do not know.
 """
 
 from collections.abc import Iterator
@@ -14,7 +26,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task, Volume
 from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.stamps import StampRecord, WrongData
-from holdfast.core.stamps.reports import newest_record, note_unknown_launch
+from holdfast.core.stamps.reports import newest_record, on_unknown_launch
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.stamp import (
     OLDER,
@@ -26,70 +38,93 @@ from holdfast_executor.contract.stamp import (
 )
 
 
-def note_mismatches(ledger: Ledger, name: str, status: TaskStatus, now: float) -> Iterator[Log]:
-    """Act on a task of the instance that the executor has refused because of stamps."""
-    for mismatch in status.signs.mismatches:
-        for volume in ledger.pods[name].local_volumes:
-            if volume.id == mismatch.volume:
-                yield from _note_mismatch(ledger, name, volume, mismatch, now)
-
-
-def _note_mismatch(
-    ledger: Ledger, name: str, volume: Volume, mismatch: Mismatch, now: float
+def record_mismatches(
+    ledger: Ledger, instance: str, status: TaskStatus, now: float
 ) -> Iterator[Log]:
-    """The stamp is judged again, because an operator may have accepted it since the launch."""
-    record, found = newest_record(ledger, volume), mismatch.found
-    verdict = judge(record.expected(volume.path, volume.id), found)
-    if verdict == RIGHT:
+    """Store the mismatches that the status update lists for the volumes of the instance.
+
+    Yield the lines to log. The records change only while the caller consumes the iterator.
+    """
+    for mismatch in status.signs.mismatches:
+        for volume in ledger.pods[instance].local_volumes:
+            if volume.id == mismatch.volume:
+                yield from _record_mismatch(ledger, instance, volume, mismatch, now)
+
+
+def _record_mismatch(
+    ledger: Ledger, instance: str, volume: Volume, mismatch: Mismatch, now: float
+) -> Iterator[Log]:
+    """Store one mismatch, unless the stamp on the disk is acceptable by now.
+
+    The stamp is compared again, because an operator may have accepted it since the launch.
+    """
+    record = newest_record(ledger, volume)
+    stamp_on_disk = mismatch.found
+    comparison = judge(record.expected(volume.path, volume.id), stamp_on_disk)
+    if comparison == RIGHT:
         return
-    if verdict == UNKNOWN_LAUNCH:
-        assert found is not None
-        put_volume(ledger, name, replace(volume, stamp=record.knowing(found.generation.launch)))
-        yield from note_unknown_launch(ledger, name, volume)
+    if comparison == UNKNOWN_LAUNCH:
+        # The data is right, and the records are outdated. The next launch will accept this stamp.
+        assert stamp_on_disk is not None
+        record_with_launch = record.knowing(stamp_on_disk.generation.launch)
+        put_volume(ledger, instance, replace(volume, stamp=record_with_launch))
+        yield from on_unknown_launch(ledger, instance, volume)
         return
-    wrong = WrongData(
-        verdict=verdict,
+    wrong_data = WrongData(
+        verdict=comparison,
         since=record.wrong.since if record.wrong else now,
         at=now,
-        found=found.generation if found else None,
-        other_volume=found.volume if found and verdict == OTHER_VOLUME else "",
+        found=stamp_on_disk.generation if stamp_on_disk else None,
+        other_volume=stamp_on_disk.volume if stamp_on_disk and comparison == OTHER_VOLUME else "",
         is_empty=not mismatch.has_files,
         while_running=record.wrong is not None and record.wrong.while_running,
     )
-    put_volume(ledger, name, replace(volume, stamp=replace(record, wrong=wrong)))
+    put_volume(ledger, instance, replace(volume, stamp=replace(record, wrong=wrong_data)))
 
 
-def after_passed_check(pod: Pod, task: Task, status: TaskStatus) -> Pod:
-    """Return the instance without the mismatches that this task shows to be over.
+def without_resolved_mismatches(pod: Pod, task: Task, status: TaskStatus) -> Pod:
+    """Return the instance without the mismatches that this status update of `task` disproves.
 
-    A counter that was set back under a running task catches up in time. Such a stamp passes the
-    check although the data is older, so only an operator ends that mismatch.
+    A task that runs, or that reports stamps, has passed the executor's check. That ends each
+    mismatch that was last found before the launch of the task.
+
+    The exception is a volume that was set back under a running task. Its counter keeps growing,
+    and in time passes the check although the data is older. Only an operator ends such a mismatch.
     """
-    has_passed = status.state is TaskState.RUNNING or bool(status.signs.stamps)
-    if pod.reservation is None or not has_passed or status.signs.mismatches:
+    has_passed_check = status.state is TaskState.RUNNING or bool(status.signs.stamps)
+    if pod.reservation is None or not has_passed_check or status.signs.mismatches:
         return pod
 
-    def is_over(volume: Volume) -> bool:
-        wrong = volume.stamp.wrong
-        return wrong is not None and not wrong.while_running and task.launched >= wrong.at
+    def is_resolved(volume: Volume) -> bool:
+        wrong_data = volume.stamp.wrong
+        if wrong_data is None or wrong_data.while_running:
+            return False
+        return task.launched >= wrong_data.at
 
-    if not any(map(is_over, pod.local_volumes)):
+    if not any(map(is_resolved, pod.local_volumes)):
         return pod
     volumes = tuple(
-        replace(each, stamp=replace(each.stamp, wrong=None)) if is_over(each) else each
-        for each in pod.local_volumes
+        replace(volume, stamp=replace(volume.stamp, wrong=None)) if is_resolved(volume) else volume
+        for volume in pod.local_volumes
     )
-    return _without_refusals(replace(pod, reservation=replace(pod.reservation, volumes=volumes)))
+    pod = replace(pod, reservation=replace(pod.reservation, volumes=volumes))
+    return _without_task_failures(pod)
 
 
-def _without_refusals(pod: Pod) -> Pod:
-    """Forget the failures of the instance's tasks, which were refused and have not crashed."""
-    tasks = (each if each.run else replace(each, failures=0, failed=None) for each in pod.tasks)
+def _without_task_failures(pod: Pod) -> Pod:
+    """Return the instance without the failures of its tasks, which were refusals and not crashes.
+
+    A task that was launched for a run of a plan, such as a backup, keeps its failures.
+    """
+    tasks = (task if task.run else replace(task, failures=0, failed=None) for task in pod.tasks)
     return replace(pod, tasks=tuple(tasks))
 
 
 def require_wrong_data(pod: Pod) -> None:
-    """Raise Conflict unless there is data to accept. Nobody accepts what has yet to be found."""
+    """Raise Conflict unless a volume of the instance has a recorded mismatch.
+
+    An operator can only accept data that an executor has already found.
+    """
     if not pod.wrong_volumes:
         raise Conflict(
             f"no volume of {pod.name} was found to have the wrong data, so there is nothing to"
@@ -97,29 +132,39 @@ def require_wrong_data(pod: Pod) -> None:
         )
 
 
-def accept_data(ledger: Ledger, name: str) -> str:
-    """Make what was last found on the instance's volumes its data. Return the answer.
+def accept_data(ledger: Ledger, instance: str) -> str:
+    """Accept the data that an executor last found on the instance's volumes.
 
-    No first-time work runs on files that the records do not know.
+    Return the reply to the operator. If a directory has files that are no older copy of its
+    volume, the records know nothing about these files. First-time work then counts as done.
     """
-    volumes = ledger.pods[name].wrong_volumes
-    ledger.put_pod(_without_refusals(ledger.pods[name]))
+    volumes = ledger.pods[instance].wrong_volumes
+    ledger.put_pod(_without_task_failures(ledger.pods[instance]))
     for volume in volumes:
         ledger.observed.forget_stamp(volume.id)
-        put_volume(ledger, name, replace(volume, stamp=_accepted(volume.stamp), vanished=None))
+        put_volume(ledger, instance, replace(volume, stamp=_accepted(volume.stamp), vanished=None))
     paths = ", ".join(volume.path for volume in volumes)
-    answer = f"{name} continues with the data that is in volume {paths} now"
-    found = (volume.stamp.wrong for volume in volumes)
-    is_unknown = any(each and each.verdict != OLDER and not each.is_empty for each in found)
-    if is_unknown and (consequence := note_outdated(ledger, name)):
-        answer += f". Note that {consequence}"
-    return answer
+    reply = f"{instance} continues with the data that is in volume {paths} now"
+    if any(_has_unknown_files(volume) for volume in volumes):
+        skipped_work = note_outdated(ledger, instance)  # marks first-time work as done
+        if skipped_work:
+            reply += f". Note that {skipped_work}"
+    return reply
+
+
+def _has_unknown_files(volume: Volume) -> bool:
+    wrong_data = volume.stamp.wrong
+    return wrong_data is not None and wrong_data.verdict != OLDER and not wrong_data.is_empty
 
 
 def _accepted(record: StampRecord) -> StampRecord:
-    """Return the record that expects the stamp that was found, so that older data is refused."""
+    """Return a record without the mismatch, which expects the stamp that the executor found.
+
+    So the executor still refuses data that is even older. If the directory had no stamp of this
+    volume, the new record expects no stamp.
+    """
     assert record.wrong is not None
-    found = record.wrong.found
-    if found is None or record.wrong.other_volume:
+    generation_on_disk = record.wrong.found
+    if generation_on_disk is None or record.wrong.other_volume:
         return StampRecord(record.launches)
-    return StampRecord(record.knowing(found.launch).launches, found)
+    return StampRecord(record.knowing(generation_on_disk.launch).launches, generation_on_disk)

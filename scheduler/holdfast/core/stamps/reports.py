@@ -1,7 +1,14 @@
-"""Follows the stamps that executors report.
+"""Keeps track of the newest stamp of each volume, and notices a volume that was set back.
 
-A stamp changes every minute, so the newest one is kept in memory. It is stored with the next write
-of its instance, for example at the end of a task.
+A *stamp* is a small record that the executor writes on the directory of a persistent volume. It has
+the volume's id and a *generation*: the number of the last launch, and a counter that grows. The
+scheduler sends the newest stamp that it knows with each launch, so that the executor can refuse an
+older copy of the volume.
+
+Executors send their stamps in task status updates, and in a *report* once a minute. A stamp changes
+every minute, which is too often for ZooKeeper. So the newest generation is kept in memory
+(`ledger.observed`), and is stored with the next write of the pod instance's record, for example at
+the end of a task.
 """
 
 from collections.abc import Iterator
@@ -18,86 +25,116 @@ from holdfast.mesos.messages import TaskStatus
 from holdfast_executor.contract.stamp import OLDER, RIGHT, UNKNOWN_LAUNCH, Stamp, judge
 
 OVERTAKING_SECONDS = 30.0
-"""One report can overtake another, because Mesos does not keep their order."""
+"""For how long the reports must have older stamps before the volume counts as set back.
+
+A single older stamp proves nothing, because Mesos does not keep the order of reports.
+"""
 
 
 def newest_record(ledger: Ledger, volume: Volume) -> StampRecord:
-    """Return the volume's record with the newest stamp that this scheduler has received."""
+    """Return the volume's stamp record, updated with the newest generation in memory."""
     generation = ledger.observed.generations.get(volume.id)
     return volume.stamp if generation is None else volume.stamp.with_report(generation)
 
 
-def with_reported_stamps(ledger: Ledger, held: Reservation) -> Reservation:
-    """Return the reservation with the newest stamps, or the same object if it has them."""
-    records = [newest_record(ledger, volume) for volume in held.volumes]
-    if all(record is volume.stamp for volume, record in zip(held.volumes, records, strict=True)):
-        return held
-    pairs = zip(held.volumes, records, strict=True)
-    return replace(held, volumes=tuple(replace(volume, stamp=record) for volume, record in pairs))
+def with_reported_stamps(ledger: Ledger, reservation: Reservation) -> Reservation:
+    """Return the reservation with the newest stamps, or the same object if it has them already."""
+    volumes = reservation.volumes
+    records = [newest_record(ledger, volume) for volume in volumes]
+    if all(record is volume.stamp for volume, record in zip(volumes, records, strict=True)):
+        return reservation
+    updated_volumes = tuple(
+        replace(volume, stamp=record) for volume, record in zip(volumes, records, strict=True)
+    )
+    return replace(reservation, volumes=updated_volumes)
 
 
 def pod_with_reported_stamps(ledger: Ledger, pod: Pod) -> Pod:
-    """Return the instance with the newest stamps, or the same object if it has them."""
+    """Return the instance with the newest stamps, or the same object if it has them already."""
     if pod.reservation is None:
         return pod
-    held = with_reported_stamps(ledger, pod.reservation)
-    return pod if held is pod.reservation else replace(pod, reservation=held)
+    reservation = with_reported_stamps(ledger, pod.reservation)
+    return pod if reservation is pod.reservation else replace(pod, reservation=reservation)
 
 
-def note_status_stamps(ledger: Ledger, held: Reservation | None, status: TaskStatus) -> None:
-    """Remember the stamps in the status of a task on that reservation.
+def remember_status_stamps(
+    ledger: Ledger, reservation: Reservation | None, status: TaskStatus
+) -> None:
+    """Remember the stamps in a status update of a task that runs on the reservation.
 
-    An agent may repeat a status long after it was made. So a stamp of an unknown launch is ignored
-    here: the volume may have been left by a move since then.
+    Only a stamp that the records expect counts. A stamp of an unknown launch is ignored, because
+    an agent may repeat a status update much later: the instance may have moved away from the volume
+    in the meantime.
     """
-    for stamp in status.signs.stamps if held is not None else ():
-        assert held is not None
-        for volume in held.volumes:
-            if volume.id == stamp.volume and _verdict(ledger, volume, stamp) == RIGHT:
+    if reservation is None:
+        return
+    for stamp in status.signs.stamps:
+        for volume in reservation.volumes:
+            if volume.id == stamp.volume and _compare_with_records(ledger, volume, stamp) == RIGHT:
                 ledger.observed.generations[volume.id] = stamp.generation
 
 
 def note_report_stamp(
-    ledger: Ledger, name: str, volume: Volume, stamp: Stamp, now: float
+    ledger: Ledger, instance: str, volume: Volume, stamp: Stamp, now: float
 ) -> Iterator[Log]:
-    """Act on the stamp in the report of the executor of an instance.
+    """Process the stamp in a report of the instance's executor, and yield the lines to log.
 
-    Reports are never repeated. So stamps that stay older than that of an earlier report show that
-    the volume or the whole machine was set back under its running tasks.
+    Unlike status updates, reports are never repeated. So if the stamps stay older than the stamp of
+    an earlier report, the volume or the entire machine was set back under its running tasks. That
+    is stored as wrong data, and further reports are ignored until an operator has decided.
     """
-    observed, record = ledger.observed, newest_record(ledger, volume)
-    if stamp.volume != volume.id or (record.wrong is not None and record.wrong.while_running):
+    observed = ledger.observed
+    record = newest_record(ledger, volume)
+    is_known_as_set_back = record.wrong is not None and record.wrong.while_running
+    if stamp.volume != volume.id or is_known_as_set_back:
         return
-    if _seconds_behind(observed, stamp, now) >= OVERTAKING_SECONDS:
-        wrong = WrongData(OLDER, now, now, stamp.generation, while_running=True)
-        put_volume(ledger, name, replace(volume, stamp=replace(record, wrong=wrong)))
-        yield Log(f"volume {volume.path} of {name} was set back while its tasks ran", warning=True)
+
+    seconds_with_older_stamps = _track_report_order(observed, stamp, now)
+    if seconds_with_older_stamps >= OVERTAKING_SECONDS:
+        wrong_data = WrongData(OLDER, now, now, stamp.generation, while_running=True)
+        put_volume(ledger, instance, replace(volume, stamp=replace(record, wrong=wrong_data)))
+        text = f"volume {volume.path} of {instance} was set back while its tasks ran"
+        yield Log(text, warning=True)
         return
-    verdict = _verdict(ledger, volume, stamp)
-    if verdict in (RIGHT, UNKNOWN_LAUNCH):
-        observed.generations[volume.id] = stamp.generation
-    if verdict == UNKNOWN_LAUNCH or (verdict == RIGHT and volume.stamp.reported is None):
-        put_volume(ledger, name, replace(volume, stamp=newest_record(ledger, volume)))
-    if verdict == UNKNOWN_LAUNCH:
-        yield from note_unknown_launch(ledger, name, volume)
+
+    comparison = _compare_with_records(ledger, volume, stamp)
+    if comparison not in (RIGHT, UNKNOWN_LAUNCH):
+        return
+    observed.generations[volume.id] = stamp.generation
+    # Two stamps cannot wait for the next write: the first stamp of a volume, without which a launch
+    # accepts any directory, and a stamp with a launch that the records lack.
+    is_first_stamp = volume.stamp.reported is None
+    if is_first_stamp or comparison == UNKNOWN_LAUNCH:
+        put_volume(ledger, instance, replace(volume, stamp=newest_record(ledger, volume)))
+    if comparison == UNKNOWN_LAUNCH:
+        yield from on_unknown_launch(ledger, instance, volume)
 
 
-def _seconds_behind(observed: Observed, stamp: Stamp, now: float) -> float:
-    """Remember the stamp of a report. Return for how long the reports have had older stamps."""
-    newest = observed.generations_of_reports.get(stamp.volume)
-    if newest is not None and stamp.generation < newest:
-        return now - observed.reports_behind.setdefault(stamp.volume, now)
+def _track_report_order(observed: Observed, stamp: Stamp, now: float) -> float:
+    """Remember the newest generation among the reports of a volume.
+
+    Return for how many seconds the reports have had older generations; 0 if this one is not older.
+    """
+    newest_generation = observed.generations_of_reports.get(stamp.volume)
+    if newest_generation is not None and stamp.generation < newest_generation:
+        older_since = observed.reports_behind.setdefault(stamp.volume, now)
+        return now - older_since
     observed.generations_of_reports[stamp.volume] = stamp.generation
     observed.reports_behind.pop(stamp.volume, None)
     return 0.0
 
 
-def note_unknown_launch(ledger: Ledger, name: str, volume: Volume) -> Iterator[Log]:
-    """Keep first-time work off a volume on which something has run that the records lack."""
-    text = f"the stamp of volume {volume.path} of {name} shows a launch that the records lack"
-    consequence = note_outdated(ledger, name) or "The instance keeps the data that is there"
+def on_unknown_launch(ledger: Ledger, instance: str, volume: Volume) -> Iterator[Log]:
+    """Protect a volume whose stamp shows a launch that the records lack, and yield a warning.
+
+    The records are outdated, and the volume may have data that they do not know. So the work that
+    prepares a new volume, such as a ONCE task that formats it, is marked as done.
+    """
+    text = f"the stamp of volume {volume.path} of {instance} shows a launch that the records lack"
+    consequence = note_outdated(ledger, instance) or "The instance keeps the data that is there"
     yield Log(f"{text}. {consequence[0].upper()}{consequence[1:]}", warning=True)
 
 
-def _verdict(ledger: Ledger, volume: Volume, stamp: Stamp) -> str:
+def _compare_with_records(ledger: Ledger, volume: Volume, stamp: Stamp) -> str:
+    """Return how the stamp relates to the expected one, for example RIGHT or OLDER."""
     return judge(newest_record(ledger, volume).expected(volume.path, volume.id), stamp)

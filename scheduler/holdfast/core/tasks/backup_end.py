@@ -1,4 +1,12 @@
-"""Reads how the task of a backup has ended, from the codes that its last status left."""
+"""Finds out from the record of a backup's task how the task has ended.
+
+A backup, a restore and their checks run as a task in the container of the pod instance. The program
+of that task reports its result through its exit code and its last line of output. The executor puts
+both into the final status update, and `status.py` keeps them in the task's record. This module
+reads them from that record for `core/backups/` and the API.
+
+The exit codes are the members of `Trouble`, an enum that the backup program defines.
+"""
 
 import json
 import re
@@ -15,79 +23,105 @@ from holdfast.core.tasks.status import FROM_EXECUTOR
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 
-_EXIT = re.compile(r"\Aexit code \d+: ")
+_EXIT_CODE_PREFIX = re.compile(r"\Aexit code \d+: ")
+"""What the executor puts before a task's last line of output."""
 
-_GONE = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
-_NOT_BEGUN = (FailureKind.FETCH, FailureKind.NOT_STARTED, FailureKind.UNKNOWN_USER)
+_GONE_STATES = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
+"""The states of a task that was lost with its executor or its agent."""
+
+_FAILURES_BEFORE_START = (FailureKind.FETCH, FailureKind.NOT_STARTED, FailureKind.UNKNOWN_USER)
+"""The kinds of failure in which the backup program has never run."""
 
 
 class BackupEnd(NamedTuple):
-    """`trouble` is None if the task has succeeded. `made` says that it made a backup, `id` which.
-
-    `words` are for people. With `took_server` the whole container died of its memory limit.
-    If a success has `caveats`, as bits, the words are about those.
-    """
+    """The result of a backup's task."""
 
     trouble: Trouble | None
+    """Why the task has failed, as a code; None if it has succeeded."""
     words: str
+    """The result for people. If a success has `caveats`, this text describes the caveats."""
     made: bool = False
+    """Whether the task has made a backup. It may also have left the backup to another instance."""
     id: str = ""
+    """The id of that backup."""
     took_server: bool = False
+    """Whether the entire container, with the server in it, died of its memory limit."""
     caveats: int = 0
+    """The warnings of a success, as a bit mask of `caveats.Caveat`."""
 
 
 def backup_end(task: Task) -> BackupEnd:
-    """Return the end of a backup's task that is dead, whatever it was launched for."""
-    message, failed = task.message, task.failed
-    words = _EXIT.sub("", message.text) or task.state.value
+    """Return the result of a dead task of a backup, whether it backed up, restored or checked."""
+    message = task.message
+    last_line = _EXIT_CODE_PREFIX.sub("", message.text) or task.state.value
     if task.state is TaskState.FINISHED:
-        bits, details = caveats.read(words)
-        made = message.code is CauseCode.BACKUP_MADE
-        return BackupEnd(None, details if bits else words, made, message.subject, caveats=bits)
+        caveat_bits, caveat_details = caveats.read(last_line)
+        return BackupEnd(
+            trouble=None,
+            words=caveat_details if caveat_bits else last_line,
+            made=message.code is CauseCode.BACKUP_MADE,
+            id=message.subject,
+            caveats=caveat_bits,
+        )
     if task.stopping is not None:
         return BackupEnd(Trouble.STOPPED, f"it was stopped: {task.stopping}")
-    if failed is None or failed.at != task.since:
-        return BackupEnd(Trouble.OTHER, words)
-    if failed.trouble:
-        return BackupEnd(trouble_of(failed.trouble), words)
-    if failed.kind is FailureKind.OUT_OF_MEMORY:
-        return BackupEnd(Trouble.OUT_OF_MEMORY, words, took_server=True)
-    return BackupEnd(Trouble.OTHER, _EXIT.sub("", failed.text) or words)
+
+    failure = task.failed
+    if failure is None or failure.at != task.since:  # the recorded failure is not about this end
+        return BackupEnd(Trouble.OTHER, last_line)
+    exit_code = failure.trouble
+    if exit_code:
+        return BackupEnd(trouble_of(exit_code), last_line)
+    if failure.kind is FailureKind.OUT_OF_MEMORY:  # without an exit code: the executor died, too
+        return BackupEnd(Trouble.OUT_OF_MEMORY, last_line, took_server=True)
+    return BackupEnd(Trouble.OTHER, _EXIT_CODE_PREFIX.sub("", failure.text) or last_line)
+
+
+def trouble_of(exit_code: int) -> Trouble:
+    """Return the failure code for an exit code; OTHER for an exit code that has no meaning.
+
+    The backup program of release 0.3.0 exits with 1, which is OTHER, after any failure.
+    """
+    return next((code for code in Trouble if code == exit_code), Trouble.OTHER)
 
 
 def owing_after(pod: Pod, spec: PodSpec) -> list[tuple[Task, str]]:
-    """Return the tasks of backups that died with their executor, so that nothing was left to run
-    their `after`, each with the words for that.
+    """Return the backup tasks whose `after` command may not have run, each with a warning.
 
-    It is not made up for before a server starts: it may need the server, or undo a later `before`.
+    In svc.yml, a backup can have a shell command `before`, which for example locks tables, and a
+    command `after`, which undoes that. If the task dies together with its executor, no process is
+    left to run `after`.
+
+    The scheduler does not run the missed command at the next start of the instance: `after` may
+    need the running server, or may undo the `before` of a later backup. So an operator must act.
     """
-    return [
-        (task, after_not_run(each.backup.name, pod.name))
-        for each in spec.tasks
-        if each.backup is not None and each.backup.after
-        if (task := pod.task(each.name)) is not None and _was_cut_off(task)
-        if mode_of(pod, task, each.backup) is Mode.BACK_UP
-    ]
+    tasks_with_warnings = []
+    for task_spec in spec.tasks:
+        backup = task_spec.backup
+        if backup is None or not backup.after:
+            continue
+        task = pod.task(task_spec.name)
+        if task is None or not _died_with_executor(task):
+            continue
+        if mode_of(pod, task, backup) is Mode.BACK_UP:
+            tasks_with_warnings.append((task, after_not_run(backup.name, pod.name)))
+    return tasks_with_warnings
 
 
 def after_not_run(backup: str, instance: str) -> str:
-    """Say so. Nobody knows how far the backup had come."""
+    """Return the warning about `after`. It says "may", as the backup's progress is not known."""
     return (
         f"`after` of backup {backup} may NOT have run. Undo by hand what `before` has left in"
         f" {instance}"
     )
 
 
-def _was_cut_off(task: Task) -> bool:
+def _died_with_executor(task: Task) -> bool:
+    """Return whether the task may have started, and has ended without an update of its executor."""
     if not task.dead or task.state is TaskState.FINISHED or task.state in NEVER_STARTED:
         return False
-    failed = task.failed
-    if failed is not None and failed.at == task.since and failed.kind in _NOT_BEGUN:
+    failure = task.failed
+    if failure is not None and failure.at == task.since and failure.kind in _FAILURES_BEFORE_START:
         return False
     source = json.loads(task.last_status or "{}").get("source", FROM_EXECUTOR)
-    return task.state in _GONE or source != FROM_EXECUTOR
-
-
-def trouble_of(exit_code: int) -> Trouble:
-    """Return the trouble that an exit code tells. The program of 0.3.0 ends with 1 for all."""
-    return next((each for each in Trouble if each == exit_code), Trouble.OTHER)
+    return task.state in _GONE_STATES or source != FROM_EXECUTOR

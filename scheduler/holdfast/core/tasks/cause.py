@@ -1,5 +1,16 @@
-"""Finds the cause of a failure in what Mesos and the executor tell, in words and in one of a few
-kinds."""
+"""Explains why a task has failed: as a text for operators, and as one of a few kinds of failure.
+
+The messages of Mesos are often cryptic ("Executor terminated") or very long. So this module
+rewrites them, and adds a remedy where it knows one. It does not search the message itself. When a
+status update arrives, the parser turns its message and labels into codes, the *signs*
+(`status.signs`).
+
+The module has three parts:
+
+1. The message and the kind of failure of one status update. `status.py` calls these functions.
+2. The `LastFailure` in a task's record, which survives the relaunches of the task.
+3. The explanation for an entire pod instance, which the API and the plans show.
+"""
 
 import re
 from dataclasses import dataclass, replace
@@ -26,18 +37,27 @@ from holdfast.service.redact import without_logins
 from holdfast_executor.contract.masking import Mask
 
 HEALTH_CHECKED = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"
+"""The `reason` of a status update with a new result of the health check."""
+
 CHECKED = "REASON_TASK_CHECK_STATUS_UPDATED"
+"""The `reason` of a status update with a new result of the readiness check."""
+
 LONGEST = 500
-NOTICED_SECONDS = 300.0
-"""Mesos takes 75 s by default to call an agent unreachable."""
+"""How many characters of a message are kept."""
 
-WELL_SECONDS = 60.0
-"""A launch that has run for so long has left an earlier failure behind."""
+AGENT_LOSS_SECONDS = 300.0
+"""A full disk can explain the loss of an agent that Mesos reports within this time.
 
-_SANDBOX = re.compile(r" \(/\S+\)$")
-"""The path of the directory, at the end of a message with Sign.NO_SANDBOX."""
+By default, Mesos takes 75 s to declare an agent unreachable.
+"""
 
-_KINDS = {
+RECOVERED_SECONDS = 60.0
+"""A launch that has run for this long has overcome an earlier failure of the task."""
+
+_SANDBOX_PATH = re.compile(r" \(/\S+\)$")
+"""The path of the sandbox, at the end of a message with Sign.NO_SANDBOX."""
+
+_KIND_BY_SIGN = {
     Sign.OUT_OF_MEMORY: FailureKind.OUT_OF_MEMORY,
     Sign.FETCH_FAILED: FailureKind.FETCH,
     Sign.HEALTH_CHECK: FailureKind.HEALTH_CHECK,
@@ -46,19 +66,22 @@ _KINDS = {
     Sign.NOT_STARTED: FailureKind.NOT_STARTED,
     Sign.UNKNOWN_USER: FailureKind.UNKNOWN_USER,
 }
-"""The kind of failure for each sign, the surest first."""
+"""The kind of failure for each sign. Of several signs the first wins, as it is the most certain."""
 
-_STATES = {
+_KIND_BY_STATE = {
     TaskState.FAILED: FailureKind.CRASHED,
     TaskState.KILLED: FailureKind.CRASHED,
     TaskState.FINISHED: FailureKind.ENDED,
     TaskState.DROPPED: FailureKind.NOT_STARTED,
     TaskState.ERROR: FailureKind.NOT_STARTED,
 }
-"""The kind of a failure whose message has no such sign."""
+"""The kind of a failure without such a sign. Any other state means that the agent was lost."""
 
 
-def message_of(
+# -- one status update ----------------------------------------------------------------------------
+
+
+def message_for_record(
     status: TaskStatus,
     spec: PodSpec,
     *,
@@ -66,7 +89,10 @@ def message_of(
     executor_mb: float = 0.0,
     host: str = "",
 ) -> Cause:
-    """Return the message that the task's record gets from the status; see `cause`."""
+    """Return the text of `describe_status` in the form that the task's record stores.
+
+    If the task has made a backup, the result also has a code for that, and the id of the backup.
+    """
     text = cause(status, spec, staging=staging, executor_mb=executor_mb, host=host)
     if status.state is TaskState.FINISHED and Sign.BACKUP_MADE in status.signs:
         return Cause(CauseCode.BACKUP_MADE, text, backup_id_in(status.message))
@@ -81,207 +107,275 @@ def cause(
     executor_mb: float = 0.0,
     host: str = "",
 ) -> str:
-    """Return what the status says of the task's state, for people; empty if nothing.
+    """Return the message of a status update for operators, without secrets; "" if there is none.
 
-    `staging` says that nothing was heard of the task before. `executor_mb` is the memory that
-    the executor of its instance adds to that of the tasks. `host` is its agent.
+    `spec` is the pod as it was launched. `staging` says that the task was still in TASK_STAGING
+    before this update. `executor_mb` is the memory that the executor adds to the memory of the
+    tasks. `host` is the hostname of the agent.
     """
-    text, signs = status.message, status.signs
-    if signs.memory_limit_mb is not None:  # what follows is a page of statistics
-        limit, parts = signs.memory_limit_mb, ""
-        # The executor tells of a task with a limit of its own, the agent of the whole instance.
-        if status.source != "SOURCE_EXECUTOR" and 0 < executor_mb < limit:
-            parts = f" ({limit - executor_mb:g} MB of tasks, {executor_mb:g} MB of the executor)"
-        text = f"memory limit of {limit} MB exceeded{parts}: raise `memory` in svc.yml"
+    signs = status.signs
+    is_from_executor = status.source == "SOURCE_EXECUTOR"
+    if signs.memory_limit_mb is not None:  # the original message is a page of statistics
+        text = _explain_memory_limit(signs.memory_limit_mb, executor_mb, is_from_executor)
     elif status.reason == OVER_MEMORY:
         text = "memory limit exceeded: raise `memory` in svc.yml"
-    elif Sign.FETCH_FAILED in signs and status.source != "SOURCE_EXECUTOR":
-        text = f"cannot fetch {_fetched(spec)}: `holdfast logs` tells why"
-    elif staging and Sign.EXECUTOR_TERMINATED in signs and (limits := raised_limits(spec)):
-        names = ", ".join(limit.name for limit in limits)
-        text = (
-            f"{text} before it started the task: the agent may lack CAP_SYS_RESOURCE, which it"
-            f" needs to set {names}. Give it that, or remove the limit from `rlimits`"
-        )
+    elif Sign.FETCH_FAILED in signs and not is_from_executor:
+        text = f"cannot fetch {_describe_downloads(spec)}: `holdfast logs` tells why"
     elif staging and Sign.EXECUTOR_TERMINATED in signs:
-        text = not_started(host)
+        text = _explain_early_executor_exit(status.message, spec, host)
     elif Sign.AGENT_RETURNED in signs:
         text = "its agent was unreachable for a while"
     elif Sign.AGENT_SILENT in signs:
         text = "the Mesos master does not reach it"
     elif Sign.NO_SANDBOX in signs:
-        text = _SANDBOX.sub("", text)
-    elif not text:
+        text = _SANDBOX_PATH.sub("", status.message)
+    elif not status.message:
         return ""
-    elif status.source == "SOURCE_EXECUTOR":  # one of an earlier release masks nothing
-        mask = Mask()
-        for task in spec.tasks:
-            mask.add_variables({**task.derived_env, **task.env})
-        text = mask.message(text)
+    elif is_from_executor:
+        text = _with_secrets_masked(status.message, spec)
+    else:
+        text = status.message
     return with_remedy(without_logins(text)[:LONGEST], host, image=spec.image is not None)
 
 
+def _explain_memory_limit(limit_mb: int, executor_mb: float, is_from_executor: bool) -> str:
+    """Return the message for an exceeded memory limit.
+
+    The executor reports the limit of a single task. The agent reports the limit of the entire
+    container, which is more than svc.yml says, because it includes the executor's memory.
+    """
+    shares = ""
+    if not is_from_executor and 0 < executor_mb < limit_mb:
+        shares = f" ({limit_mb - executor_mb:g} MB of tasks, {executor_mb:g} MB of the executor)"
+    return f"memory limit of {limit_mb} MB exceeded{shares}: raise `memory` in svc.yml"
+
+
+def _describe_downloads(spec: PodSpec) -> str:
+    """Return which downloads may have failed. The message of Mesos does not name the URI."""
+    if not spec.uris:
+        return (
+            "the executor from the scheduler: the agent does not reach its address (--host), or"
+            " does not trust the certificate of its API, or its disk is full"
+        )
+    # If some URIs are cached (`spec.downloads`), the agent may have fetched only the executor.
+    candidates = ["the executor"] if spec.downloads else []
+    candidates += [without_logins(uri) for uri in spec.uris]
+    return " or ".join(candidates)
+
+
+def _explain_early_executor_exit(message: str, spec: PodSpec, host: str) -> str:
+    """Return the likely reason why the executor has ended before it started the task."""
+    limits = raised_limits(spec)
+    if not limits:
+        return not_started(host)
+    names = ", ".join(limit.name for limit in limits)
+    return (
+        f"{message} before it started the task: the agent may lack CAP_SYS_RESOURCE, which it"
+        f" needs to set {names}. Give it that, or remove the limit from `rlimits`"
+    )
+
+
+def _with_secrets_masked(message: str, spec: PodSpec) -> str:
+    """Mask the secrets in the pod's environment. Executors of earlier releases mask nothing."""
+    mask = Mask()
+    for task_spec in spec.tasks:
+        mask.add_variables({**task_spec.derived_env, **task_spec.env})
+    return mask.message(message)
+
+
 def ended_with_agent(status: TaskStatus) -> bool:
-    """Return whether the task failed because its agent did, which is back and tells so."""
+    """Return whether an agent that was unreachable is back, and reports the task as failed."""
     return status.state is TaskState.FAILED and Sign.AGENT_RETURNED in status.signs
 
 
 def ended_unnoticed(status: TaskStatus) -> bool:
-    """Return whether Mesos, when it was asked, no longer knew the task on a registered agent."""
+    """Return whether a reconciliation says that a registered agent no longer has the task."""
     return status.state is TaskState.GONE and status.reason == "REASON_RECONCILIATION"
 
 
 def kind_of(status: TaskStatus) -> FailureKind:
-    """Return what kind of failure the status of a task tells."""
-    if status.state not in _STATES or ended_with_agent(status):
+    """Return the kind of failure for a status update that is known to be a failure."""
+    if status.state not in _KIND_BY_STATE or ended_with_agent(status):
         return FailureKind.AGENT_LOST
     if status.reason == "REASON_CONTAINER_LAUNCH_FAILED" and Sign.FETCH_FAILED not in status.signs:
         return FailureKind.NOT_STARTED
-    return _signalled(status.signs) or _STATES[status.state]
+    return _kind_by_signs(status.signs) or _KIND_BY_STATE[status.state]
 
 
-def _signalled(signs: Signs) -> FailureKind | None:
-    return next((kind for sign, kind in _KINDS.items() if sign in signs), None)
+def _kind_by_signs(signs: Signs) -> FailureKind | None:
+    return next((kind for sign, kind in _KIND_BY_SIGN.items() if sign in signs), None)
 
 
-def fetch_failed(failed: LastFailure, text: str) -> LastFailure:
-    """Return the failure of a fetch or of an executor once the launch's output has told why."""
-    kind = _signalled(signs_in(text)) or failed.kind
-    if kind is FailureKind.DISK_FULL:
-        text = f"the disk of the agent is full: {text}"
-    return replace(failed, kind=kind, text=text[:LONGEST])
+# -- the last failure of a task -------------------------------------------------------------------
 
 
-def may_have_ended_agent(failed: LastFailure, lost: float) -> bool:
-    """Return whether the failure may be why its agent was `lost` at that time."""
-    return failed.kind is FailureKind.DISK_FULL and lost - failed.at < NOTICED_SECONDS
+def failure_after_status(task: Task, status: TaskStatus, message: str, now: float) -> LastFailure:
+    """Return the task's last failure after a status update that reports a failure.
 
-
-def why_agent_ended(pod: Pod | None, lost: float) -> str:
-    """Return the words that go before those on its `lost` agent, if a full disk may be why."""
-    known = instance_cause(pod) if pod is not None else None
-    if known is None or not may_have_ended_agent(known.failed, lost):
-        return ""
-    return f"{known.failed.text}. A full disk ends a Mesos agent: "
-
-
-def failure_after(task: Task, status: TaskStatus, message: str, now: float) -> LastFailure:
-    """Return the failure that the status tells, which has that `message` for people, counted with
-    those that the task had before."""
+    `task` is the record before the update, and `message` is the update's text for operators. The
+    new failure is counted together with the earlier failures. In two cases the earlier failure
+    explains more than the new one, and so its text stays.
+    """
     kind = kind_of(status)
-    if kind is FailureKind.AGENT_LOST and task.failed and may_have_ended_agent(task.failed, now):
-        return task.failed
-    if task.failed and _is_still_damaged(task, task.failed, kind, status):
-        return replace(task.failed, at=now, times=task.failed.times + 1)
+    previous = task.failed
+    if previous is not None:
+        if kind is FailureKind.AGENT_LOST and _may_explain_agent_loss(previous, now):
+            return previous
+        if _is_still_damaged(task, previous, kind, status):
+            return replace(previous, at=now, times=previous.times + 1)
+
     if kind is FailureKind.ENDED:
         message = f"it ended by itself: {message}"
     elif ended_unnoticed(status):
         message = "its agent no longer has it: it ended unnoticed, or the records are outdated"
     elif kind is FailureKind.AGENT_LOST:
         message = f"its agent was lost: {message}"
-    failure = next_failure(task.failed, kind, message, now)
+    failure = next_failure(previous, kind, message, now)
     if kind is FailureKind.DISK_FULL:
         return replace(failure, full_volumes=status.signs.full_volumes)
-    if damaged := status.signs.damaged_volume:
-        return replace(failure, full_volumes=(damaged,))
+    if status.signs.damaged_volume:  # the stored record has one field for full and damaged volumes
+        return replace(failure, full_volumes=(status.signs.damaged_volume,))
     return failure
 
 
-def _is_still_damaged(task: Task, last: LastFailure, kind: FailureKind, status: TaskStatus) -> bool:
-    """Return whether the try after a damage only tells that its mount takes long.
+def _may_explain_agent_loss(failure: LastFailure, agent_lost_at: float) -> bool:
+    """Return whether the failure was a recent full disk, which can make a Mesos agent exit."""
+    is_recent = agent_lost_at - failure.at < AGENT_LOSS_SECONDS
+    return failure.kind is FailureKind.DISK_FULL and is_recent
 
-    `failures` begin anew with a restart, and after a long run: a repaired damage does not count.
+
+def _is_still_damaged(
+    task: Task, previous: LastFailure, kind: FailureKind, status: TaskStatus
+) -> bool:
+    """Return whether the previous launch found a damaged file system, and this one a slow mount.
+
+    The damage is then still the better explanation. A repaired damage does not count, because
+    `task.failures` begins at zero again after a restart, and after a long run.
     """
     if kind is not FailureKind.NOT_STARTED or not task.failures:
         return False
-    before = error_in(last.text) if last.kind is FailureKind.NOT_STARTED else None
-    was_damaged = last.damaged_volumes or (before is not None and before.fault is Fault.DAMAGED)
-    error = error_in(status.message)
-    return bool(was_damaged) and error is not None and error.fault is Fault.REPLAYING
+    was_damaged = bool(previous.damaged_volumes)
+    if previous.kind is FailureKind.NOT_STARTED and _storage_fault(previous.text) is Fault.DAMAGED:
+        was_damaged = True
+    return was_damaged and _storage_fault(status.message) is Fault.REPLAYING
 
 
-def with_trouble(failed: LastFailure, status: TaskStatus) -> LastFailure:
-    """Return the failure of a backup's task with its exit code, if it ended by itself."""
-    code = exit_code_in(status.message) if status.state is TaskState.FAILED else 0
-    if code == Trouble.OUT_OF_MEMORY:
-        failed = replace(failed, kind=FailureKind.OUT_OF_MEMORY)
-    elif failed.kind is FailureKind.OUT_OF_MEMORY and code:  # the kernel ended a process of it
-        code = Trouble.OUT_OF_MEMORY
-    return replace(failed, trouble=int(code))
+def _storage_fault(message: str) -> Fault | None:
+    """Return the fault of a volume in Ceph that the message names, if any."""
+    error = error_in(message)
+    return None if error is None else error.fault
+
+
+def with_backup_exit_code(failure: LastFailure, status: TaskStatus) -> LastFailure:
+    """Return the failure of a backup's task with the exit code of the backup program.
+
+    The exit codes are the members of the program's enum `Trouble`, and the stored field has the
+    same name. The code is 0 unless the program has exited by itself.
+    """
+    exit_code = exit_code_in(status.message) if status.state is TaskState.FAILED else 0
+    if exit_code == Trouble.OUT_OF_MEMORY:
+        failure = replace(failure, kind=FailureKind.OUT_OF_MEMORY)
+    elif failure.kind is FailureKind.OUT_OF_MEMORY and exit_code:
+        exit_code = Trouble.OUT_OF_MEMORY  # the kernel has killed one of the program's processes
+    return replace(failure, trouble=int(exit_code))
+
+
+def fetch_failed(failure: LastFailure, error_text: str) -> LastFailure:
+    """Return the failure of a launch with the error that was later read from its sandbox."""
+    kind = _kind_by_signs(signs_in(error_text)) or failure.kind
+    if kind is FailureKind.DISK_FULL:
+        error_text = f"the disk of the agent is full: {error_text}"
+    return replace(failure, kind=kind, text=error_text[:LONGEST])
+
+
+# -- explanations for a pod instance --------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class InstanceCause:
-    """Why a pod instance does not serve, or did not: what `failed` of its `task`.
-
-    `over` once the task runs again and is ready.
-    """
+    """The reason why a pod instance does not serve, or did not serve the last time."""
 
     task: str
+    """The name of the task that has failed, or is not ready."""
     failed: LastFailure
+    """How the task has failed."""
     over: bool
+    """Whether the task has recovered since, for example because it runs and is ready again."""
 
 
 def instance_cause(pod: Pod) -> InstanceCause | None:
-    """Return the cause of a pod instance: of what is wrong now, or else of its last failure.
+    """Return the instance's present problem, or else its last failure; None if it has neither.
 
-    A backup or another job of a plan mostly fails because its server does, and later. So it comes
-    second, unless it ran out of memory, which ends the server.
+    Among several problems, the latest wins. But a job of a plan, such as a backup, mostly fails
+    because its server has failed before. So a job comes second, unless it ran out of memory, which
+    also kills the server.
     """
-    known = [cause for task in pod.tasks if (cause := _task_cause(task)) is not None]
-    jobs = {task.name for task in pod.tasks if task.run}
+    causes = [task_cause for task in pod.tasks if (task_cause := _task_cause(task)) is not None]
+    job_names = {task.name for task in pod.tasks if task.run}
 
-    def rank(cause: InstanceCause) -> tuple[bool, bool, float]:
-        follows = cause.task in jobs and cause.failed.kind is not FailureKind.OUT_OF_MEMORY
-        return not cause.over, cause.over or not follows, cause.failed.at
+    def priority(candidate: InstanceCause) -> tuple[bool, bool, float]:
+        is_present = not candidate.over
+        is_job = candidate.task in job_names
+        is_out_of_memory = candidate.failed.kind is FailureKind.OUT_OF_MEMORY
+        is_secondary = is_present and is_job and not is_out_of_memory
+        return is_present, not is_secondary, candidate.failed.at
 
-    return max(known, key=rank, default=None)
+    return max(causes, key=priority, default=None)
 
 
 def _task_cause(task: Task) -> InstanceCause | None:
-    waits = task.state is TaskState.RUNNING and not (task.ready or task.paused or task.stopping)
-    if waits and not task.failures:  # else it starts again, and may be slow to get ready
+    """Return the problem or the last failure of one task; None if the task explains nothing."""
+    is_not_ready = task.state is TaskState.RUNNING and not task.ready
+    should_be_ready = not task.paused and not task.stopping
+    # After a failure, a task may need long to get ready. That failure is the better explanation.
+    if is_not_ready and should_be_ready and not task.failures:
         text = task.message.text or "its readiness check has not succeeded yet"
-        not_ready = LastFailure(FailureKind.NOT_READY, text, task.since, 1, task.since)
+        not_ready = LastFailure(FailureKind.NOT_READY, text, task.since, times=1, first=task.since)
         return InstanceCause(task.name, not_ready, over=False)
     if task.failed is None:
         return None
-    succeeded = task.state is TaskState.FINISHED and task.since > task.failed.at
-    if succeeded and task.run:
-        return None  # a job that has since succeeded explains nothing of its instance
-    over = task.running or succeeded
-    return InstanceCause(task.name, task.failed, over or _outlived(task, task.failed))
+    has_succeeded_since = task.state is TaskState.FINISHED and task.since > task.failed.at
+    if has_succeeded_since and task.run:
+        return None  # the old failure of a plan's job says nothing about the instance
+    is_over = task.running or has_succeeded_since or _had_recovered_before_stop(task, task.failed)
+    return InstanceCause(task.name, task.failed, is_over)
 
 
-def _outlived(task: Task, failed: LastFailure) -> bool:
-    """Return whether a later launch did well until it was asked to stop. That stop does not bring
-    the failure back."""
-    if task.stopping is None or task.launched < failed.at or task.paused:
+def _had_recovered_before_stop(task: Task, failure: LastFailure) -> bool:
+    """Return whether a launch after the failure ran well until the scheduler stopped it.
+
+    Such a planned stop must not make the old failure look like a present problem.
+    """
+    if task.stopping is None or task.launched < failure.at or task.paused:
         return False
     if task.live:
         return task.ready
-    return normal_end(task) is not None and task.since - task.launched >= WELL_SECONDS
+    return normal_end(task) is not None and task.since - task.launched >= RECOVERED_SECONDS
 
 
-def _fetched(spec: PodSpec) -> str:
-    if not spec.uris:
-        return (
-            "the executor from the scheduler: the agent does not reach its address (--host), or"
-            " does not trust the certificate of its API, or its disk is full"
-        )
-    own = ["the executor"] if spec.downloads else []  # the agent may have had none of the others
-    return " or ".join([*own, *map(without_logins, spec.uris)])
+def why_agent_ended(pod: Pod | None, agent_lost_at: float) -> str:
+    """Return a prefix for a message about the instance's lost agent, if a full disk may explain it.
+
+    Otherwise return "".
+    """
+    last_cause = instance_cause(pod) if pod is not None else None
+    if last_cause is None or not _may_explain_agent_loss(last_cause.failed, agent_lost_at):
+        return ""
+    return f"{last_cause.failed.text}. A full disk ends a Mesos agent: "
 
 
 def often(failures: int) -> str:
-    """Say how often something failed."""
+    """Return a number of consecutive failures as a part of a message."""
     return "once" if failures == 1 else f"{failures} times in a row"
 
 
 def how_failed(task: Task) -> str:
-    """Return how often the task has failed, and why it did last."""
-    why = task.failed.text if task.failed else task.message.text
-    if task.failed and task.failed.kind is FailureKind.AGENT_LOST:  # which is not counted
-        return f"{task.name} failed {often(task.failures)}, and then {why}"
-    last = "last: " if why and task.failures > 1 else ""
-    return f"{task.name} failed {often(task.failures)}{f' ({last}{why})' if why else ''}"
+    """Return how often the task has failed, and why it failed the last time."""
+    summary = f"{task.name} failed {often(task.failures)}"
+    reason = task.failed.text if task.failed else task.message.text
+    if task.failed and task.failed.kind is FailureKind.AGENT_LOST:
+        return f"{summary}, and then {reason}"  # `task.failures` does not count a lost agent
+    if not reason:
+        return summary
+    label = "last: " if task.failures > 1 else ""
+    return f"{summary} ({label}{reason})"

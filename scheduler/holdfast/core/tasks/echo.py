@@ -1,8 +1,25 @@
-"""Proves that the core has heard all that the master has told.
+"""Proves that the scheduler has received all status updates that the master has sent.
 
-A master that hangs, or a stream that is stuck, looks like a cluster in which nothing fails. So
-before an instance stops, the master is asked for a made-up task. Its status, the echo, comes after
-all earlier events.
+A master that hangs, or an event stream that is stuck, looks like a cluster in which nothing fails.
+The scheduler might then stop one pod instance while another one is already down. So before a stop,
+the scheduler reconciles a made-up task. The master's answer is the *echo*. Events arrive in order,
+so the echo proves that all earlier events have arrived.
+
+An echo is valid for 2 s after its question, or for up to 7 s if the last two echoes were that slow.
+Without a valid echo:
+
+- The commands that `freshness.py` lists are refused, and so are restores and switchovers.
+- No update, plan, backup, move, drill, certificate renewal or maintenance stops an instance.
+- No timer replaces an instance or fails it over.
+- No inverse offer is accepted, and no host is reported as safe to take down.
+
+The waiting work continues by itself when the master answers a question within 5 s. After six
+unanswered questions, the scheduler logs a warning.
+
+The echo does not cover a failure that has not reached the master yet. Instances and tasks that were
+removed from svc.yml stop without an echo, just as they ignore `max-unavailable`.
+
+`framework/scheduler.py` sends the questions and passes the answers on.
 """
 
 from collections.abc import Iterable
@@ -12,92 +29,158 @@ from holdfast.core.effects import Effect, Log, Reconcile
 from holdfast.core.records.unrecorded import NOWHERE
 
 PREFIX = "holdfast-ping-"
-"""Then follows a number. The ids of real tasks have `__`."""
+"""The id of the made-up task is this prefix and a number. The id of a real task contains `__`."""
 
 VALID_SECONDS = 2.0
-"""For so long after its question, an echo lets instances stop. If echoes are always slow, their
-delay is added: nothing could ever stop otherwise."""
+"""How long after its question an echo allows stops.
+
+If echoes are always slow, their delay is added. Otherwise nothing could ever stop.
+"""
+
 AGAIN_SECONDS = 5.0
-"""A question without an answer is replaced after so long."""
+"""After this time without an answer, a new question takes the place of the open question."""
+
 RETRY_SECONDS = 0.5
+"""How soon a question is repeated after its call has failed."""
+
 WARN_AFTER = 6
-"""Questions in a row without an answer."""
+"""After this many unanswered questions in a row, a warning is logged."""
 
 NO_ECHO = "the Mesos master has yet to confirm that no other instance has failed"
-_UNANSWERED = (
+"""The reason that operators see for a stop that waits for an echo."""
+
+_UNANSWERED_WARNING = (
     f"the Mesos master's answers take over {AGAIN_SECONDS:.0f} s, or do not come. Updates, moves,"
     " maintenance and replacements wait for one. Check the master's load, and the network to it"
 )
 
 
 class Echo:
-    """One for all services of a framework. It asks only while somebody needs the proof."""
+    """The questions for echoes and their answers, shared by all services of a framework.
+
+    A question is sent only while some caller needs the proof. Times are seconds since the epoch.
+    """
 
     def __init__(self) -> None:
-        self._proven = self.heard_until = -inf
-        """Each service has taken in all that the master had told by then."""
-        self._number = self._unanswered = 0
-        self._asked: float | None = None
-        self._not_before = self._wanted = -inf
-        self._delays = 0.0, 0.0
-        """Those of the last two echoes."""
-        self._waiting: set[str] = set()
-        self._behind: dict[str, float] = {}
-        """The services with events from before an echo, and until when they have heard all."""
+        self._proven = -inf
+        """When the last answered question was sent. All events up to that time have arrived."""
+        self.heard_until = -inf
+        """The time up to which each service has also processed all events of the master."""
+        self._lagging_services: dict[str, float] = {}
+        """The services that have yet to process events which arrived before the last echo. The
+        value is the earlier time of proof that still holds for the service."""
+
+        self._question_number = 0
+        """The number in the task id of the last question."""
+        self._open_question_at: float | None = None
+        """When the open question was sent; None if no question is open."""
+        self._unanswered_count = 0
+        """How many questions in a row have got no answer."""
+        self._next_question_at = -inf
+        """The earliest time for another question."""
+        self._last_two_delays = (0.0, 0.0)
+        """The seconds between question and answer of the last two echoes."""
+
+        self._requested_at = -inf
+        """The time of the last `request_echo`. Questions are sent until the proof reaches it."""
+        self._waiting_services: set[str] = set()
+        """The services that have lacked a valid echo, and need a step when the next echo comes."""
 
     def proves(self, service: str, now: float, since: float = -inf) -> bool:
-        """Return whether there is a valid echo, asked for `since` then. If not, the service gets a
-        step when the next one comes."""
-        oldest = max(since, now - VALID_SECONDS - min(self._delays))
-        if self._behind.get(service, self._proven) < oldest:
-            self._waiting.add(service)
+        """Return whether the service has a valid echo, whose question was not sent before `since`.
+
+        If not, a question is sent at the end of this step. The echo then causes a step of the
+        service, in which the caller can try again.
+        """
+        oldest_valid = max(since, now - VALID_SECONDS - min(self._last_two_delays))
+        proven_until = self._lagging_services.get(service, self._proven)
+        if proven_until < oldest_valid:
+            self._waiting_services.add(service)
             return False
-        if self._proven < now - VALID_SECONDS / 2 and self._asked is None:
-            self.want(now)  # so that a large update need not pause
+        # Renew the proof when half of its time is over, so that a large update need not pause.
+        if self._proven < now - VALID_SECONDS / 2 and self._open_question_at is None:
+            self.want(now)
         return True
 
     def want(self, now: float) -> None:
-        """Have `heard_until` reach this time."""
-        self._wanted = now
+        """Have questions sent until `confirmed_until` reaches this time."""
+        self._requested_at = now
 
     def caught_up(self, service: str) -> None:
-        """The service takes in all events that have waited for it, or is gone."""
-        self._behind.pop(service, None)
+        """Record that the service is about to process all its queued events, or was removed."""
+        self._lagging_services.pop(service, None)
 
     def end_step(self, now: float) -> list[Reconcile | Log]:
-        """Return the question that is due. Only for steps with a subscription."""
-        self.heard_until = min(self._behind.values(), default=self._proven)
-        if not (self._waiting or self._wanted > self._proven) or now < self._not_before:
-            return []
-        self._unanswered = 0 if self._asked is None else self._unanswered + 1
-        warnings = [Log(_UNANSWERED, warning=True)] if self._unanswered == WARN_AFTER else []
-        self._number, self._asked, self._not_before = self._number + 1, now, now + AGAIN_SECONDS
-        # For an agent that it does not know, even a new master answers at once.
-        return [*warnings, Reconcile(((f"{PREFIX}{self._number}", NOWHERE),))]
+        """Update `confirmed_until`, and return the question if one is due, perhaps with a warning.
 
-    def came(self, task_id: str, behind: Iterable[str], now: float) -> list[str]:
-        """Take in an echo, and return the services that have waited for one. Those that are
-        `behind` have earlier events still to take in."""
-        if task_id != f"{PREFIX}{self._number}" or self._asked is None:
+        Call this only while the framework is subscribed.
+        """
+        self.heard_until = min(self._lagging_services.values(), default=self._proven)
+        is_needed = bool(self._waiting_services) or self._requested_at > self._proven
+        if not is_needed or now < self._next_question_at:
             return []
-        self._behind = dict.fromkeys(behind, self._proven) | self._behind
-        self._delays = self._delays[1], min(AGAIN_SECONDS, now - self._asked)
-        self._proven, self._asked, self._not_before = self._asked, None, -inf
-        waiting, self._waiting = self._waiting, set()
-        return sorted(waiting)
+
+        effects: list[Reconcile | Log] = []
+        if self._open_question_at is None:
+            self._unanswered_count = 0
+        else:
+            self._unanswered_count += 1
+        if self._unanswered_count == WARN_AFTER:
+            effects.append(Log(_UNANSWERED_WARNING, warning=True))
+
+        self._question_number += 1
+        self._open_question_at = now
+        self._next_question_at = now + AGAIN_SECONDS
+        # The agent id is made up, too. For an unknown agent, even a new master answers immediately.
+        effects.append(Reconcile(((self._question_task_id, NOWHERE),)))
+        return effects
+
+    def came(self, task_id: str, lagging_services: Iterable[str], now: float) -> list[str]:
+        """Process an echo, and return the services that have waited for it.
+
+        `lagging_services` still have earlier events in their queues, so the echo does not count for
+        them until `on_caught_up`. The answer to any question but the open one is ignored.
+        """
+        asked_at = self._open_question_at
+        if task_id != self._question_task_id or asked_at is None:
+            return []
+        # A service that was already lagging keeps its older time.
+        newly_lagging = dict.fromkeys(lagging_services, self._proven)
+        self._lagging_services = newly_lagging | self._lagging_services
+        delay = min(AGAIN_SECONDS, now - asked_at)
+        self._last_two_delays = (self._last_two_delays[1], delay)
+        self._proven = asked_at
+        self._open_question_at = None
+        self._next_question_at = -inf
+        waiting_services = sorted(self._waiting_services)
+        self._waiting_services = set()
+        return waiting_services
 
     def failed(self, now: float) -> None:
-        """A question may not have arrived."""
-        self._not_before = min(self._not_before, now + RETRY_SECONDS)
+        """Allow a new question soon, because the call with the last question has failed."""
+        self._next_question_at = min(self._next_question_at, now + RETRY_SECONDS)
 
     def disconnected(self) -> None:
-        self._proven = self.heard_until = self._not_before = -inf
-        self._asked, self._behind = None, {}
+        """Drop the proof and the open question, because the subscription has ended."""
+        self._proven = -inf
+        self.heard_until = -inf
+        self._lagging_services = {}
+        self._open_question_at = None
+        self._next_question_at = -inf
+
+    @property
+    def _question_task_id(self) -> str:
+        return f"{PREFIX}{self._question_number}"
 
 
 def is_echo(task_id: str) -> bool:
+    """Return whether this is the id of a made-up task, so that its status update is an echo."""
     return task_id.startswith(PREFIX) and task_id.removeprefix(PREFIX).isdigit()
 
 
 def asks_for_echo(call: Effect) -> bool:
-    return isinstance(call, Reconcile) and any(is_echo(task) for task, _ in call.tasks[:1])
+    """Return whether the call is the reconciliation of a made-up task."""
+    if not isinstance(call, Reconcile) or not call.tasks:
+        return False
+    first_task_id, _ = call.tasks[0]
+    return is_echo(first_task_id)

@@ -1,4 +1,14 @@
-"""Stores what executors prove of the encryption of volumes, and what they refuse."""
+"""Stores what executors report about the encryption of volumes: proofs and refusals.
+
+An executor encrypts a volume's directory in the kernel, with a key that it gets from the scheduler.
+It then reads back the kernel's *identifier* of the key on that directory. That identifier is the
+*proof* that the volume is encrypted. If the executor cannot encrypt or unlock a volume, it refuses
+to start the task.
+
+Both facts arrive in the labels of task status updates. The identifier also arrives in the *report*
+that an executor sends once a minute. `reports.py` passes both to this module, which updates the
+`Encryption` in the volume's record.
+"""
 
 from dataclasses import replace
 
@@ -10,52 +20,73 @@ from holdfast.core.records.pods import Pod
 from holdfast.mesos.status_signs import Sign, Signs
 from holdfast_executor.contract.volume_use import VolumeState
 
-REFUSALS = (Sign.CANNOT_ENCRYPT, Sign.NOT_ENCRYPTED, Sign.KEY_REFUSED)
+ENCRYPTION_REFUSALS = (Sign.CANNOT_ENCRYPT, Sign.NOT_ENCRYPTED, Sign.KEY_REFUSED)
+"""The codes with which an executor refuses a task because of an encrypted volume."""
 
 OVERTAKEN_SECONDS = 30.0
-"""A report from before the set-up of a volume may arrive so long after the proof."""
+"""A report from before the encryption of a volume may arrive this long after the proof."""
 
 
-def note_encryption(ledger: Ledger, pod: Pod, signs: Signs, now: float) -> None:
-    """Take in the labels of a status of one of the instance's tasks."""
-    fault = next((sign for sign in REFUSALS if sign in signs), None)
+def record_encryption_from_status(ledger: Ledger, pod: Pod, signs: Signs, now: float) -> None:
+    """Store the proofs and the refusal in `signs`, the parsed labels of a task's status update."""
+    refusal = next((sign for sign in ENCRYPTION_REFUSALS if sign in signs), None)
     for volume in volumes_of(ledger, pod):
-        its = volume.encryption
-        if its is None or not volume.is_mounted_in(pod):
+        encryption = volume.encryption
+        if encryption is None or not volume.is_mounted_in(pod):
             continue
-        if fault is not None and volume.path == signs.encryption_volume:
-            proven = None if fault is Sign.NOT_ENCRYPTED else its.proven
-            _store(ledger, pod.name, volume, replace(its, fault=fault.value, proven=proven))
-        elif (identifier := _expected(ledger, volume.id, its)) in signs.encrypted:
-            _store(ledger, pod.name, volume, replace(_proven(its, identifier, now), fault=""))
+        if refusal is not None and volume.path == signs.encryption_volume:
+            # Only a directory that was found unencrypted disproves an earlier proof.
+            proven_since = None if refusal is Sign.NOT_ENCRYPTED else encryption.proven
+            refused = replace(encryption, fault=refusal.value, proven=proven_since)
+            _store_if_changed(ledger, pod.name, volume, refused)
+            continue
+        identifier = _expected_identifier(ledger, volume.id, encryption)
+        if identifier in signs.encrypted:
+            with_proof = _proven(encryption, identifier, now)
+            _store_if_changed(ledger, pod.name, volume, replace(with_proof, fault=""))
 
 
-def note_policy(
-    ledger: Ledger, name: str, volume: AnyVolume, state: VolumeState, now: float
+def record_encryption_from_report(
+    ledger: Ledger, instance: str, volume: AnyVolume, state: VolumeState, now: float
 ) -> None:
-    """Take in which key an executor reports on the folder."""
-    its, found = volume.encryption, state.encrypted_with
-    if its is None or volume.vanished is not None:
+    """Store the proof if the report has the volume's key. Otherwise withdraw an earlier proof."""
+    encryption = volume.encryption
+    if encryption is None or volume.vanished is not None:
         return
-    answered = state.disk and not state.fault
-    if found and _expected(ledger, volume.id, its) in ("", found):
-        if its.secret and volume.id not in ledger.keys.known:  # a clone, or rebuilt records
-            order = KeepKey(volume.id, ledger.service.name, its.secret, found, its.origin)
-            ledger.key_orders.append(order)
-        _store(ledger, name, volume, _proven(its, found, now))
-    elif answered and now - state.probed_ago > (its.proven or now) + OVERTAKEN_SECONDS:
-        _store(ledger, name, volume, replace(its, proven=None))
+    identifier = state.encrypted_with
+    if identifier and _expected_identifier(ledger, volume.id, encryption) in ("", identifier):
+        if encryption.secret and volume.id not in ledger.keys.known:
+            # The key is derived from a secret, but has no record yet. That is so for a clone of
+            # another volume, and after the records were rebuilt. Have the key's record written.
+            ledger.key_orders.append(
+                KeepKey(
+                    volume.id, ledger.service.name, encryption.secret, identifier, encryption.origin
+                )
+            )
+        _store_if_changed(ledger, instance, volume, _proven(encryption, identifier, now))
+        return
+
+    # The report has no key, or another key. That counts only if the executor could read the
+    # directory, and has read it clearly after the proof.
+    could_read_directory = bool(state.disk) and not state.fault
+    read_at = now - state.probed_ago
+    if could_read_directory and read_at > (encryption.proven or now) + OVERTAKEN_SECONDS:
+        _store_if_changed(ledger, instance, volume, replace(encryption, proven=None))
 
 
-def _expected(ledger: Ledger, volume_id: str, its: Encryption) -> str:
-    kept = ledger.keys.known.get(volume_id)
-    return its.identifier or (kept.identifier if kept is not None else "")
+def _expected_identifier(ledger: Ledger, volume_id: str, encryption: Encryption) -> str:
+    """Return the identifier of the volume's key; "" if the scheduler does not know it."""
+    key = ledger.keys.known.get(volume_id)
+    return encryption.identifier or (key.identifier if key is not None else "")
 
 
-def _proven(its: Encryption, identifier: str, now: float) -> Encryption:
-    return replace(its, new=False, identifier=identifier, proven=its.proven or now)
+def _proven(encryption: Encryption, identifier: str, now: float) -> Encryption:
+    """Return the record with the proof. No executor may set this volume up as new again."""
+    return replace(encryption, new=False, identifier=identifier, proven=encryption.proven or now)
 
 
-def _store(ledger: Ledger, name: str, volume: AnyVolume, its: Encryption) -> None:
-    if its != volume.encryption:
-        put_volume(ledger, name, replace(volume, encryption=its))
+def _store_if_changed(
+    ledger: Ledger, instance: str, volume: AnyVolume, encryption: Encryption
+) -> None:
+    if encryption != volume.encryption:
+        put_volume(ledger, instance, replace(volume, encryption=encryption))

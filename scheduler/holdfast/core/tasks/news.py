@@ -1,7 +1,19 @@
-"""Tells whether the core has heard what Mesos has to tell.
+"""Says whether the recorded task states are current enough to stop a pod instance.
 
-Guards count who is down and who has a copy. The records have that wrong while the master's events
-wait unread, without a subscription, and until the master has answered a new one.
+Before a planned stop, the core counts which instances are down and which have a copy of the data.
+It counts in its records, and these can be stale:
+
+- Events of the master wait unread in the scheduler's queue (a *backlog*).
+- The scheduler is disconnected from the master, for example after an unanswered ping.
+- The scheduler has just started or subscribed, and the master has not answered the reconciliation.
+
+In these situations, plans stop nothing. The commands `pod restart`, `pod pause`, `pod replace`,
+`pod failover`, `recover`, `volumes restore` and `plan force-complete` wait for up to 5 s, and are
+then refused. `--force` skips this check for `restart`, `pause` and `failover`. For `replace` it
+also needs `--confirm POD:empty`.
+
+A stuck event stream shows none of these signs. So a stop also needs an *echo*: the master's recent
+answer about a made-up task, which proves that all earlier events have arrived. See `echo.py`.
 """
 
 from math import inf
@@ -11,79 +23,121 @@ from holdfast.core.tasks.echo import Echo
 from holdfast.core.tasks.reconciler import Reconciler
 
 BACKLOG_SECONDS = 0.5
-"""Once a backlog of the master's events has lasted so long, nothing is stopped until its end."""
+"""Once a backlog has lasted longer than this, nothing is stopped until the backlog ends."""
 
 
 class News:
-    """Each question is stricter than the one before: `is_behind`, `is_missing`, `is_complete`."""
+    """The freshness of one service's task states. Times are seconds since the epoch.
+
+    The core reports its events to this object. Callers use one of three checks, of which each is
+    stricter than the previous one: `has_long_backlog`, `is_stale` and `is_fully_reconciled`.
+
+    A change of svc.yml creates a new core for the service, which takes over this object.
+    """
 
     def __init__(
         self, reconciler: Reconciler, unrecorded: Unrecorded, echo: Echo, service: str
     ) -> None:
-        self._echo, self._service = echo, service
-        self.reconciler, self._unrecorded = reconciler, unrecorded
-        self._connected = False
-        self._awaits_answers = False
-        self._continues = False
-        """Whether the next subscription is that of the former core, which had all answers."""
-        self._behind_at = -inf
-        self.awaits_survey = False
-        """Whether an old scheduler has instances whose agents have not been asked lately."""
+        self.reconciler = reconciler
+        """Knows for which recorded tasks the master has yet to answer."""
+        self._unrecorded = unrecorded
+        """Searches, after a start of the scheduler, for tasks and volumes that the records lack."""
+        self._echo = echo
+        """Gets echoes from the master, for all services."""
+        self._service = service
+        """The name of the service."""
+        self._is_subscribed = False
+        """Whether the present core has a subscription."""
+        self._awaits_reconciliation = False
+        """Whether updates may have been missed, and the reconciliation for that is not complete."""
+        self._continues_subscription = False
+        """Whether the next `on_subscribed` is only for a new core, and no update was missed."""
+        self._long_backlog_until = -inf
+        """The last time at which there was a backlog of more than BACKLOG_SECONDS."""
         self.backlog_since: float | None = None
-        """When the backlog began, if this step has one, however short."""
+        """When the present backlog began, however short it is; None if this step has no backlog."""
+        self.awaits_survey = False
+        """Whether another scheduler still runs instances that Holdfast is taking over, and their
+        state was not read lately. `core/adoption/` sets this attribute."""
+
+    # -- events -----------------------------------------------------------------------------------
 
     def begin_anew(self) -> None:
-        """Go on with a new core. An update misses no event, and is no news of any task."""
-        self._continues = self._connected and not self._awaits_answers
-        self.reconciler = self.reconciler.successor(same_master=self._connected)
-        self._connected, self._behind_at = False, -inf
+        """Prepare for the core of a changed svc.yml, which gets a subscription event of its own.
+
+        The change itself misses no event of the master, and brings no new state of any task. So
+        records that were current stay current, and stale records stay stale.
+        """
+        self._continues_subscription = self._is_subscribed and not self._awaits_reconciliation
+        self.reconciler = self.reconciler.successor(same_master=self._is_subscribed)
+        self._is_subscribed = False
+        self._long_backlog_until = -inf
 
     def subscribed(self) -> None:
-        self._connected, self._awaits_answers, self._continues = True, not self._continues, False
+        """Begin to wait for the reconciliation, unless the previous core's subscription goes on."""
+        self._is_subscribed = True
+        self._awaits_reconciliation = not self._continues_subscription
+        self._continues_subscription = False
 
     def disconnected(self) -> None:
-        self._connected, self._awaits_answers = False, True
+        """Treat the records as stale until the reconciliation of the next subscription ends."""
+        self._is_subscribed = False
+        self._awaits_reconciliation = True
 
     def begin_step(self) -> None:
+        """Forget the backlog. If it lasts, an event of this step reports it again."""
         self.backlog_since = None
 
     def was_behind(self, since: float, until: float, now: float) -> None:
-        """Events of the master have waited unread during that time."""
+        """Record that events waited unread in this period. If `until` is `now`, they still wait."""
         self.reconciler.was_behind(since, until)
         self.backlog_since = since if until == now else None
         if until - since > BACKLOG_SECONDS:
-            self._behind_at = until
+            self._long_backlog_until = until
 
     def events_taken(self, now: float) -> None:
-        """The core has taken in the events of this step."""
+        """Check for the end of the reconciliation, after the core has processed a step's events."""
         if self.backlog_since is None:
-            self._unrecorded.read_all(now)
-        if not any(self.reconciler.silent(now)):
+            self._unrecorded.read_all(now)  # all offers up to now have been seen
+        has_silent_tasks = any(self.reconciler.silent(now))
+        if not has_silent_tasks:
             self.silence_counted(now)
 
     def silence_counted(self, now: float) -> None:
-        """The instances of which the master says nothing count as down from now on."""
-        if self._connected and self.reconciler.is_settled(now):
-            self._awaits_answers = False
+        """End the wait for the reconciliation if each task has an answer or is *silent*.
+
+        A task is silent if the master has not answered for it for a long time. The caller must
+        count the instances of silent tasks as down from now on.
+        """
+        if self._is_subscribed and self.reconciler.is_settled(now):
+            self._awaits_reconciliation = False
+
+    # -- checks -----------------------------------------------------------------------------------
 
     @property
     def awaits_master(self) -> bool:
-        """Whether the master has yet to tell what happened while there was no subscription."""
-        return self._awaits_answers or self._unrecorded.asks
-
-    def is_confirmed(self, now: float, since: float = -inf) -> bool:
-        """Return whether an `Echo` proves that nothing is kept back. If not, one is asked for."""
-        return self._echo.proves(self._service, now, since)
+        """Whether the master has yet to report what happened while there was no subscription."""
+        awaits_unrecorded_tasks = self._unrecorded.asks
+        return self._awaits_reconciliation or awaits_unrecorded_tasks
 
     def is_behind(self, now: float) -> bool:
-        """Return whether news of a failure may have waited unread for more than a moment."""
-        return now <= self._behind_at
+        """Return whether an update about a failure may have waited unread for over a moment."""
+        return now <= self._long_backlog_until
 
     def is_missing(self, now: float) -> bool:
-        """Return whether the core is behind, or awaits the master or a survey. Whoever asks it to
-        let an instance stop must wait."""
+        """Return whether the records may lack a failure. Commands must then stop nothing."""
         return self.awaits_master or self.awaits_survey or self.is_behind(now)
 
     def is_complete(self, now: float) -> bool:
-        """Return whether, besides, no question about a task is open. Plans wait for that."""
-        return self._connected and not self.is_missing(now) and self.reconciler.is_settled(now)
+        """Return whether the records are not stale, and no task's reconciliation is open either.
+
+        Plans wait for this before they stop an instance.
+        """
+        return self._is_subscribed and not self.is_missing(now) and self.reconciler.is_settled(now)
+
+    def is_confirmed(self, now: float, since: float = -inf) -> bool:
+        """Return whether there is a valid echo, whose question was not sent before `since`.
+
+        If not, an echo is requested, and the service gets another step when the echo arrives.
+        """
+        return self._echo.proves(self._service, now, since)

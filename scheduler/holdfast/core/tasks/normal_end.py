@@ -1,4 +1,13 @@
-"""Tells the ends of tasks that Mesos reports like failures, and that are none."""
+"""Recognizes the ends of tasks that look like failures in Mesos, but are intended.
+
+There are two such ends:
+
+- TASK_KILLED, after the scheduler has stopped the task on purpose, for example for an update.
+- TASK_FAILED of the check that precedes a backup, if its exit code means that another pod instance
+  should make the backup.
+
+The log and the API use this module, so that they do not show these ends as problems.
+"""
 
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.core.records.causes import CauseCode
@@ -9,11 +18,17 @@ from holdfast.mesos.status_signs import exit_code_in
 
 
 def normal_end(task: Task) -> str | None:
-    """Return why the task has ended, if it was asked to; None for all other tasks."""
-    has_answered = task.state is TaskState.FAILED and is_check(task.run)
-    if has_answered and exit_code_in(task.message.text) == Trouble.LEFT_TO_ANOTHER:
+    """Return the reason for operators if the task has ended in such a way; otherwise None."""
+    is_failed_backup_check = task.state is TaskState.FAILED and is_check(task.run)
+    if is_failed_backup_check and exit_code_in(task.message.text) == Trouble.LEFT_TO_ANOTHER:
         return "it leaves the backup to another instance"
-    if task.failed is not None and task.failed.at > task.launched and task.failed.at >= task.since:
-        return None  # it had failed before somebody asked for its stop
-    asked = task.stopping is not None and task.stopping.code is not CauseCode.ESSENTIAL_FAILED
-    return str(task.stopping) if asked and task.state is TaskState.KILLED else None
+
+    failure = task.failed
+    if failure is not None and failure.at > task.launched and failure.at >= task.since:
+        return None  # this launch had failed by itself, before its stop was requested
+    stop_reason = task.stopping
+    if stop_reason is None or task.state is not TaskState.KILLED:
+        return None
+    if stop_reason.code is CauseCode.ESSENTIAL_FAILED:
+        return None  # the task was killed because another task of its instance has failed
+    return str(stop_reason)

@@ -1,120 +1,164 @@
-"""Finds what Mesos has of a service that is about to subscribe for the first time.
+"""Finds traces of a service in Mesos, before a scheduler without records subscribes.
 
-A service without records looks new. But its records may be lost, restored from an older copy, or in
-another ZooKeeper: subscribed as new, it would run a second time, on empty volumes beside its data.
+A service without records in ZooKeeper looks new. But the records may be lost, restored from an
+older copy, or in another ZooKeeper. If the scheduler then subscribed as a new framework, the
+service would run a second time, on empty volumes next to its data.
+
+So `daemon/first_start.py` first reads the master's frameworks and dynamic reservations (a
+`Presence`), and refuses to start if this module finds a trace of the service in them. A trace is a
+framework with the same name, a reservation with the service's labels, or a volume that dcos-commons
+or Marathon has made for a service of that name.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, POD, RESOURCE_ID, SERVICE, UNLABELLED
-from holdfast.mesos.messages import Held, Presence, Resource
+from holdfast.mesos.messages import FrameworkSeen, Held, Presence, Resource
 from holdfast.service.model.services import own_role
 
 MARATHON_ID = "marathon_framework_id"
+"""The label in which Marathon puts its framework id on a reservation."""
 
-MOST_TOLD = 10
-"""Pod instances: of so many it is told what is reserved for them."""
+MAX_LISTED_INSTANCES = 10
+"""A description lists the reservations of at most this many pod instances."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """What Mesos has of the service under one framework id, in words.
-
-    `abandoned` when that is only the framework itself: it has no scheduler, and holds nothing.
-    `made_by` names the other scheduler whose volumes these are, if it is not Holdfast.
-    """
+    """All that Mesos has of the service under one framework id."""
 
     framework_id: str
+    """The id of the framework, or a placeholder if the labels of a reservation name none."""
     text: str
+    """The description for the operator: the state of the framework, and its reservations."""
     abandoned: bool = False
+    """Whether only the framework exists: it has no scheduler, no task and no reservation."""
     made_by: str = ""
+    """The other scheduler that has made the volumes, such as "Marathon"; "" for Holdfast."""
 
 
 def claims(
-    presence: Presence, framework: str, service: str | None, begun: bool
+    presence: Presence, framework_name: str, service: str | None, has_records: bool
 ) -> tuple[Claim, ...]:
-    """Return what there is of the framework of that name, and of its `service`, None for many.
+    """Return the traces of the frameworks with this name, and of the reservations of `service`.
 
-    `begun` when there are records, though of no framework: a scheduler died before it could store
-    the id that Mesos gave it. Such a framework has nothing, and is passed over.
+    `service` is None for a framework that runs many services.
+
+    `has_records` says that ZooKeeper has records, but no framework id. A scheduler has then died
+    before it could store the id that Mesos gave it. Such a framework has neither tasks nor
+    reservations, and is ignored.
     """
-    alike = [one for one in presence.frameworks if one.name == framework]
-    ids = {one.id for one in alike}
-    held: dict[str, list[Held]] = {}
-    for item in presence.held:
-        labels = item.resource.labels
-        owner = labels.get(FRAMEWORK_ID, UNLABELLED)
-        if owner in ids or (service is not None and labels.get(SERVICE) == service):
-            held.setdefault(owner, []).append(item)
-    found = []
-    for one in alike:
-        has_any = one.busy or one.away or one.id in held
-        if one.completed or (begun and not has_any):
+    namesakes = [framework for framework in presence.frameworks if framework.name == framework_name]
+    namesake_ids = {framework.id for framework in namesakes}
+    reserved_by_framework: dict[str, list[Held]] = {}
+    for reserved in presence.held:
+        labels = reserved.resource.labels
+        framework_id = labels.get(FRAMEWORK_ID, UNLABELLED)
+        has_service_label = service is not None and labels.get(SERVICE) == service
+        if framework_id in namesake_ids or has_service_label:
+            reserved_by_framework.setdefault(framework_id, []).append(reserved)
+
+    traces = []
+    for framework in namesakes:
+        has_tasks = framework.busy or framework.away
+        is_empty = not has_tasks and framework.id not in reserved_by_framework
+        if framework.completed or (has_records and is_empty):
             continue
-        state = "is connected" if one.connected else "has no scheduler at the moment"
-        runs = "tasks of it run" if one.busy else "no task of it runs"
-        if one.away and not one.busy:
-            runs = "it has tasks on unreachable agents"
-        abandoned = not (one.connected or has_any)
-        parts = (f"it {state}, and {runs}", *_reserved(held.pop(one.id, ()), service))
-        found.append(Claim(one.id, "; ".join(parts), abandoned))
-    ended = "Mesos does not show it: it has ended, or is hidden"
-    found += [
-        Claim(owner, "; ".join((ended, *_reserved(items, service))))
-        for owner, items in held.items()
-    ]
-    return tuple(found)
+        reservations = reserved_by_framework.pop(framework.id, [])
+        text = _with_reservations(_describe_framework(framework), reservations, service)
+        traces.append(Claim(framework.id, text, abandoned=is_empty and not framework.connected))
+
+    # The remaining reservations belong to no active framework with this name.
+    no_framework = "Mesos does not show it: it has ended, or is hidden"
+    for framework_id, reservations in reserved_by_framework.items():
+        traces.append(Claim(framework_id, _with_reservations(no_framework, reservations, service)))
+    return tuple(traces)
 
 
-def foreign_claims(presence: Presence, name: str, principal: str) -> tuple[Claim, ...]:
-    """Return the volumes that dcos-commons or Marathon has made for a service of that name."""
-    others = {one.id for one in presence.frameworks if one.name.strip("/") != name.strip("/")}
-    held: dict[tuple[str, str], list[Held]] = {}
-    for item in presence.held:
-        labels = item.resource.labels
-        if maker := _made_by(item.resource, name, principal, others):
-            owner = labels.get(MARATHON_ID) or labels.get(FRAMEWORK_ID, UNLABELLED)
-            held.setdefault((owner, maker), []).append(item)
-    return tuple(
-        Claim(owner, "; ".join((f"it is {maker}", *_reserved(items, name))), made_by=maker)
-        for (owner, maker), items in held.items()
-    )
+def foreign_claims(presence: Presence, service: str, principal: str) -> tuple[Claim, ...]:
+    """Return the traces of the volumes that dcos-commons or Marathon has made for the service."""
+    other_framework_ids = {
+        framework.id
+        for framework in presence.frameworks
+        if framework.name.strip("/") != service.strip("/")
+    }
+    volumes_by_owner: dict[tuple[str, str], list[Held]] = {}
+    for reserved in presence.held:
+        labels = reserved.resource.labels
+        scheduler = _foreign_scheduler(reserved.resource, service, principal, other_framework_ids)
+        if scheduler is not None:
+            framework_id = labels.get(MARATHON_ID) or labels.get(FRAMEWORK_ID, UNLABELLED)
+            volumes_by_owner.setdefault((framework_id, scheduler), []).append(reserved)
+
+    traces = []
+    for (framework_id, scheduler), volumes in volumes_by_owner.items():
+        text = _with_reservations(f"it is {scheduler}", volumes, service)
+        traces.append(Claim(framework_id, text, made_by=scheduler))
+    return tuple(traces)
 
 
-def _made_by(resource: Resource, name: str, principal: str, others: Collection[str]) -> str:
-    """Return which other scheduler has made this volume for the service; "" if none has.
+def _foreign_scheduler(
+    resource: Resource, service: str, principal: str, other_framework_ids: Collection[str]
+) -> str | None:
+    """Return which other scheduler has made this resource as a volume of the service, if any has.
 
-    The labels of dcos-commons name no single service, so its role or principal must tell. `others`
-    are the frameworks with another name, which may have the same principal.
+    `other_framework_ids` are the frameworks with another name. They may have the same principal.
     """
-    labels, path = resource.labels, name.strip("/")
-    if resource.persistence_id is None or SERVICE in labels:
-        return ""
-    if MARATHON_ID in labels:
-        app = resource.persistence_id.partition("#")[0]
-        return "Marathon" if app == path.replace("/", "_") else ""
-    if "namespace" in labels:  # one of many services of a framework
-        is_meant = labels["namespace"].strip("/") == path
+    labels = resource.labels
+    service_path = service.strip("/")
+    if resource.persistence_id is None or SERVICE in labels:  # no volume, or Holdfast's own
+        return None
+
+    if MARATHON_ID in labels:  # Marathon begins a persistence id with the id of the app
+        app_id = resource.persistence_id.partition("#")[0]
+        return "Marathon" if app_id == service_path.replace("/", "_") else None
+
+    # dcos-commons names the service in a label only if its framework runs many services. Otherwise
+    # the principal or the role must identify the service.
+    if "namespace" in labels:
+        names_service = labels["namespace"].strip("/") == service_path
     else:
-        principals = (principal, f"{path}-principal", f"/{path}-principal")
-        is_meant = resource.principal in principals and labels.get(FRAMEWORK_ID) not in others
-    in_own_role = (resource.role or "").rpartition("/")[2] == own_role(name)
-    return "dcos-commons" if RESOURCE_ID in labels and (is_meant or in_own_role) else ""
+        principals = (principal, f"{service_path}-principal", f"/{service_path}-principal")
+        is_of_other_framework = labels.get(FRAMEWORK_ID) in other_framework_ids
+        names_service = resource.principal in principals and not is_of_other_framework
+    has_service_role = (resource.role or "").rpartition("/")[2] == own_role(service)
+    if RESOURCE_ID in labels and (names_service or has_service_role):
+        return "dcos-commons"
+    return None
 
 
-def _reserved(items: Collection[Held], service: str | None) -> Iterator[str]:
-    """Yield what it holds, by pod instance and host."""
-    volumes: dict[str, int] = {}
-    for item in items:
-        labels = item.resource.labels
-        of = "" if service else f" of {labels.get(SERVICE, '?')}"
-        where = f"{labels.get(POD, 'instances')}{of} on {item.hostname}"
-        volumes[where] = volumes.get(where, 0) + (item.resource.persistence_id is not None)
-    if volumes:
-        told = [
-            f"{where} ({number} volume{'s' if number > 1 else ''})" if number else where
-            for where, number in sorted(volumes.items())
-        ]
-        more = [f"{len(told) - MOST_TOLD} more"] if len(told) > MOST_TOLD else []
-        yield f"reserved for {', '.join((*told[:MOST_TOLD], *more))}"
+def _describe_framework(framework: FrameworkSeen) -> str:
+    connection = "is connected" if framework.connected else "has no scheduler at the moment"
+    if framework.busy:
+        tasks = "tasks of it run"
+    elif framework.away:
+        tasks = "it has tasks on unreachable agents"
+    else:
+        tasks = "no task of it runs"
+    return f"it {connection}, and {tasks}"
+
+
+def _with_reservations(text: str, reservations: Collection[Held], service: str | None) -> str:
+    """Return the text with a list of the reservations, like "reserved for db-0 on a1 (1 volume)".
+
+    If `service` is None, the list also names the service of each instance.
+    """
+    volume_counts: dict[str, int] = {}
+    for reserved in reservations:
+        labels = reserved.resource.labels
+        of_service = "" if service else f" of {labels.get(SERVICE, '?')}"
+        place = f"{labels.get(POD, 'instances')}{of_service} on {reserved.hostname}"
+        volume_counts.setdefault(place, 0)
+        if reserved.resource.persistence_id is not None:
+            volume_counts[place] += 1
+    if not volume_counts:
+        return text
+
+    entries = []
+    for place, count in sorted(volume_counts.items())[:MAX_LISTED_INSTANCES]:
+        plural = "s" if count > 1 else ""
+        entries.append(f"{place} ({count} volume{plural})" if count else place)
+    if len(volume_counts) > MAX_LISTED_INSTANCES:
+        entries.append(f"{len(volume_counts) - MAX_LISTED_INSTANCES} more")
+    return f"{text}; reserved for {', '.join(entries)}"

@@ -1,35 +1,50 @@
-"""Keeps the last report of each task that backs up, restores or copies. None is stored."""
+"""Keeps the latest progress of each task that backs up, restores or copies a volume.
+
+The executor of such a task sends its progress to the scheduler as a framework message. The core
+passes each message to `ProgressReports`, and the API shows the latest one to operators. The
+progress is never stored: a new scheduler waits for the next message.
+"""
 
 from collections.abc import Mapping
 from typing import NamedTuple
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.tasks.transfers import live_transfers
+from holdfast.core.tasks.transfers import live_transfer_ids
 from holdfast_executor.contract.progress import Progress
 
 
 class Report(NamedTuple):
-    """The progress that arrived `at` that time."""
+    """One message about the progress of a task."""
 
     progress: Progress
+    """How far the task has got."""
     at: float
+    """When the message arrived, in seconds since the epoch."""
 
 
 class Reports:
-    """`latest` has the reports by task id. It is replaced, never changed."""
+    """The latest progress of the live tasks of one service."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
+        """The records of the service."""
         self.latest: Mapping[str, Report] = {}
+        """The reports by task id. The mapping is replaced and never modified, because snapshots
+        for the API share it."""
 
     def note(self, task_id: str, progress: Progress, now: float) -> None:
-        """Remember the report of a live task, and forget those of tasks that have ended."""
-        if self._is_live(task_id):
-            others = {id_: each for id_, each in self.latest.items() if self._is_live(id_)}
-            self.latest = {**others, task_id: Report(progress, now)}
+        """Keep the progress if the task is live, and then drop the reports of ended tasks."""
+        if not self._is_live(task_id):
+            return
+        reports = {
+            other_id: report for other_id, report in self.latest.items() if self._is_live(other_id)
+        }
+        reports[task_id] = Report(progress, now)
+        self.latest = reports
 
     def _is_live(self, task_id: str) -> bool:
-        if task_id in self._ledger.index.transfers:
-            return task_id in live_transfers(self._ledger)
-        pod = self._ledger.pods.get(self._ledger.index.owners.get(task_id, ""))
+        ledger = self._ledger
+        if task_id in ledger.index.transfers:  # the task copies volumes to another agent
+            return task_id in live_transfer_ids(ledger)
+        pod = ledger.pods.get(ledger.index.owners.get(task_id, ""))
         return pod is not None and any(task.id == task_id and task.live for task in pod.tasks)

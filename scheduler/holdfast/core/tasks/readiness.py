@@ -1,8 +1,28 @@
-"""Decides when a task that has started again counts as available (`min-ready-secs`).
+"""Decides when a restarted task counts as available again (`min-ready-secs` in svc.yml).
 
-Time alone proves nothing: a crash may be told late, or happen while no scheduler listens. So Mesos
-is asked once the time is over, and its answer counts. If the task has a health check, the answer
-must say that it passes: within its grace period a check fails in silence.
+A new version may start well and crash some seconds later. So a restarted pod instance counts as
+down until it has been ready for `min-ready-secs` (default 15 s). Only then is its plan step
+complete, and with `max-unavailable: 1` no other instance is stopped before. This applies to
+updates, recovery, `pod restart`, maintenance and the renewal of certificates. A first installation
+does not wait, and neither do FINISH tasks, ONCE tasks and tasks that are not `essential`.
+
+In the task's record, `task.proving` is the start of this wait. It is None once the task is
+available.
+
+- After failures in a row, the wait is longer: twice as long after the first failure, three times
+  after the second. It grows to at most 10 minutes.
+- If the readiness check fails during the wait, the wait starts again.
+- Time alone proves nothing: a crash may be reported late, or happen while no scheduler is
+  subscribed. So at the end of the wait the scheduler reconciles the task, and only a status update
+  ends the wait. A restarted scheduler first listens for updates for up to 10 s.
+
+A task with a `health-check` must also pass that check, because within its `grace-period` a check
+fails without any update. The wait starts again when the check first passes, and after each failure
+that counts. So a version that never passes reaches only one instance, however long its grace period
+is. A long `delay` of the check makes each restart take that much longer. The check must be able to
+pass without the instances that are started or restored after this one.
+
+`tracker.py` uses this module for each status update, and the plans use it to explain a wait.
 """
 
 from math import inf
@@ -19,81 +39,111 @@ from holdfast.service.model import HealthCheckSpec
 from holdfast.service.redact import without_logins
 
 LISTENING_SECONDS = 10.0
-"""How long a scheduler must have listened before it believes that nothing has failed: Mesos sends
-what was missed one by one, each when the one before is acknowledged."""
+"""How long a scheduler must have listened for updates before it believes that nothing has failed.
+
+Mesos sends the missed updates of a task one by one, each after the previous one is acknowledged.
+"""
 
 PAUSE_SECONDS = 5.0
-"""A scheduler that did nothing for so long did not listen; it looks at things once in a second."""
+"""A longer gap between two steps of the core, or a longer backlog of unread events, means that the
+scheduler was not listening. Normally the core takes a step once a second."""
 
 
 def health_check_of(ledger: Ledger, pod: Pod, task: Task) -> HealthCheckSpec | None:
-    """Return the health check that the task was launched with."""
-    config = ledger.configs.get(task.config_id)
-    if config is None or task.paused:
+    """Return the health check with which the task was launched; None if it has none."""
+    launched_service = ledger.configs.get(task.config_id)
+    if launched_service is None or task.paused:
         return None
-    return next((t.health_check for t in config.pod(pod.type).tasks if t.name == task.name), None)
+    for task_spec in launched_service.pod(pod.type).tasks:
+        if task_spec.name == task.name:
+            return task_spec.health_check
+    return None
 
 
 class Readiness:
-    """Knows since when the scheduler listens, and how long tasks must stay ready."""
+    """The rules of `min-ready-secs` for one service. Times are seconds since the epoch."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._since = 0.0
-        self._last = 0.0
+        """The records of the service."""
+        self._listening_since = 0.0
+        """Since when the scheduler has processed status updates without a long break."""
+        self._last_step_at = 0.0
+        """The time of the core's previous step."""
 
     def subscribed(self, now: float) -> None:
-        self._since = now
+        """Start the listening time again, because updates may have been missed until now."""
+        self._listening_since = now
 
     def step(self, now: float) -> None:
-        """Note that the scheduler listens at this moment."""
-        if now - self._last > PAUSE_SECONDS:
-            self._since = now
-        self._last = now
+        """Record a step of the core. After a long gap, the listening time starts again."""
+        if now - self._last_step_at > PAUSE_SECONDS:
+            self._listening_since = now
+        self._last_step_at = now
 
     def was_behind(self, since: float, until: float) -> None:
-        """A scheduler that is far behind with the master's events does not listen either."""
+        """Start the listening time again if events waited unread for long in this period."""
         if until - since > PAUSE_SECONDS:
-            self._since = max(self._since, until)
+            self._listening_since = max(self._listening_since, until)
 
     def due(self, pod: Pod, task: Task) -> float:
-        """Return when the task counts as available if it stays ready; each failure makes that
-        later."""
-        least = self._ledger.min_ready_secs(pod.type)
-        long = min(least * (1.0 + task.failures), max(least, STEADY_SECONDS))
-        return max((task.proving or 0.0) + long, self._since + min(long, LISTENING_SECONDS))
+        """Return when the task's wait ends if the task stays ready."""
+        min_ready_secs = self._ledger.min_ready_secs(pod.type)
+        longest_wait = max(min_ready_secs, STEADY_SECONDS)
+        wait_seconds = min(min_ready_secs * (1.0 + task.failures), longest_wait)
+        ready_long_enough_at = (task.proving or 0.0) + wait_seconds
+        listened_long_enough_at = self._listening_since + min(wait_seconds, LISTENING_SECONDS)
+        return max(ready_long_enough_at, listened_long_enough_at)
 
     def available_at(self, status: TaskStatus, pod: Pod, task: Task) -> float:
-        """Return from when on this status proves that the task is available."""
+        """Return from what time on this TASK_RUNNING update makes the task available.
+
+        The result is `inf` if the task has a health check, and the update does not say "healthy".
+        """
         if not status.healthy and health_check_of(self._ledger, pod, task) is not None:
             return inf
         return self.due(pod, task)
 
     def reason(self, pod: Pod | None) -> Reason | None:
-        """Return why an instance that is there counts as down, or its step is not complete."""
+        """Return why the first live task of the instance that is not available yet has to wait.
+
+        Return None if there is no such task. Paused tasks and tasks that are being stopped do not
+        count.
+        """
         if pod is None:
             return None
         for task in pod.tasks:
-            who = f"{how_failed(task)}; it" if task.failures else task.name
             if task.running and task.proving is not None:
-                check = health_check_of(self._ledger, pod, task)
-                health = self._ledger.observed.evidence.health.get(task.id)
-                if check and health is not Health.PASSES:
-                    text = f"{who} waits for its health check to pass"
-                    return Reason(text, since=task.since)
-                text = f"{who} must stay ready for a while (min-ready-secs)"
-                return Reason(text, self.due(pod, task))
-            if task.ready or task.paused or task.stopping or not task.live:
-                continue
-            if task.state is not TaskState.RUNNING:
-                text = f"{who} is being started: {task.message.text or self._agents_work(pod)}"
-                return Reason(text, since=task.launched)
-            why = f": {task.message}" if task.message.text else ""
-            text = f"{who} runs but is not ready: its readiness check has not succeeded yet{why}"
-            return Reason(text, since=task.since)
+                return self._reason_of_ready_task(pod, task)
+            if task.live and not (task.ready or task.paused or task.stopping):
+                return _reason_of_starting_task(pod, task)
         return None
 
-    def _agents_work(self, pod: Pod) -> str:
-        """Return what an agent does before it tells anything of a launch."""
-        uris = " and ".join(map(without_logins, fetched_by_agent(pod)))
-        return f"its agent fetches {uris}" if uris else "its agent prepares its container"
+    def _reason_of_ready_task(self, pod: Pod, task: Task) -> Reason:
+        has_health_check = health_check_of(self._ledger, pod, task) is not None
+        health = self._ledger.observed.evidence.health.get(task.id)
+        if has_health_check and health is not Health.PASSES:
+            return Reason(f"{_subject(task)} waits for its health check to pass", since=task.since)
+        text = f"{_subject(task)} must stay ready for a while (min-ready-secs)"
+        return Reason(text, self.due(pod, task))
+
+
+def _reason_of_starting_task(pod: Pod, task: Task) -> Reason:
+    subject = _subject(task)
+    if task.state is not TaskState.RUNNING:
+        text = f"{subject} is being started: {task.message.text or _describe_agent_work(pod)}"
+        return Reason(text, since=task.launched)
+    detail = f": {task.message}" if task.message.text else ""
+    text = f"{subject} runs but is not ready: its readiness check has not succeeded yet{detail}"
+    return Reason(text, since=task.since)
+
+
+def _subject(task: Task) -> str:
+    """Return the beginning of a sentence about the task, with its recent failures if it has any."""
+    return f"{how_failed(task)}; it" if task.failures else task.name
+
+
+def _describe_agent_work(pod: Pod) -> str:
+    """Return what an agent does between a launch and the task's first status update."""
+    uris = " and ".join(without_logins(uri) for uri in fetched_by_agent(pod))
+    return f"its agent fetches {uris}" if uris else "its agent prepares its container"

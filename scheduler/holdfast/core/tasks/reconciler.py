@@ -1,11 +1,19 @@
-"""Reconciles tasks, as the Mesos documentation describes.
+"""Schedules the explicit reconciliation of tasks, as the Mesos documentation recommends.
 
-Asks for every task that is not known to be dead until each has answered, with truncated
-exponential backoff: one call for all that still owe an answer. A task that is noticed meanwhile
-joins them. Very many are asked for in several calls.
+A *round* begins after each subscription, and then periodically, with all tasks that are not known
+to be dead. The scheduler asks for these tasks again and again, with truncated exponential backoff,
+until the master has answered for each. Single tasks can join at any time. One call asks for all
+unanswered tasks, or several calls if there are very many.
 
-While the scheduler is behind with the master's events, a missing answer says nothing. That time
-does not count here.
+A new master does not answer for a task whose agent has not reregistered yet. A task that has had no
+answer for SILENT_SECONDS is *silent*. The core does not wait for silent tasks any longer, and
+counts their pod instances as down.
+
+A missing answer means nothing during a *backlog*, when events of the master wait unread in the
+scheduler. So the backoff and the silence use *listening time*: a clock that stands still during a
+backlog. All parameters named `now` are normal time, in seconds since the epoch.
+
+This module only keeps the books. `tracker.py` sends the calls and passes the answers on.
 """
 
 from collections import deque
@@ -13,145 +21,213 @@ from collections.abc import Iterable, Iterator
 from math import inf
 
 FIRST_DELAY = 1.0
+"""The seconds between the first question and its first repetition."""
+
 MAX_DELAY = 30.0
+"""The most seconds between two repetitions."""
+
 PERIOD = 900.0
-"""Seconds: until the first repetition, at most between two, and between whole rounds."""
+"""The default number of seconds between two rounds."""
 
 SILENT_SECONDS = 10.0
-"""An answer that has not come by then, after some repetitions, is not about to come by itself."""
+"""After this time, with several repetitions, an answer is not about to come by itself."""
 
 MOST_QUESTIONS = 1_000
-"""Tasks in one call, and so in one step."""
+"""The maximum number of tasks in one call. A step of the core sends at most one such call."""
 
 
 class Reconciler:
-    """Which tasks still owe an answer, and when to ask again."""
+    """The tasks whose reconciliation is unanswered, and the time of the next question."""
 
     def __init__(self, period: float = PERIOD) -> None:
         self._period = period
-        self._remaining: dict[str, None] = {}
+        """The seconds between two rounds."""
+        self._next_round_at = 0.0
+        """When the next round is due, in normal time."""
+        self._added_while_preparing: list[str] | None = None
+        """The ids that `ask` has got while a round is being prepared; None at other times."""
+
+        self._unanswered: dict[str, None] = {}
+        """The ids of the tasks that lack an answer, as an ordered set."""
         self._unsent: deque[str] = deque()
-        """Those that are left of the present repetition."""
-        self._behind = self._behind_until = 0.0
-        """The seconds that did not count, and when the last of them ended."""
-        self._asked: dict[str, float] = {}
-        self._taken_over: dict[str, float] = {}
+        """The ids of the present repetition that did not fit into its calls so far."""
+        self._first_asked_at: dict[str, float] = {}
+        """By task id, the listening time of the first unanswered question. The oldest is first."""
+        self._inherited_asked_at: dict[str, float] = {}
+        """The same from the previous reconciler, until the first round starts; see `successor`."""
+
         self._delay = FIRST_DELAY
-        self._last = self._next = 0.0
-        self._next_round = 0.0
-        self._first_by = inf
-        self._meanwhile: list[str] | None = None
-        """What was asked for since `prepare`, until the round starts."""
+        """The seconds from the next repetition to the one after it."""
+        self._last_repetition_at = 0.0
+        """The listening time at which the last repetition began."""
+        self._next_repetition_at = 0.0
+        """The listening time at which the next repetition is due."""
+        self._first_question_deadline = inf
+        """The normal time by which a round's first question is sent, even in an endless backlog."""
+
+        self._backlog_seconds = 0.0
+        """The total duration of all backlogs. Listening time is normal time minus this number."""
+        self._backlog_counted_until = 0.0
+        """The normal time up to which backlogs are included in that total."""
 
     def successor(self, same_master: bool) -> "Reconciler":
-        """Its first round counts the silence from when this one asked the same master."""
-        new = Reconciler(self._period)
-        if same_master:
-            new._taken_over = dict(self._taken_over or self._asked)
-            new._behind, new._behind_until = self._behind, self._behind_until
-        return new
+        """Return the reconciler for the new core that the service gets when svc.yml changes.
 
-    def was_behind(self, since: float, until: float) -> None:
-        """Do not count that time."""
-        self._behind += max(0.0, until - max(since, self._behind_until))
-        self._behind_until = max(until, self._behind_until)
+        If the master stays the same, the silence of a task still counts from the first question of
+        this reconciler.
+        """
+        successor = Reconciler(self._period)
+        if same_master:
+            successor._inherited_asked_at = dict(self._inherited_asked_at or self._first_asked_at)
+            successor._backlog_seconds = self._backlog_seconds
+            successor._backlog_counted_until = self._backlog_counted_until
+        return successor
+
+    # -- rounds -----------------------------------------------------------------------------------
+
+    def round_due(self, now: float) -> bool:
+        return now >= self._next_round_at
+
+    def repeat_round(self, now: float) -> None:
+        """Make the next round due within FIRST_DELAY."""
+        self._next_round_at = min(self._next_round_at, now + FIRST_DELAY)
+
+    def prepare(self) -> None:
+        """Announce a round whose tasks the caller still has to list, which may take several steps.
+
+        Until `start`, every task counts as unanswered, and no question is sent.
+        """
+        self._added_while_preparing = []
+
+    def start(self, task_ids: Iterable[str], now: float, after: float = 0.0) -> None:
+        """Start a round with these tasks. Its first question is due `after` that many seconds.
+
+        A task that is silent stays silent until it gets an answer.
+        """
+        self._unanswered = dict.fromkeys((*task_ids, *(self._added_while_preparing or ())))
+        self._added_while_preparing = None
+        self._unsent = deque()
+        earlier_questions = self._inherited_asked_at or self._silent_questions(now)
+        self._first_asked_at = {
+            task_id: asked_at
+            for task_id, asked_at in earlier_questions.items()
+            if task_id in self._unanswered
+        }
+        self._inherited_asked_at = {}
+        self._delay = FIRST_DELAY
+        self._next_repetition_at = now - self._backlog_seconds + after
+        self._first_question_deadline = now + MAX_DELAY
+        self._next_round_at = now + self._period
+
+    # -- questions --------------------------------------------------------------------------------
+
+    def ask(self, task_id: str, now: float) -> None:
+        """Add one task. It is asked for immediately, or with the other tasks within FIRST_DELAY."""
+        if self._added_while_preparing is not None:
+            self._added_while_preparing.append(task_id)
+            return
+        if task_id in self._unanswered:
+            return
+        listening_now = now - self._backlog_seconds
+        if self._unanswered:
+            self._next_repetition_at = min(self._next_repetition_at, listening_now + FIRST_DELAY)
+        else:
+            self._delay = FIRST_DELAY
+            self._next_repetition_at = listening_now
+        self._unanswered[task_id] = None
+
+    def due(self, now: float) -> tuple[str, ...]:
+        """Return the sorted task ids for one call, and count them as asked; () if none is due."""
+        if self._added_while_preparing is not None:
+            return ()
+        listening_now = now - self._backlog_seconds
+        if not self._unsent:
+            is_due = (
+                listening_now >= self._next_repetition_at or now >= self._first_question_deadline
+            )
+            if not self._unanswered or not is_due:
+                return ()
+            self._begin_repetition(listening_now)
+
+        batch_size = min(MOST_QUESTIONS, len(self._unsent))
+        batch = (self._unsent.popleft() for _ in range(batch_size))
+        task_ids = tuple(sorted(task_id for task_id in batch if task_id in self._unanswered))
+        for task_id in task_ids:
+            self._first_asked_at.setdefault(task_id, listening_now)
+        return task_ids
+
+    def _begin_repetition(self, listening_now: float) -> None:
+        """Queue all unanswered tasks for a question, and double the backoff."""
+        self._first_question_deadline = inf
+        self._unsent = deque(self._unanswered)
+        self._last_repetition_at = listening_now
+        self._next_repetition_at = listening_now + self._delay
+        self._delay = min(MAX_DELAY, self._delay * 2)
 
     @property
     def unfinished(self) -> bool:
-        """Whether questions are left for the next step."""
-        return bool(self._unsent) or self._meanwhile is not None
+        """Whether the next step must follow immediately, to list tasks or to send questions."""
+        return bool(self._unsent) or self._added_while_preparing is not None
 
-    def prepare(self) -> None:
-        """A round starts in one of the next steps. Until then each task owes an answer."""
-        self._meanwhile = []
-
-    def start(self, task_ids: Iterable[str], now: float, after: float = 0.0) -> None:
-        """Begin a round over these tasks; the first question is due `after` so many seconds, and
-        within MAX_DELAY also in a backlog. The silent ones stay silent until they answer."""
-        self._remaining = dict.fromkeys((*task_ids, *(self._meanwhile or ())))
-        self._unsent, self._meanwhile = deque(), None
-        asked = self._taken_over or {id_: self._asked[id_] for id_ in self.silent(now)}
-        self._asked = {id_: at for id_, at in asked.items() if id_ in self._remaining}
-        self._taken_over = {}
-        self._delay = FIRST_DELAY
-        self._next, self._first_by = now - self._behind + after, now + MAX_DELAY
-        self._next_round = now + self._period
-
-    def ask(self, task_id: str, now: float) -> None:
-        """Put one more task on the list."""
-        now -= self._behind
-        if self._meanwhile is not None:
-            self._meanwhile.append(task_id)
-        elif task_id not in self._remaining:
-            if not self._remaining:
-                self._delay = FIRST_DELAY
-                self._next = now
-            else:
-                self._next = min(self._next, now + FIRST_DELAY)
-            self._remaining[task_id] = None
+    # -- events -----------------------------------------------------------------------------------
 
     def answered(self, task_id: str) -> None:
-        self._remaining.pop(task_id, None)
-        self._asked.pop(task_id, None)
-        self._taken_over.pop(task_id, None)
+        """Stop asking for the task. Any status update counts as an answer."""
+        self._unanswered.pop(task_id, None)
+        self._first_asked_at.pop(task_id, None)
+        self._inherited_asked_at.pop(task_id, None)
 
     def unsent(self) -> None:
-        """The last question may not have arrived: count the silence from the next one, except for
-        the tasks that were silent before it."""
-        self._asked = {id_: self._asked[id_] for id_ in self.silent(self._last + self._behind)}
+        """Count the silence from the next question, because the last call may not have arrived.
+
+        Tasks that were already silent before that call stay silent.
+        """
+        last_call_at = self._last_repetition_at + self._backlog_seconds  # in normal time
+        self._first_asked_at = self._silent_questions(last_call_at)
 
     def subscribed(self) -> None:
-        """This may be another master, which has not been asked yet."""
-        if self._meanwhile is not None:
-            self._taken_over = {}
-        self._asked = {}
+        """Forget the times of earlier questions, because this may be another master.
+
+        The inherited times survive only the first subscription of a successor, which continues the
+        previous core's connection. If a round is already being prepared, this is a second one.
+        """
+        if self._added_while_preparing is not None:
+            self._inherited_asked_at = {}
+        self._first_asked_at = {}
+
+    def was_behind(self, since: float, until: float) -> None:
+        """Exclude a backlog from the listening time. Overlapping periods count only once."""
+        self._backlog_seconds += max(0.0, until - max(since, self._backlog_counted_until))
+        self._backlog_counted_until = max(until, self._backlog_counted_until)
+
+    # -- the state of tasks -----------------------------------------------------------------------
 
     def awaits(self, task_id: str) -> bool:
-        """Return whether the task still owes an answer."""
-        return task_id in self._remaining or self._meanwhile is not None
+        """Return whether the task lacks an answer. That includes a silent task."""
+        return task_id in self._unanswered or self._added_while_preparing is not None
 
     def is_settled(self, now: float) -> bool:
-        """Return whether each task has answered, or was asked about so long ago that it is
-        silent."""
-        if self._meanwhile is not None or len(self._asked) < len(self._remaining):
+        """Return whether each task has an answer or is silent."""
+        if self._added_while_preparing is not None:
             return False
-        last = next(reversed(self._asked.values()), -SILENT_SECONDS)  # in the order of time
-        return now - self._behind - last >= SILENT_SECONDS
+        if len(self._first_asked_at) < len(self._unanswered):  # some task was not asked for yet
+            return False
+        # If the task that was asked for last is silent, all tasks are. The default is for no tasks.
+        latest_asked_at = next(reversed(self._first_asked_at.values()), -SILENT_SECONDS)
+        return now - self._backlog_seconds - latest_asked_at >= SILENT_SECONDS
 
     def is_silent(self, task_id: str, now: float) -> bool:
-        """Return whether the task was asked about long ago, and again, and there is no answer."""
-        now -= self._behind
-        return now - self._asked.get(task_id, now) >= SILENT_SECONDS
+        """Return whether the task was first asked for SILENT_SECONDS ago, and has no answer."""
+        listening_now = now - self._backlog_seconds
+        return listening_now - self._first_asked_at.get(task_id, listening_now) >= SILENT_SECONDS
 
     def silent(self, now: float) -> Iterator[str]:
-        """Yield the tasks of which that is so."""
-        for task_id, asked in self._asked.items():  # in the order of time
-            if now - self._behind - asked < SILENT_SECONDS:
-                return
+        """Yield the ids of the silent tasks."""
+        for task_id, asked_at in self._first_asked_at.items():
+            if now - self._backlog_seconds - asked_at < SILENT_SECONDS:
+                return  # all further tasks were asked for even later
             yield task_id
 
-    def repeat_round(self, now: float) -> None:
-        """Have the next round begin soon."""
-        self._next_round = min(self._next_round, now + FIRST_DELAY)
-
-    def round_due(self, now: float) -> bool:
-        return now >= self._next_round
-
-    def due(self, now: float) -> tuple[str, ...]:
-        """Return the tasks to ask for now, sorted; empty while the backoff runs."""
-        if self._meanwhile is not None:
-            return ()
-        is_overdue = now >= self._first_by
-        now -= self._behind
-        if not self._unsent:
-            if not self._remaining or (now < self._next and not is_overdue):
-                return ()
-            self._first_by = inf
-            self._unsent = deque(self._remaining)
-            self._last, self._next = now, now + self._delay
-            self._delay = min(MAX_DELAY, self._delay * 2)
-        some = (self._unsent.popleft() for _ in range(min(MOST_QUESTIONS, len(self._unsent))))
-        questions = tuple(sorted(id_ for id_ in some if id_ in self._remaining))
-        for task_id in questions:
-            self._asked.setdefault(task_id, now)
-        return questions
+    def _silent_questions(self, now: float) -> dict[str, float]:
+        """Return the entries of `_first_asked_at` for the tasks that are silent at this time."""
+        return {task_id: self._first_asked_at[task_id] for task_id in self.silent(now)}

@@ -1,18 +1,28 @@
-"""Notes what executors report of volumes and checks.
+"""Processes what executors report about their volumes and their checks.
 
-The record of a task stays ready: plans and recovery do not act on a check that fails later.
+An executor sends a *report* once a minute, as a framework message. Task status updates also carry
+results of checks. The core passes both to this module. Most of the content goes into the *evidence*
+(`ledger.observed.evidence`), which is kept only in memory. Other modules store the few facts that
+must survive in the records: faults of volumes, proofs of encryption, and stamps.
+
+If a readiness check fails after it has once passed, only the evidence shows that. The task's record
+stays ready, so that plans and recovery do not act on that failure.
+
+`ledger.changes.reported` notifies the parts of the core that watch the evidence of an instance.
 """
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 from holdfast.core import events as ev
 from holdfast.core.effects import Log
 from holdfast.core.evidence.checks import (
-    checked_by,
-    failing_after,
-    failing_by,
-    health_after,
+    Failing,
+    failing_after_report,
+    failing_after_status,
+    health_after_status,
+    summarize_report,
     warned_by,
 )
 from holdfast.core.evidence.volumes import measured_after
@@ -20,8 +30,11 @@ from holdfast.core.instances.volumes import find_in_use
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task, Volume
 from holdfast.core.stamps.reports import note_report_stamp
-from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_of
-from holdfast.core.tasks.encryption import note_encryption, note_policy
+from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_for_record
+from holdfast.core.tasks.encryption import (
+    record_encryption_from_report,
+    record_encryption_from_status,
+)
 from holdfast.core.tasks.readiness import health_check_of
 from holdfast.core.tasks.volume_faults import note_state
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -32,102 +45,163 @@ from holdfast_executor.contract.volume_use import VolumeState
 
 
 def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None:
-    """Remember the measurements of those volumes that pod instances have."""
-    observed, known = ledger.observed, ledger.observed.evidence.volumes
-    for id_ in {*report.volumes, *report.states}:
-        use, state = report.volumes.get(id_), report.states.get(id_)
-        if (found := find_in_use(ledger, id_)) is None:
+    """Process the measurements in a report. Volumes that no pod instance uses are ignored."""
+    observed = ledger.observed
+    measurements = observed.evidence.volumes
+    for volume_id in {*report.volumes, *report.states}:
+        instance_and_volume = find_in_use(ledger, volume_id)
+        if instance_and_volume is None:
             continue
-        owner, volume = found
-        if isinstance(volume, Volume):  # only the instance's own executor can have it
-            ledger.changes.reported(owner)
-            volume = note_state(ledger, owner, volume, state, now) if state else volume
-        elif _is_of_former_executor(ledger.pods.get(owner), id_, state):
+        instance, volume = instance_and_volume
+        use = report.volumes.get(volume_id)
+        state = report.states.get(volume_id)
+
+        if isinstance(volume, Volume):
+            # A volume on the agent's own disk: only the instance's executor can report on it.
+            ledger.changes.reported(instance)
+            if state is not None:
+                volume = note_state(ledger, instance, volume, state, now)
+        elif _is_from_former_executor(ledger.pods.get(instance), volume_id, state):
             continue
         if state is not None:
-            note_policy(ledger, owner, volume, state, now)
-        known = known.set(id_, measured_after(known.get(id_), volume.size_mb, use, state, now))
+            record_encryption_from_report(ledger, instance, volume, state, now)
+
+        measurement = measured_after(measurements.get(volume_id), volume.size_mb, use, state, now)
+        measurements = measurements.set(volume_id, measurement)
         if use is not None and volume.vanished is None:
-            observed.used = observed.used.set(id_, use)
-    observed.evidence = replace(observed.evidence, volumes=known)
+            observed.used = observed.used.set(volume_id, use)
+    observed.evidence = replace(observed.evidence, volumes=measurements)
+
+
+def _is_from_former_executor(pod: Pod | None, volume_id: str, state: VolumeState | None) -> bool:
+    """Return whether a report on a replicated volume (in Ceph) is from before the last launch.
+
+    After the instance has failed over to another agent, the old executor keeps reporting while its
+    write hangs. Each launch mounts the volume with a higher *epoch*; 0 means no epoch.
+    """
+    if pod is None or state is None:
+        return False
+    current_epoch = mounted_epochs(pod.executor or {}).get(volume_id, 0)
+    return 0 < state.epoch < current_epoch
 
 
 def note_stamps(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> Iterator[Log]:
-    """Act on the stamps of those local volumes that pod instances have."""
-    for id_, state in report.states.items():
+    """Process the stamps in a report, and yield the lines to log.
+
+    A *stamp* is an id and a counter on a local volume, which shows a wrong or an older directory.
+    """
+    for volume_id, state in report.states.items():
         stamp = decode_stamp(state.stamp) if state.stamp else None
-        found = find_in_use(ledger, id_)
-        if stamp is None or found is None:
+        instance_and_volume = find_in_use(ledger, volume_id)
+        if stamp is None or instance_and_volume is None:
             continue
-        name, volume = found
+        instance, volume = instance_and_volume
         if isinstance(volume, Volume):
-            yield from note_report_stamp(ledger, name, volume, stamp, now)
+            yield from note_report_stamp(ledger, instance, volume, stamp, now)
 
 
-def _is_of_former_executor(pod: Pod | None, id_: str, state: VolumeState | None) -> bool:
-    """After a failover, one whose write hangs goes on reporting."""
-    if pod is None or state is None:
-        return False
-    return 0 < state.epoch < mounted_epochs(pod.executor or {}).get(id_, 0)
+def note_checks(
+    ledger: Ledger, states_by_task: Mapping[str, Mapping[str, CheckState]], now: float
+) -> None:
+    """Process the checks in a report, given by task id and then by kind of check.
 
-
-def note_checks(ledger: Ledger, tasks: Mapping[str, Mapping[str, CheckState]], now: float) -> None:
-    """Remember the state of the checks of those tasks that pod instances run."""
+    Tasks that are dead, or that belong to no pod instance, are ignored.
+    """
     evidence = ledger.observed.evidence
-    for id_, states in tasks.items():
-        found = _find(ledger, id_)
-        if found is None or found[1].dead or not states:
+    for task_id, states in states_by_task.items():
+        pod_and_task = _find_task(ledger, task_id)
+        if pod_and_task is None:
             continue
-        ledger.changes.reported(found[0].name)
-        short = {kind: each._replace(output=each.output[:LONGEST]) for kind, each in states.items()}
-        evidence = evidence.with_failing(id_, failing_by(evidence.failing.get(id_, {}), short, now))
-        evidence = evidence.with_warned(id_, warned_by(evidence.warned.get(id_), states, now))
-        evidence = replace(evidence, checked=evidence.checked.set(id_, checked_by(states, now)))
+        pod, task = pod_and_task
+        if task.dead or not states:
+            continue
+        ledger.changes.reported(pod.name)
+
+        shortened_states = {
+            kind: state._replace(output=state.output[:LONGEST]) for kind, state in states.items()
+        }
+        failing = failing_after_report(evidence.failing.get(task_id, {}), shortened_states, now)
+        evidence = evidence.with_failing(task_id, failing)
+        warnings = warned_by(evidence.warned.get(task_id), states, now)
+        evidence = evidence.with_warnings(task_id, warnings)
+        summary = summarize_report(states, now)
+        evidence = replace(evidence, checked=evidence.checked.set(task_id, summary))
     ledger.observed.evidence = evidence
 
 
 def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
-    """Take the results of checks from a status, until the task's executor reports them itself.
+    """Process the checks and the encryption labels of a status update that the tracker has applied.
 
-    Those of earlier releases never do. And Mesos repeats the last results to a new scheduler.
-    Only a status tells that a health check has passed.
+    Only status updates say that a health check has passed. Which checks fail is taken from status
+    updates only until the first report of the task's executor. Executors of earlier releases never
+    report their checks, and Mesos repeats the last results to a new scheduler.
     """
-    id_, evidence = status.task_id, ledger.observed.evidence
-    found = _find(ledger, id_)
-    if found is not None and (status.signs.encrypted or status.signs.encryption_volume):
-        note_encryption(ledger, found[0], status.signs, now)
-    if found is not None:
-        ledger.changes.reported(found[0].name)
-    if found is None or found[1].dead:
-        ledger.observed.evidence = evidence.without_task(id_)
+    task_id = status.task_id
+    evidence = ledger.observed.evidence
+    pod_and_task = _find_task(ledger, task_id)
+    if pod_and_task is None:
+        ledger.observed.evidence = evidence.without_task(task_id)
+        return
+    pod, task = pod_and_task
+    if status.signs.encrypted or status.signs.encryption_volume:
+        record_encryption_from_status(ledger, pod, status.signs, now)
+    ledger.changes.reported(pod.name)
+    if task.dead:
+        ledger.observed.evidence = evidence.without_task(task_id)
         return
     if status.state is not TaskState.RUNNING:
         return
-    pod, task = found
-    of_the_past = status.source == "SOURCE_MASTER"
-    if task.ready and id_ not in evidence.ready:
-        since = task.since if of_the_past else now
-        evidence = replace(evidence, ready=evidence.ready.set(id_, since))
+
+    repeats_old_state = status.source == "SOURCE_MASTER"  # the answer to a reconciliation
+    if task.ready and task_id not in evidence.ready:
+        ready_since = task.since if repeats_old_state else now
+        evidence = replace(evidence, ready=evidence.ready.set(task_id, ready_since))
     if health_check_of(ledger, pod, task) is not None:
-        health = health_after(evidence.health.get(id_), status.healthy)
-        evidence = replace(evidence, health=evidence.health.set(id_, health))
-    if id_ in evidence.checked:
-        ledger.observed.evidence = evidence
-        return
-    results = {} if status.healthy is None else {HEALTH: (status.healthy, HEALTH_CHECKED)}
+        health = health_after_status(evidence.health.get(task_id), status.healthy)
+        evidence = replace(evidence, health=evidence.health.set(task_id, health))
+
+    has_report = task_id in evidence.checked
+    if not has_report:
+        failing: dict[str, Failing] = dict(evidence.failing.get(task_id, {}))
+        for kind, passed, update_reason in _check_results(status, task):
+            # The update's message is the check's output only if this check has caused the update.
+            has_output = not passed and status.reason == update_reason
+            output = message_for_record(status, ledger.spec_of(pod)).text if has_output else ""
+            previous = failing.pop(kind, None)
+            failure = failing_after_status(previous, passed, output, now, repeats_old_state)
+            if failure is not None:
+                failing[kind] = failure
+        evidence = evidence.with_failing(task_id, failing)
+    ledger.observed.evidence = evidence
+
+
+class _StatusCheckResult(NamedTuple):
+    """The result of one check in a status update."""
+
+    kind: str
+    """HEALTH or READINESS."""
+    passed: bool
+    """Whether the check has passed."""
+    update_reason: str
+    """The `reason` that a status update has if a new result of this check has caused it."""
+
+
+def _check_results(status: TaskStatus, task: Task) -> list[_StatusCheckResult]:
+    """Return the results in the update. A readiness check counts only once the task is ready."""
+    results = []
+    if status.healthy is not None:
+        results.append(_StatusCheckResult(HEALTH, status.healthy, HEALTH_CHECKED))
     if status.has_check and task.ready:
-        results[READINESS] = (status.check_exit_code == 0, CHECKED)
-    failing = dict(evidence.failing.get(id_, {}))
-    for kind, (passed, reason) in results.items():
-        tells = not passed and status.reason == reason
-        output = message_of(status, ledger.spec_of(pod), staging=False).text if tells else ""
-        after = failing_after(failing.pop(kind, None), passed, output, now, of_the_past)
-        if after is not None:
-            failing[kind] = after
-    ledger.observed.evidence = evidence.with_failing(id_, failing)
+        results.append(_StatusCheckResult(READINESS, status.check_exit_code == 0, CHECKED))
+    return results
 
 
-def _find(ledger: Ledger, task_id: str) -> tuple[Pod, Task] | None:
+def _find_task(ledger: Ledger, task_id: str) -> tuple[Pod, Task] | None:
+    """Return the task with its pod instance; None if no present instance has this task."""
     pod = ledger.pods.get(ledger.owner_of(task_id) or "")
-    task = next((task for task in pod.tasks if task.id == task_id), None) if pod else None
-    return None if pod is None or task is None else (pod, task)
+    if pod is None:
+        return None
+    for task in pod.tasks:
+        if task.id == task_id:
+            return pod, task
+    return None

@@ -1,4 +1,21 @@
-"""Updates the record of a pod instance from a task status. Pure."""
+"""Computes the new record of a pod instance from a task status update. All functions are pure.
+
+`tracker.py` calls `pod_after_status` for each update, and stores the result if it differs. Besides
+the task's state, an update can change:
+
+- whether the task is ready, and whether it has been ready for long enough to count as available;
+- the number of its failures, and the time before which it must not be launched again;
+- whether the instance's volumes are known to exist;
+- whether its external volumes (of a Docker or CSI driver) may still be mounted.
+
+Updates can be repeated or late, because the answer to a reconciliation may overtake an update of
+the agent. So a dead task never comes back to life, and a running task never goes back to starting.
+
+Three fields of `Task` need an explanation: `proving` is the start of the task's wait for
+`min-ready-secs`, `reached` is the configuration under which the task last reached its goal, and
+`stopping` is the reason why the scheduler kills the task. A *paused* task was launched with a
+command that only sleeps.
+"""
 
 import json
 import math
@@ -13,51 +30,25 @@ from holdfast.core.tasks.cause import (
     CHECKED,
     HEALTH_CHECKED,
     ended_with_agent,
-    failure_after,
+    failure_after_status,
     kind_of,
-    message_of,
-    with_trouble,
+    message_for_record,
+    with_backup_exit_code,
 )
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.model import Goal, PodSpec, TaskSpec
 
-_COMPACT = json.JSONEncoder(separators=(",", ":"), check_circular=False)
-
 FROM_EXECUTOR = "SOURCE_EXECUTOR"
+"""The `source` of a status update that the executor has sent."""
 
 STEADY_SECONDS = 600.0
-"""Seconds of running after which failures are forgotten."""
+"""If a task fails later than this after its launch, its earlier failures no longer count."""
 
-LARGEST = 700.0
-"""The natural logarithm of a number that a float can still hold."""
+_MAX_FLOAT_LOG = 700.0
+"""The natural logarithm of a number that still fits into a float."""
 
-
-@dataclass(frozen=True, slots=True)
-class CrashBackoff:
-    """The pauses after failures, in seconds: the `first`, each `factor` times longer, at `most`.
-
-    `at_once` has a first failure tried again without one.
-    """
-
-    first: float = 5.0
-    factor: float = 2.0
-    most: float = 300.0
-    at_once: bool = True
-
-    def after(self, failures: int) -> float:
-        """Return the pause after that many failures in a row."""
-        steps = failures - 2 if self.at_once else failures - 1
-        if steps < 0:
-            return 0.0
-        if steps * math.log(self.factor) > LARGEST:
-            return self.most
-        return min(self.most, self.first * self.factor**steps)
-
-
-DEFAULT_BACKOFF = CrashBackoff()
-
-LAUNCHED = frozenset(
+_STATES_AFTER_LAUNCH = frozenset(
     {
         TaskState.STARTING,
         TaskState.RUNNING,
@@ -66,65 +57,46 @@ LAUNCHED = frozenset(
         TaskState.FAILED,
     }
 )
-"""States a task reaches only after its launch came to the agent, and so after the CREATE."""
+"""The states that a task has only after its launch has reached the agent, and so after CREATE."""
+
+_REASONS_OF_FORGOTTEN_TASK = frozenset({"REASON_RECONCILIATION", "REASON_EXECUTOR_TERMINATED"})
+"""The reasons of a TASK_DROPPED with which an agent answers for a task that it no longer knows."""
+
+_COMPACT_JSON = json.JSONEncoder(separators=(",", ":"), check_circular=False)
+"""Encodes a status update for `Task.last_status`."""
 
 
-def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Task:
-    """Return the task once the status is known, which has that `message` for people.
+@dataclass(frozen=True, slots=True)
+class CrashBackoff:
+    """The pauses between the launches of a task that keeps failing. Default: 0, 5, 10, 20 s ..."""
 
-    What comes after death is not believed.
-    """
-    if task.dead:
-        return task
-    status = _as_known(status)
-    if status.state is TaskState.STAGING and task.state is not TaskState.STAGING:
-        if not task.uncertain:
-            return task  # an answer to an old question
-    elif status.state is TaskState.STARTING and task.state is TaskState.RUNNING:
-        return task
-    ready = task.ready
-    if status.state is TaskState.RUNNING:
-        passed = not status.has_check or status.check_exit_code == 0
-        ready = passed or (task.ready and task.proving is None)
-    elif status.state not in UNCERTAIN:
-        ready = False
-    starts_or_stops = task.stopping or status.state is TaskState.STARTING
-    tells = message != task.message and (
-        (starts_or_stops and status.source == FROM_EXECUTOR and message.text)
-        or (not ready and status.reason == CHECKED)
-    )
-    if status.state is task.state and ready == task.ready and not tells:
-        return task
-    # Masters have several names for an unreachable task.
-    unchanged = status.state is task.state or (task.uncertain and status.state in UNCERTAIN)
-    return replace(
-        task,
-        state=status.state,
-        ready=ready,
-        message=message,
-        since=task.since if unchanged else now,
-        last_status=_as_text(status),
-    )
+    first: float = 5.0
+    """The first pause, in seconds."""
+    factor: float = 2.0
+    """Each further pause is this many times as long as the previous pause."""
+    most: float = 300.0
+    """The longest pause, in seconds."""
+    at_once: bool = True
+    """Whether the relaunch after the first failure is immediate, so that pauses begin later."""
+
+    def after(self, failures: int) -> float:
+        """Return the seconds of the pause after this many failures in a row."""
+        exponent = failures - 2 if self.at_once else failures - 1
+        if exponent < 0:
+            return 0.0
+        if exponent * math.log(self.factor) > _MAX_FLOAT_LOG:  # the power would overflow
+            return self.most
+        return min(self.most, self.first * self.factor**exponent)
 
 
-def _as_text(status: TaskStatus) -> str:
-    return _COMPACT.encode(status.raw) if status.raw else ""
+DEFAULT_BACKOFF = CrashBackoff()
+"""The backoff of a scheduler whose settings name none."""
 
 
-def _as_known(status: TaskStatus) -> TaskStatus:
-    """Return the status with TASK_DROPPED kept for launches that certainly never ran.
-
-    An agent also answers so for a task it has forgotten, as after its machine lost power; that one
-    may have run, and written (slave.cpp: "task unknown to the agent", "Cannot find executor").
-    """
-    forgotten = {"REASON_RECONCILIATION", "REASON_EXECUTOR_TERMINATED"}
-    refused = Sign.NO_SANDBOX in status.signs
-    if status.state is TaskState.DROPPED and status.reason in forgotten and not refused:
-        return replace(status, state=TaskState.GONE)
-    return status
+# -- the record of the instance -------------------------------------------------------------------
 
 
-def pod_after(
+def pod_after_status(
     pod: Pod,
     status: TaskStatus,
     spec_of: Callable[[Pod], PodSpec],
@@ -132,109 +104,83 @@ def pod_after(
     backoff: CrashBackoff = DEFAULT_BACKOFF,
     available_at: Callable[[Pod, Task], float] = lambda pod, task: 0.0,
 ) -> Pod:
-    """Return the pod instance once the status of one of its tasks is known.
+    """Return the instance after a status update of one of its tasks.
 
-    `available_at` tells since when a task that stays ready counts as available.
+    `spec_of` returns the pod as it was launched. `available_at` returns when a ready task has
+    waited long enough to count as available.
     """
-    before = next(task for task in pod.tasks if task.id == status.task_id)
-    runs_on = status.state is TaskState.RUNNING and before.available and not before.paused
-    if runs_on and (status.container_ip in (None, before.ip) or spec_of(pod).uses_host_ports):
-        return pod  # as for nearly every answer of a reconciliation
-    launched = spec_of(pod)
-    spec = next((t for t in launched.tasks if t.name == before.name), None)
-    if spec is not None and spec.readiness_check is not None and not status.has_check:
-        # Silence is no proof that it is ready, nor that it is not any more.
-        status = replace(status, has_check=True, check_exit_code=0 if before.ready else None)
-    staging = before.state is TaskState.STAGING
-    executor_mb = 0.0 if status.signs.memory_limit_mb is None else _executor_memory(pod)
-    host = pod.reservation.hostname if pod.reservation else ""
-    message = message_of(status, launched, staging=staging, executor_mb=executor_mb, host=host)
-    if spec is not None and spec.backup and lacks_words(before) and status.state is before.state:
-        return pod.with_task(_with_words(before, status, message))
-    task = task_after(before, status, message, now)
-    if before.dead and _gives_up(pod, status):
-        task = replace(before, state=status.state, message=message, since=now)
-    if status.container_ip and not task.dead and not launched.uses_host_ports:
+    old_task = next(task for task in pod.tasks if task.id == status.task_id)
+    # Nearly all answers of a reconciliation end here, so this test comes first and must be cheap.
+    keeps_running = status.state is TaskState.RUNNING and old_task.available and not old_task.paused
+    if keeps_running and (
+        status.container_ip in (None, old_task.ip) or spec_of(pod).uses_host_ports
+    ):
+        return pod
+
+    pod_spec = spec_of(pod)
+    task_spec = next((spec for spec in pod_spec.tasks if spec.name == old_task.name), None)
+    if task_spec is not None and task_spec.readiness_check is not None and not status.has_check:
+        # An update without a result of the check must not change whether the task is ready.
+        status = replace(status, has_check=True, check_exit_code=0 if old_task.ready else None)
+    message = _message_of(status, pod, pod_spec, old_task)
+
+    is_backup_task = task_spec is not None and bool(task_spec.backup)
+    if is_backup_task and lacks_words(old_task) and status.state is old_task.state:
+        return pod.with_task(_with_late_exit_message(old_task, status, message))
+
+    task = task_after(old_task, status, message, now)
+    if old_task.dead and _marks_agent_gone(pod, status):
+        task = replace(old_task, state=status.state, message=message, since=now)
+    if status.container_ip and not task.dead and not pod_spec.uses_host_ports:
         task = replace(task, ip=status.container_ip)
-    if before.paused and task.ready:
-        task = replace(task, ready=False)  # it only sleeps, whatever its checks say
+    if old_task.paused and task.ready:
+        task = replace(task, ready=False)  # the task only sleeps, whatever its checks say
     if task.proving is not None and task.running and status.state is TaskState.RUNNING:
-        if not before.ready or status.reason == HEALTH_CHECKED:
-            task = replace(task, proving=now)
+        if not old_task.ready or status.reason == HEALTH_CHECKED:
+            task = replace(task, proving=now)  # the wait for `min-ready-secs` starts again
         if available_at(pod, task) <= now:
             task = replace(task, proving=None)
-    if task is before or task == before:
+    if task is old_task or task == old_task:
         return pod
-    if spec is not None:
-        if at_goal(spec, task) and not task.paused:  # it only slept
+
+    if task_spec is not None:
+        if at_goal(task_spec, task) and not task.paused:
             task = replace(task, reached=task.config_id)
-        if task.dead and _is_drained(status):
-            task = replace(task, message=DRAINED)
-        elif task.dead and (_is_failure(spec, task, status) or _is_refused(before, status)):
-            failed = failure_after(before, status, message.text, now)
-            failed = with_trouble(failed, status) if spec.backup else failed
-            task = replace(_failed(task, now, backoff), failed=failed)
-        elif _is_lost(before, task, status):
-            task = replace(task, failed=failure_after(before, status, message.text, now))
-    pod = pod.with_task(task)
-    held = pod.reservation
-    if held and proves_volumes(status) and (proven := held.proven()) is not held:
-        pod = replace(pod, reservation=proven)
-    if pod.reservation and pod.reservation.relabelling and task.state is TaskState.RUNNING:
-        # An agent drops a launch on labels that it has not stored (slave.cpp, __run).
-        pod = replace(pod, reservation=replace(pod.reservation, relabelling=False))
-    if task.dead and not before.dead and launched.external_volumes:
-        pod = pod.with_task(replace(task, mount=_mount_after(pod, task, status)))
+        task = _with_failure(task, old_task, task_spec, status, message.text, backoff, now)
+    pod = _with_confirmed_reservation(pod.with_task(task), task, status)
+    if task.dead and not old_task.dead and pod_spec.external_volumes:
+        pod = pod.with_task(replace(task, mount=_mount_after_end(pod, task, status)))
+    # `hook` is a shell command that must run before the tasks. A task that has begun has run it.
     has_begun = task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused
     if has_begun and pod.hook is not None:
         pod = replace(pod, hook=None)
     return pod
 
 
-def lacks_words(task: Task) -> bool:
-    """Return whether only a reconciliation has told that the task has ended by itself.
+def _message_of(status: TaskStatus, pod: Pod, pod_spec: PodSpec, old_task: Task) -> Cause:
+    """Return the update's message for the task's record, rewritten for operators."""
+    return message_for_record(
+        status,
+        pod_spec,
+        staging=old_task.state is TaskState.STAGING,
+        executor_mb=0.0 if status.signs.memory_limit_mb is None else _executor_memory_mb(pod),
+        host=pod.reservation.hostname if pod.reservation else "",
+    )
 
-    That has no exit code and no last line. The agent repeats the update that has them.
+
+def _executor_memory_mb(pod: Pod) -> float:
+    """Return the memory with which the instance's executor was launched."""
+    resources = (pod.executor or {}).get("resources", ())
+    sizes = (resource["scalar"]["value"] for resource in resources if resource["name"] == "mem")
+    return float(sum(sizes))
+
+
+def _marks_agent_gone(pod: Pod, status: TaskStatus) -> bool:
+    """Return whether this is the first update that marks the agent of a stopped instance as gone.
+
+    It is the only update that changes the state of a dead task. Without it, the instance would wait
+    for that agent for ever.
     """
-    ended = task.state in (TaskState.FINISHED, TaskState.FAILED) and task.stopping is None
-    return ended and json.loads(task.last_status or "{}").get("reason") == "REASON_RECONCILIATION"
-
-
-def _with_words(task: Task, status: TaskStatus, message: Cause) -> Task:
-    """Return the task of a backup with what the update of its agent adds to its end."""
-    if status.uuid is None:
-        return task
-    failed = task.failed
-    if failed is not None and failed.at == task.since:
-        failed = with_trouble(replace(failed, kind=kind_of(status), text=message.text), status)
-    return replace(task, message=message, failed=failed, last_status=_as_text(status))
-
-
-def _mount_after(pod: Pod, task: Task, status: TaskStatus) -> Mount | None:
-    """Return what is known of the external volumes of a task that has just ended."""
-    if status.destroy_failed or task.mount is Mount.FAILED:
-        return Mount.FAILED
-    arrived = pod.reservation is not None and pod.reservation.confirmed
-    if not arrived or task.state in NEVER_STARTED or task.mount is Mount.RELEASED:
-        return None
-    return Mount.HELD
-
-
-def ended_by_agent(task: Task) -> bool:
-    """Return whether the agent reported the end of the task, and not its executor."""
-    return task.dead and json.loads(task.last_status or "{}").get("source") == "SOURCE_AGENT"
-
-
-def proves_volumes(status: TaskStatus) -> bool:
-    """Return whether the launch has reached its agent, which then has all its volumes."""
-    if status.state in LAUNCHED or status.source == FROM_EXECUTOR:
-        return True
-    return status.state is TaskState.KILLED and status.source == "SOURCE_AGENT"
-
-
-def _gives_up(pod: Pod, status: TaskStatus) -> bool:
-    """Return whether an operator has marked the agent gone that an instance waits for which is
-    down."""
     return (
         status.state is TaskState.GONE_BY_OPERATOR
         and pod.reservation is not None
@@ -244,57 +190,218 @@ def _gives_up(pod: Pod, status: TaskStatus) -> bool:
     )
 
 
-def _is_failure(spec: TaskSpec, task: Task, status: TaskStatus) -> bool:
-    """Return whether the end counts against the task: not when we asked for it, nor when Mesos lost
-    it."""
+def _with_confirmed_reservation(pod: Pod, task: Task, status: TaskStatus) -> Pod:
+    """Return the instance with what the update proves about its reservation."""
+    reservation = pod.reservation
+    if reservation is None:
+        return pod
+    if proves_volumes_exist(status):
+        reservation = reservation.proven()
+    if reservation.relabelling and task.state is TaskState.RUNNING:
+        # An agent drops a launch on labels that it has not stored (slave.cpp, __run). So a running
+        # task ends the doubt about a change of the reservation's labels.
+        reservation = replace(reservation, relabelling=False)
+    return pod if reservation is pod.reservation else replace(pod, reservation=reservation)
+
+
+def proves_volumes_exist(status: TaskStatus) -> bool:
+    """Return whether the launch has reached its agent, which then has all volumes of the launch."""
+    if status.state in _STATES_AFTER_LAUNCH or status.source == FROM_EXECUTOR:
+        return True
+    return status.state is TaskState.KILLED and status.source == "SOURCE_AGENT"
+
+
+def _mount_after_end(pod: Pod, task: Task, status: TaskStatus) -> Mount | None:
+    """Return whether the container of a task that has just ended may still hold external volumes.
+
+    HELD means that it may, and FAILED that the agent could not destroy it. None means that no mount
+    is left to wait for.
+    """
+    if status.destroy_failed or task.mount is Mount.FAILED:
+        return Mount.FAILED
+    has_reached_agent = pod.reservation is not None and pod.reservation.confirmed
+    if not has_reached_agent or task.state in NEVER_STARTED or task.mount is Mount.RELEASED:
+        return None
+    return Mount.HELD
+
+
+# -- the state of the task ------------------------------------------------------------------------
+
+
+def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Task:
+    """Return the task with the state, the readiness and the `message` of a status update.
+
+    Return the same object if the update is outdated, or changes nothing that is worth a write.
+    """
+    if task.dead:
+        return task
+    status = _with_corrected_state(status)
+    if _is_outdated(task, status):
+        return task
+
+    if status.state is TaskState.RUNNING:
+        passes_check = not status.has_check or status.check_exit_code == 0
+        # A task that is available stays ready in its record, even if its check fails later.
+        ready = passes_check or (task.ready and task.proving is None)
+    elif status.state in UNCERTAIN:  # the task may still run, on an unreachable agent
+        ready = task.ready
+    else:
+        ready = False
+    is_unchanged = status.state is task.state and ready == task.ready
+    if is_unchanged and not _has_useful_message(task, status, message):
+        return task
+
+    # Masters have several states for an unreachable task. They count as one state.
+    keeps_state = status.state is task.state or (task.uncertain and status.state in UNCERTAIN)
+    return replace(
+        task,
+        state=status.state,
+        ready=ready,
+        message=message,
+        since=task.since if keeps_state else now,
+        last_status=_as_json(status),
+    )
+
+
+def _with_corrected_state(status: TaskStatus) -> TaskStatus:
+    """Return the update with TASK_GONE in place of TASK_DROPPED if the task may have run.
+
+    For the core, TASK_DROPPED means that the task has certainly never run. But an agent also
+    answers so for a task that it has forgotten, for example after a power loss. Such a task may
+    have written data (slave.cpp: "task unknown to the agent", "Cannot find executor").
+    """
+    if status.state is not TaskState.DROPPED or status.reason not in _REASONS_OF_FORGOTTEN_TASK:
+        return status
+    if Sign.NO_SANDBOX in status.signs:  # the agent could not even create the sandbox
+        return status
+    return replace(status, state=TaskState.GONE)
+
+
+def _is_outdated(task: Task, status: TaskStatus) -> bool:
+    """Return whether the update has an earlier state than the task, as in a late reconciliation."""
+    if status.state is TaskState.STAGING:
+        return task.state is not TaskState.STAGING and not task.uncertain
+    return status.state is TaskState.STARTING and task.state is TaskState.RUNNING
+
+
+def _has_useful_message(task: Task, status: TaskStatus, message: Cause) -> bool:
+    """Return whether an update that changes nothing else has a new message that explains a wait.
+
+    That is the executor's progress during a start or a stop, or the output of the readiness check
+    of a task that is not ready.
+    """
+    if message == task.message:
+        return False
+    starts_or_stops = task.stopping is not None or status.state is TaskState.STARTING
+    if starts_or_stops and status.source == FROM_EXECUTOR and message.text:
+        return True
+    return not task.ready and status.reason == CHECKED
+
+
+def _as_json(status: TaskStatus) -> str:
+    return _COMPACT_JSON.encode(status.raw) if status.raw else ""
+
+
+def ended_by_agent(task: Task) -> bool:
+    """Return whether the agent has reported the end of the task, and not the executor."""
+    return task.dead and json.loads(task.last_status or "{}").get("source") == "SOURCE_AGENT"
+
+
+def lacks_words(task: Task) -> bool:
+    """Return whether the task has ended by itself, and only a reconciliation has reported that.
+
+    Such an answer has neither the exit code nor the last line of output. The agent will repeat the
+    original update, which has both.
+    """
+    if task.state not in (TaskState.FINISHED, TaskState.FAILED) or task.stopping is not None:
+        return False
+    reason: str | None = json.loads(task.last_status or "{}").get("reason")
+    return reason == "REASON_RECONCILIATION"
+
+
+def _with_late_exit_message(task: Task, status: TaskStatus, message: Cause) -> Task:
+    """Return the ended task of a backup with the exit code and the output from the late update."""
+    if status.uuid is None:  # just another answer to a reconciliation
+        return task
+    failure = task.failed
+    if failure is not None and failure.at == task.since:  # the recorded failure is this end
+        failure = replace(failure, kind=kind_of(status), text=message.text)
+        failure = with_backup_exit_code(failure, status)
+    return replace(task, message=message, failed=failure, last_status=_as_json(status))
+
+
+# -- failures of the task -------------------------------------------------------------------------
+
+
+def _with_failure(
+    task: Task,
+    old_task: Task,
+    spec: TaskSpec,
+    status: TaskStatus,
+    message: str,
+    backoff: CrashBackoff,
+    now: float,
+) -> Task:
+    """Return the updated `task` with the failure that the update reports, if it reports one.
+
+    A failure of the task itself is counted, and delays the next launch. The loss of the agent is
+    recorded, but not counted. The drain of the agent is no failure.
+    """
+    if task.dead and _is_drained(status):
+        return replace(task, message=DRAINED)
+    if task.dead and (_is_own_failure(spec, task, status) or _is_launch_refused(old_task, status)):
+        failure = failure_after_status(old_task, status, message, now)
+        if spec.backup:
+            failure = with_backup_exit_code(failure, status)
+        ran_steadily = now - task.launched > STEADY_SECONDS
+        failures = 1 if ran_steadily else task.failures + 1
+        not_before = now + backoff.after(failures)
+        return replace(task, failed=failure, failures=failures, not_before=not_before)
+    if _is_newly_lost(old_task, task, status):
+        return replace(task, failed=failure_after_status(old_task, status, message, now))
+    return task
+
+
+def _is_drained(status: TaskStatus) -> bool:
+    """Return whether Mesos has ended the task to drain its agent, without marking it as gone."""
+    is_marked_gone = status.state is TaskState.GONE_BY_OPERATOR
+    return status.reason == "REASON_AGENT_DRAINING" and not is_marked_gone
+
+
+def _is_own_failure(spec: TaskSpec, task: Task, status: TaskStatus) -> bool:
+    """Return whether the end counts against the task. A planned stop or a lost agent does not."""
     if task.stopping or ended_with_agent(status):
         return False
     if task.state in (TaskState.FAILED, TaskState.ERROR, TaskState.KILLED):
         return True
-    return task.state is TaskState.FINISHED and (spec.goal is Goal.RUNNING or task.paused)
+    should_run_for_ever = spec.goal is Goal.RUNNING or task.paused
+    return task.state is TaskState.FINISHED and should_run_for_ever
 
 
-def _is_refused(task: Task, status: TaskStatus) -> bool:
-    """Return whether the launch could not be sent, or the agent did not start the task.
+def _is_launch_refused(old_task: Task, status: TaskStatus) -> bool:
+    """Return whether the launch could not be sent, or the agent has refused to start the task.
 
-    The cause may last, so the next try waits. A master drops launches for agents that it misses.
+    The cause may last, so this counts as a failure, and the next launch waits. A launch that the
+    master drops does not count: the master does that when it misses the agent.
     """
-    dropped = status.state is TaskState.DROPPED and status.source != "SOURCE_MASTER"
-    return dropped and task.state is TaskState.STAGING
+    is_dropped = status.state is TaskState.DROPPED and status.source != "SOURCE_MASTER"
+    return is_dropped and old_task.state is TaskState.STAGING
 
 
-def _is_lost(before: Task, task: Task, status: TaskStatus) -> bool:
-    """Return whether a task that nobody is ending was just lost with its agent, or out of sight."""
-    gone = task.state in (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
-    return (
-        (task.uncertain or gone or ended_with_agent(status))
-        and before.live
-        and before.stopping is None
-    )
+def _is_newly_lost(old_task: Task, task: Task, status: TaskStatus) -> bool:
+    """Return whether a live task that was not being stopped has become unreachable or gone."""
+    if not old_task.live or old_task.stopping is not None:
+        return False
+    is_gone = task.state in (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
+    return task.uncertain or is_gone or ended_with_agent(status)
 
 
-def _is_drained(status: TaskStatus) -> bool:
-    """Return whether Mesos ended the task to empty its agent, and did not declare the agent
-    gone."""
-    gone = status.state is TaskState.GONE_BY_OPERATOR
-    return status.reason == "REASON_AGENT_DRAINING" and not gone
-
-
-def _failed(task: Task, now: float, backoff: CrashBackoff) -> Task:
-    steady = now - task.launched > STEADY_SECONDS
-    failures = 1 if steady else task.failures + 1
-    return replace(task, failures=failures, not_before=now + backoff.after(failures))
+# -- offer operations -----------------------------------------------------------------------------
 
 
 def operation_acknowledged(status: OperationStatus) -> Iterator[AcknowledgeOperation]:
-    """Yield the acknowledgement of an operation's status, if it wants one."""
+    """Yield the acknowledgement for the status update of an offer operation, if it needs one."""
     if status.uuid:
         yield AcknowledgeOperation(
             status.operation_id, status.uuid, status.agent_id, status.resource_provider_id
         )
-
-
-def _executor_memory(pod: Pod) -> float:
-    """Return the MB that its executor was launched with."""
-    resources = (pod.executor or {}).get("resources", ())
-    return float(sum(each["scalar"]["value"] for each in resources if each["name"] == "mem"))

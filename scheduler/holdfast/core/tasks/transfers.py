@@ -1,4 +1,18 @@
-"""Takes what Mesos says of the tasks that copy volumes into the records of their moves."""
+"""Applies the status updates of the tasks that copy volumes to the records of their moves.
+
+A *move* takes a pod instance with its data from its agent (the *source*) to a new reservation on
+another agent (the *target*). Two *transfer tasks* copy the volumes: a *receiver* on the target, and
+a *sender* on the source. At the end, each task reports a digest of its data, the *proof*. If both
+digests are equal, the move *switches*: the instance gets the target, and starts there.
+
+The target of a failed move has only a partial copy, and is normally destroyed. But the scheduler's
+records may have been restored from an older copy, and lack a switch that has happened. The target
+then has the newest data. So a move with a target that a new scheduler loads is *doubted*
+(`ledger.observed.doubted`), and its target is kept, until an update shows that its record is
+current.
+
+`tracker.py` calls this module.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -8,14 +22,14 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, TRANSFER_PREFIX, Move, TransferTask
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.unrecorded import runs
-from holdfast.core.stamps.mismatches import note_mismatches
+from holdfast.core.stamps.mismatches import record_mismatches
 from holdfast.core.stamps.reports import (
-    note_status_stamps,
     pod_with_reported_stamps,
+    remember_status_stamps,
     with_reported_stamps,
 )
-from holdfast.core.tasks.encryption import REFUSALS
-from holdfast.core.tasks.status import proves_volumes
+from holdfast.core.tasks.encryption import ENCRYPTION_REFUSALS
+from holdfast.core.tasks.status import proves_volumes_exist
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.transfer import (
     DIFFERENT,
@@ -26,91 +40,124 @@ from holdfast_executor.contract.transfer import (
 )
 
 LONGEST_MESSAGE = 1000
+"""How many characters of a transfer task's last message are stored."""
 
 
-def live_transfers(ledger: Ledger, agent_id: str | None = None) -> Iterator[str]:
-    """Yield the ids of the live tasks of moves: all, or those on one agent."""
-    tasks = (task for move in ledger.moves.values() for task in move.tasks if task.live)
-    yield from (task.id for task in tasks if agent_id in (None, task.agent_id))
+def live_transfer_ids(ledger: Ledger, agent_id: str | None = None) -> Iterator[str]:
+    """Yield the ids of the live transfer tasks: all of them, or only those on this agent."""
+    for move in ledger.moves.values():
+        for task in move.tasks:
+            if task.live and (agent_id is None or task.agent_id == agent_id):
+                yield task.id
 
 
-def note_transfer(ledger: Ledger, status: TaskStatus, now: float) -> list[Log]:
-    """Take in the status of a task that copies. Return what to log."""
-    old = ledger.moves[ledger.index.transfers[status.task_id]]
-    assert old.session is not None
-    new = _move_after(old, status, now)
-    is_receiver = status.task_id == old.session.receiver.id
-    if is_receiver and new.target is not None:
-        note_status_stamps(ledger, new.target, status)
-        new = replace(new, target=with_reported_stamps(ledger, new.target))
-    if new != old:
-        ledger.put_move(new)
-    source = ledger.pods.get(old.pod)
-    if is_receiver or source is None:
+def apply_transfer_status(ledger: Ledger, status: TaskStatus, now: float) -> list[Log]:
+    """Update the records with the status update of a transfer task. Return the lines to log.
+
+    The update may also have *stamps*, the ids and counters by which an executor recognizes a
+    volume. The receiver's stamps belong to the target, and the sender's stamps to the instance's
+    volumes.
+    """
+    old_move = ledger.moves[ledger.index.transfers[status.task_id]]
+    assert old_move.session is not None
+    move = _move_after_status(old_move, status, now)
+    is_receiver = status.task_id == old_move.session.receiver.id
+    if is_receiver and move.target is not None:
+        remember_status_stamps(ledger, move.target, status)
+        move = replace(move, target=with_reported_stamps(ledger, move.target))
+    if move != old_move:
+        ledger.put_move(move)
+
+    pod = ledger.pods.get(old_move.pod)
+    if is_receiver or pod is None:
         return []
-    note_status_stamps(ledger, source.reservation, status)
-    if not runs(status) and (stamped := pod_with_reported_stamps(ledger, source)) is not source:
-        ledger.put_pod(stamped)
-    return list(note_mismatches(ledger, source.name, status, now))
+    remember_status_stamps(ledger, pod.reservation, status)
+    if not runs(status):  # the sender's last stamps are stored
+        pod_with_stamps = pod_with_reported_stamps(ledger, pod)
+        if pod_with_stamps is not pod:
+            ledger.put_pod(pod_with_stamps)
+    return list(record_mismatches(ledger, pod.name, status, now))
 
 
-def _move_after(move: Move, status: TaskStatus, now: float) -> Move:
-    """Return the move once the status of one of its tasks is known."""
+def _move_after_status(move: Move, status: TaskStatus, now: float) -> Move:
+    """Return the move after a status update of its receiver or its sender."""
     assert move.session is not None
-    before = next(task for task in move.tasks if task.id == status.task_id)
-    task = _task_after(before, status, now)
-    if status.signs.mismatches and before is move.session.receiver:
-        task = replace(task, fault=NOT_EMPTY)  # the target is kept, like one with other files
+    old_task = next(task for task in move.tasks if task.id == status.task_id)
+    task = _task_after_status(old_task, status, now)
     target = move.target
-    if target is not None and before is move.session.receiver and proves_volumes(status):
-        target = target.proven()
     size = move.size
-    sends = before is not move.session.receiver
-    if sends and task.digest and (proof := proof_in(task.message)) is not None:
-        size = proof.size
-    sent = move.sent or task.state is TaskState.FINISHED or task.fault in (TARGET_FULL, DIFFERENT)
-    return replace(move, session=move.session.with_task(task), target=target, size=size, sent=sent)
+    if old_task is move.session.receiver:
+        if status.signs.mismatches:
+            # The target has an unexpected stamp. It is kept, like a target that has other files.
+            task = replace(task, fault=NOT_EMPTY)
+        if target is not None and proves_volumes_exist(status):
+            target = target.proven()
+    elif task.digest:
+        proof = proof_in(task.message)
+        if proof is not None:
+            size = proof.size
+    # Each of these ends shows that the receiver has accepted the target, and has got data for it.
+    has_sent_data = task.state is TaskState.FINISHED or task.fault in (TARGET_FULL, DIFFERENT)
+    return replace(
+        move,
+        session=move.session.with_task(task),
+        target=target,
+        size=size,
+        sent=move.sent or has_sent_data,
+    )
 
 
-def _task_after(task: TransferTask, status: TaskStatus, now: float) -> TransferTask:
-    """What comes after death is not believed, except the update that has the words for it."""
+def _task_after_status(task: TransferTask, status: TaskStatus, now: float) -> TransferTask:
+    """Return the transfer task after a status update.
+
+    A dead task keeps its state. But a reconciliation may have reported the end first, without a
+    message. So the agent's own update for the same state, which has a `uuid`, still counts.
+    """
     if task.state in DEAD and (status.state is not task.state or status.uuid is None):
         return task
     if task.state is TaskState.RUNNING and status.state in (TaskState.STAGING, TaskState.STARTING):
-        return task  # an answer to an old question
+        return task  # a late answer to a reconciliation
     if status.state is not task.state:
         task = replace(task, state=status.state, since=now)
     if task.live:
         return task
+
     proof = proof_in(status.message) if task.state is TaskState.FINISHED else None
     fault = fault_in(status.message) if task.state is TaskState.FAILED else None
-    refusal = next((sign.value for sign in REFUSALS if sign in status.signs), "")
+    refusal = next((sign.value for sign in ENCRYPTION_REFUSALS if sign in status.signs), "")
+    message = fault.text if fault else status.message
     return replace(
         task,
         digest=proof.digest if proof else "",
         fault=fault.code if fault else refusal,
-        message=(fault.text if fault else status.message)[:LONGEST_MESSAGE],
+        message=message[:LONGEST_MESSAGE],
     )
 
 
-def note_missed_receiver(ledger: Ledger, status: TaskStatus) -> None:
-    """Confirm the target of a move if this task, which no record knows, is a receiver on its agent.
+# -- moves whose records may be outdated ----------------------------------------------------------
 
-    Offers lack the target while that task holds it, and it must not be reserved a second time.
+
+def note_missed_receiver(ledger: Ledger, status: TaskStatus) -> None:
+    """Mark a move's target as existing if this running task, which no record has, is its receiver.
+
+    No offer has the target while the receiver uses it. Without this mark, the scheduler would
+    conclude that its RESERVE was lost, and would reserve the target a second time.
     """
     for move in list(ledger.moves.values()):
-        target, begin = move.target, f"{ledger.task_prefix}{TRANSFER_PREFIX}{move.pod}-{RECEIVER}"
+        target = move.target
         if target is None or target.confirmed or target.agent_id != status.agent_id:
             continue
-        if status.task_id.startswith(begin):
+        receiver_prefix = f"{ledger.task_prefix}{TRANSFER_PREFIX}{move.pod}-{RECEIVER}"
+        if status.task_id.startswith(receiver_prefix):
             ledger.put_move(replace(move, target=target.proven()))
 
 
-def note_missed_switch(ledger: Ledger, status: TaskStatus) -> None:
-    """Keep the target of a move if a task of its instance runs there that no record knows.
+def protect_target_if_switched(ledger: Ledger, status: TaskStatus) -> None:
+    """Doubt a move for good if this task, which no record has, runs its instance on its target.
 
-    The move has switched since the records were saved. No status of its own tasks ends this doubt:
-    an agent that has lost power repeats the last one, although the switch has followed it.
+    The move has then switched since the records were saved. The doubt gets an empty set of tasks
+    whose updates can end it. An agent that has lost power repeats the last update of a transfer
+    task, even if the switch has followed that update.
     """
     for move in ledger.moves.values():
         is_on_target = move.target is not None and move.target.agent_id == status.agent_id
@@ -119,11 +166,17 @@ def note_missed_switch(ledger: Ledger, status: TaskStatus) -> None:
 
 
 def note_current(ledger: Ledger, status: TaskStatus) -> None:
-    """Drop the doubt about a move if the status shows that its record is not outdated.
+    """End the doubt about a move if the update shows that the move has not switched.
 
-    A switch needs all its tasks to have ended, and their last updates are acknowledged right after.
-    TASK_UNREACHABLE shows nothing: Mesos says that of any task on an agent that is unreachable.
+    The doubt lists the recorded tasks that must all end before a switch, and their last updates are
+    acknowledged right after they end. So there was no switch if such a task still runs, or has an
+    unacknowledged update. TASK_UNREACHABLE shows nothing: Mesos gives that answer for any task on
+    an unreachable agent.
     """
-    if runs(status) or status.uuid is not None:
-        for name in [n for n, ids in ledger.observed.doubted.items() if status.task_id in ids]:
-            del ledger.observed.doubted[name]
+    needs_acknowledgement = status.uuid is not None
+    if not runs(status) and not needs_acknowledgement:
+        return
+    doubted_moves = ledger.observed.doubted
+    for instance, task_ids in list(doubted_moves.items()):
+        if status.task_id in task_ids:
+            del doubted_moves[instance]

@@ -1,7 +1,15 @@
-"""Stores the faults of volumes, so that they hold while no executor runs to report them.
+"""Stores the faults of local volumes in the records of their pod instances.
 
-A volume has vanished until an executor finds files or its stamp there again. Meanwhile each launch
-names the volume, and the executor starts no task on an empty folder.
+An executor reports the state of its volumes once a minute. A fault often makes the task crash, and
+then no executor is left to report the fault. So the record of a volume keeps two facts:
+
+- `fault`: the file system is read-only, or has I/O errors.
+- `vanished`: the volume's directory is gone, or was exchanged for another one, for example because
+  a disk is not mounted. Each launch then names the volume, and the executor starts no task on the
+  empty directory. Otherwise a database would start without its data. The fault ends when an
+  executor finds files there again, or the volume's *stamp* (an attribute with the volume's id).
+
+`reports.py` passes the reports to this module, and `consequences.py` the failed launches.
 """
 
 from dataclasses import replace
@@ -12,30 +20,47 @@ from holdfast.core.records.pods import Volume
 from holdfast_executor.contract.volume_use import DENIED, NO_SPACE, READ_ONLY, VANISHED, VolumeState
 
 
-def note_state(ledger: Ledger, name: str, volume: Volume, state: VolumeState, now: float) -> Volume:
-    """Act on an executor's report of a volume of that instance. Return the volume as it is then."""
-    if state.fault == VANISHED and volume.vanished is None:
-        return store_volume(ledger, name, replace(volume, vanished=now - state.fault_for))
-    if state.fault != VANISHED and (state.has_files or state.stamp) and volume.vanished is not None:
-        return store_volume(ledger, name, replace(volume, vanished=None))
-    kind = None if state.fault in (NO_SPACE, VANISHED) else state.fault or None
-    kind = READ_ONLY if kind == DENIED else kind  # the records have one word for both
-    if (kind or state.disk) and kind != (volume.fault[0] if volume.fault else None):
-        fault = None if kind is None else (kind, now - state.fault_for)
-        return store_volume(ledger, name, replace(volume, fault=fault))
+def note_state(
+    ledger: Ledger, instance: str, volume: Volume, state: VolumeState, now: float
+) -> Volume:
+    """Store the beginning or the end of a fault that a report shows. Return the volume's record."""
+    fault_since = now - state.fault_for
+    if state.fault == VANISHED:
+        if volume.vanished is None:
+            return store_volume(ledger, instance, replace(volume, vanished=fault_since))
+    elif volume.vanished is not None and (state.has_files or state.stamp):
+        return store_volume(ledger, instance, replace(volume, vanished=None))
+
+    reported_kind = _kind_to_store(state.fault)
+    stored_kind = volume.fault[0] if volume.fault else None
+    if reported_kind == stored_kind:
+        return volume
+    if reported_kind is not None:
+        return store_volume(ledger, instance, replace(volume, fault=(reported_kind, fault_since)))
+    # A report without a fault proves nothing until the file system has answered the executor.
+    has_file_system_answered = bool(state.disk)
+    if has_file_system_answered:
+        return store_volume(ledger, instance, replace(volume, fault=None))
     return volume
 
 
-def note_missing(ledger: Ledger, name: str, path: str, now: float) -> None:
-    """Act on a launch that failed because the agent found no folder for the volume at `path`."""
-    for volume in ledger.pods[name].local_volumes:
+def _kind_to_store(reported_fault: str) -> str | None:
+    """Return the kind for `Volume.fault`; None for no fault, a full disk or a vanished volume."""
+    if not reported_fault or reported_fault in (NO_SPACE, VANISHED):
+        return None
+    return READ_ONLY if reported_fault == DENIED else reported_fault  # stored as the same kind
+
+
+def record_missing_volume(ledger: Ledger, instance: str, path: str, now: float) -> None:
+    """Mark the volume at `path` as vanished, because the agent found no directory to mount."""
+    for volume in ledger.pods[instance].local_volumes:
         if volume.path == path and volume.vanished is None:
-            store_volume(ledger, name, replace(volume, vanished=now))
+            store_volume(ledger, instance, replace(volume, vanished=now))
 
 
-def store_volume(ledger: Ledger, name: str, volume: Volume) -> Volume:
-    """Store the changed record of a volume of that instance, and return it."""
-    put_volume(ledger, name, volume)
+def store_volume(ledger: Ledger, instance: str, volume: Volume) -> Volume:
+    """Store the changed volume, and return it. The measured use of a vanished volume is dropped."""
+    put_volume(ledger, instance, volume)
     if volume.vanished is not None and volume.id in ledger.observed.used:
         ledger.observed.used = ledger.observed.used.delete(volume.id)
     return volume
