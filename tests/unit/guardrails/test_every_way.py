@@ -54,6 +54,9 @@ PLACES = {
     "core.launch.launcher:launch": START,
     "core.placement.evaluate:resume": START,
     "core.moves.switch:switch": MOVE,
+    "core.volumes.duplicate_orders:_on_offering_host": place(
+        "core.volumes.duplicate_orders:use_duplicate"
+    ),
     "core.volumes.from_agent:revived": RETURN,
     "core.moves.switch:give_up_target": "it retires the target of a move",
     **dict.fromkeys(

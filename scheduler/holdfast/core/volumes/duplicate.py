@@ -1,4 +1,10 @@
-"""A recorded reservation that another host offers, and the rule for what is the same host."""
+"""Describes a *duplicate*: a recorded reservation that a host other than the recorded one offers.
+
+This happens when a machine is cloned with its agent's work directory, when it returns under a new
+name or address, or when its disk is put into another machine. Mesos does not say which. The data of
+a clone is outdated, so the scheduler neither uses nor destroys a duplicate until an operator says
+so. This module also has the rule for when two agents count as the same host.
+"""
 
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
@@ -9,7 +15,7 @@ from holdfast.core.records.pods import Pod, Reservation
 from holdfast.mesos.messages import Resource
 
 ID_PREFIX = "duplicate-"
-"""The ids of duplicates begin with this, so a stored order to destroy one is recognized."""
+"""The ids of duplicates begin with this, so that a stored intent to destroy one is recognized."""
 
 
 class OnAgent(Protocol):
@@ -32,6 +38,7 @@ class Host(NamedTuple):
 
     @classmethod
     def of(cls, place: OnAgent) -> Self:
+        """Return the host of an offer or a reservation."""
         return cls(place.agent_id, place.hostname, place.ip)
 
     def label(self, other: "Host") -> str:
@@ -52,40 +59,44 @@ def is_same_host(recorded: OnAgent, other: OnAgent) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Duplicate:
-    """The parts of one reservation that a host other than the recorded one offers.
-
-    That host is a clone, or the recorded machine under a new name or address, or has its disk.
-    Mesos does not tell which.
-    """
+    """The parts of one reservation that a host other than the recorded one offers."""
 
     id: str
-    """The name for operators. It differs from the ids of the volumes, which both hosts have."""
+    """Its name in commands. The volumes' ids would not do: both hosts have them."""
     pod: str
     """The pod instance that has the reservation, or had it."""
     host: Host
+    """The host that offers the duplicate."""
     recorded: Host
+    """The host that the scheduler's record names for the reservation."""
     role: str
+    """The Mesos role of the reservation."""
     resource_ids: frozenset[str]
     """The `resource_id` labels of the parts that the host has offered."""
     volumes: Mapping[str, Resource]
     """The volumes that the host has offered, by persistence id."""
     since: float
+    """When this scheduler first saw the duplicate, in seconds since the epoch."""
     had_wrong_data: bool = False
-    """Whether the instance has left this host for its wrong data. A takeover forgets that."""
+    """Whether the instance has left this host because its executor found other or older data
+    there. This is not stored, so a restarted scheduler does not know it."""
     has_other_ids: bool = False
-    """Whether a volume has another `resource_id` than the record, as after an undone adoption."""
+    """Whether a volume has another `resource_id` than the record. An instance gets new ids each
+    time that Holdfast adopts it from another scheduler."""
 
     @property
     def where(self) -> str:
+        """The name of the host that offers the duplicate, for messages."""
         return self.host.label(self.recorded)
 
     @property
     def recorded_where(self) -> str:
+        """The name of the recorded host, for messages."""
         return self.recorded.label(self.host)
 
     @property
     def what(self) -> str:
-        """What both hosts have, for messages."""
+        """A description of the duplicated volumes or reservation, for messages."""
         if not self.volumes:
             return f"the reservation of {self.pod}"
         return f"volume {', '.join(self.volumes)} of {self.pod}"
@@ -94,24 +105,24 @@ class Duplicate:
     def has_old_labels(self) -> bool:
         """Whether a volume has labels from before the instance was last adopted."""
         volumes = self.volumes.values()
-        return self.has_other_ids or any(SERVICE not in each.labels for each in volumes)
+        return self.has_other_ids or any(SERVICE not in volume.labels for volume in volumes)
 
     @property
     def is_worth_trying(self) -> bool:
-        """Whether its instance could start on it, as far as the scheduler knows."""
+        """Whether the instance could start on the duplicate, as far as the scheduler knows."""
         return not (self.had_wrong_data or self.has_old_labels)
 
-    def is_of(self, held: Reservation | None) -> bool:
-        """Return whether it duplicates a part of this reservation."""
-        if held is None:
+    def is_of(self, reservation: Reservation | None) -> bool:
+        """Return whether this duplicates a part of that reservation."""
+        if reservation is None:
             return False
-        has_volume = any(volume.id in self.volumes for volume in held.volumes)
-        return has_volume or not held.resource_ids.isdisjoint(self.resource_ids)
+        shares_a_volume = any(volume.id in self.volumes for volume in reservation.volumes)
+        return shares_a_volume or not reservation.resource_ids.isdisjoint(self.resource_ids)
 
     def may_replace_agent_of(self, pod: Pod) -> bool:
-        """Return whether the instance is bound to a reservation that this one duplicates.
+        """Return whether the instance depends on the reservation that this duplicates.
 
-        An instance with replicated volumes is not bound to its reservation, because it fails over.
+        An instance with replicated volumes does not: its data is in Ceph, so any agent will do.
         """
         return not pod.data_outlives_agent and self.is_of(pod.reservation)
 
@@ -119,28 +130,29 @@ class Duplicate:
         """Return whether the recorded host has the wrong data for one of these volumes.
 
         While an agent is unreachable, Mesos admits a clone that has its id. The clone then is the
-        recorded host, and the original can only return with a new id.
+        recorded host, and the original can only return with a new id, as the duplicate.
         """
         pod = pods.get(self.pod)
-        return pod is not None and any(each.id in self.volumes for each in pod.wrong_volumes)
+        return pod is not None and any(volume.id in self.volumes for volume in pod.wrong_volumes)
 
 
 def advice_on_duplicates(
     duplicates: Iterable[Duplicate], pods: Mapping[str, Pod], to_destroy: Container[str]
 ) -> dict[str, str]:
-    """Return the instances whose volumes another host offers, each with how to use those volumes.
+    """Return for each instance whose volumes another host offers how to use those volumes.
 
-    Nothing starts such an instance EMPTY by itself, and an operator reads the advice first.
+    The scheduler never replaces such an instance with empty volumes by itself, and an operator who
+    wants to replace it is shown this advice first. Duplicates in `to_destroy` are left out.
     """
     advice: dict[str, list[str]] = {}
-    for each in sorted(duplicates, key=lambda each: each.id):
-        pod = pods.get(each.pod)
-        if pod is None or each.id in to_destroy:
+    for duplicate in sorted(duplicates, key=lambda duplicate: duplicate.id):
+        pod = pods.get(duplicate.pod)
+        if pod is None or duplicate.id in to_destroy:
             continue
-        if each.volumes and each.may_replace_agent_of(pod):
+        if duplicate.volumes and duplicate.may_replace_agent_of(pod):
             advice.setdefault(pod.name, []).append(
-                f"Host {each.where} offers the volumes of {pod.name} as {each.id}. If it is"
-                f" {each.recorded_where} under a new name or address, or has its disk,"
-                f" `holdfast volumes restore {each.id}` keeps the data"
+                f"Host {duplicate.where} offers the volumes of {pod.name} as {duplicate.id}. If it"
+                f" is {duplicate.recorded_where} under a new name or address, or has its disk,"
+                f" `holdfast volumes restore {duplicate.id}` keeps the data"
             )
     return {name: ". ".join(sentences) for name, sentences in advice.items()}

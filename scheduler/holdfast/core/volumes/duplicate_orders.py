@@ -1,4 +1,12 @@
-"""Carries out `volumes restore` and `volumes destroy` for a duplicate on another host."""
+"""Carries out `holdfast volumes restore` and `holdfast volumes destroy` for a duplicate.
+
+A *duplicate* is a reservation of this service that a host other than the recorded one offers: a
+clone of the machine, or the machine under a new name. Only the operator knows which host has the
+right data. `destroy` removes the duplicate. `restore` changes the record in the ledger (the
+service's stored state) to the duplicate's host, after which the other host has the duplicate.
+
+The public functions return the reply to the operator, and raise Conflict.
+"""
 
 from collections.abc import Container
 from dataclasses import replace
@@ -20,21 +28,21 @@ from holdfast.mesos.messages import Offer, TaskState
 UNCHANGED = "Nothing was changed"
 
 LEFT_HOST = Cause(CauseCode.VACANT, "an operator chose the duplicate on another host")
-"""The message of a task that was given up on the formerly recorded host."""
+"""The reason that is stored for a task that was given up on the previously recorded host."""
 
 
 def destroy_duplicate(
-    ledger: Ledger, duplicate: Duplicate, order: DestroyVolume, now: float
+    ledger: Ledger, duplicate: Duplicate, command: DestroyVolume, now: float
 ) -> str:
-    """Record that the duplicate may be destroyed. Return the answer. Raises Conflict."""
-    if order.shred:
+    """Store the intent to destroy the duplicate when its host next offers it."""
+    if command.shred:
         raise Conflict(
             f"{duplicate.id} has no key of its own, so it cannot be shredded. {UNCHANGED}. Repeat"
             " the command without --shred"
         )
-    if order.owner is not None:
+    if command.owner is not None:
         raise Conflict(
-            f"{duplicate.id} belongs to {ledger.service.name} itself, not to {order.owner}."
+            f"{duplicate.id} belongs to {ledger.service.name} itself, not to {command.owner}."
             f" {UNCHANGED}"
         )
     if duplicate.may_be_the_original(ledger.pods):
@@ -54,32 +62,59 @@ def use_duplicate(
     ledger: Ledger,
     duplicate: Duplicate,
     offer: Offer,
-    order: RestoreVolume,
+    command: RestoreVolume,
     unreachable: Container[str],
     now: float,
 ) -> str:
-    """Make the host of the duplicate the recorded one. Return the answer. Raises Conflict.
+    """Make the host of the duplicate the recorded one.
 
-    `offer` is the last offer of that host. `unreachable` has the ids of unreachable agents.
+    `offer` is the last offer of that host. `unreachable` has the ids of the unreachable agents.
+    The reservation is that of a present instance, or a *retired* one that an instance has left.
     """
     record = _record_of(ledger, duplicate)
     pod = record.former if isinstance(record, Retired) else record
-    held = pod.reservation
-    assert held is not None
-    _require_complete(ledger, duplicate, held)
+    reservation = pod.reservation
+    assert reservation is not None
+
+    _require_all_volumes(ledger, duplicate, reservation)
     if is_ours(pod) and duplicate.has_old_labels:
         raise Conflict(
             f"{duplicate.where} has the volumes of {pod.name} as they were before its adoption, so"
             f" {pod.name} cannot start there. {UNCHANGED}"
         )
     _require_stopped(ledger, duplicate, pod, unreachable)
-    if breach := forbidden_location(ledger.guardrails, offer.region):
+    if breach := forbidden_location(ledger.guardrails, offer.region):  # the site's policy
         raise Conflict(f"{pod.name} cannot use {duplicate.where}: {breach}. {UNCHANGED}")
     if isinstance(record, Pod):
-        _require_movable(ledger, pod, offer, order.force)
+        _require_may_change_host(ledger, pod, offer, command.force)
 
-    there = replace(
-        held,
+    # If the previous host returns with these tasks, the scheduler kills them.
+    ledger.give_up(task.id for task in pod.tasks if not task.dead)
+    pod = _on_offering_host(pod, reservation, offer, now)
+
+    kept = f"What {duplicate.recorded_where} has is kept, and counts as the duplicate from now on"
+    if isinstance(record, Pod):
+        ledger.put_pod(pod)
+        reply = f"{pod.name} is now recorded on {duplicate.where}"
+        if reservation.volumes:
+            reply += (
+                ". It starts with the data that is there, unless a stamp shows that this data is"
+                " older. In that case `holdfast status` shows volume-mismatch, with the ways out"
+            )
+        return f"{reply}. {kept}"
+
+    ledger.put_retired(replace(record, former=pod))
+    reply = f"{duplicate.what} is now recorded on {duplicate.where}, and stays retired. {kept}"
+    if reservation.volumes:
+        volume_id = reservation.volumes[0].id
+        reply += f". To start {pod.name} on it, type `holdfast volumes restore {volume_id}`"
+    return reply
+
+
+def _on_offering_host(pod: Pod, reservation: Reservation, offer: Offer, now: float) -> Pod:
+    """Return the instance's record with the offer's agent, and with all its tasks ended."""
+    moved = replace(
+        reservation,
         agent_id=offer.agent_id,
         hostname=offer.hostname,
         ip=offer.ip,
@@ -87,32 +122,26 @@ def use_duplicate(
         zone=offer.zone,
         attributes=offer.attributes,
     )
-    if is_ours(pod):
-        # A clone has the cpus, memory and ports that were reserved when it was made.
-        there = there.bare(frozenset(volume.id for volume in held.volumes))
-    # If the former host returns with these tasks, they are killed.
-    ledger.give_up(task.id for task in pod.tasks if not task.dead)
-    tasks = tuple(_given_up(task, now) for task in pod.tasks)
-    pod = replace(pod, reservation=there, tasks=tasks, replace_at=None)
+    if is_ours(pod):  # and not one that is still to be adopted from another scheduler
+        # A clone has the CPUs, memory and ports that were reserved when it was made. So only the
+        # volumes are certain to exist, and the rest is taken from the next offer.
+        moved = moved.bare(frozenset(volume.id for volume in reservation.volumes))
+    tasks = tuple(_as_given_up(task, now) for task in pod.tasks)
+    return replace(pod, reservation=moved, tasks=tasks, replace_at=None)
 
-    kept = f"What {duplicate.recorded_where} has is kept, and counts as the duplicate from now on"
-    if isinstance(record, Pod):
-        ledger.put_pod(pod)
-        text = f"{pod.name} is now recorded on {duplicate.where}"
-        if held.volumes:
-            text += (
-                ". It starts with the data that is there, unless a stamp shows that this data is"
-                " older. In that case `holdfast status` shows volume-mismatch, with the ways out"
-            )
-        return f"{text}. {kept}"
-    ledger.put_retired(replace(record, former=pod))
-    text = f"{duplicate.what} is now recorded on {duplicate.where}, and stays retired. {kept}"
-    if held.volumes:
-        text += f". To start {pod.name} on it, type `holdfast volumes restore {held.volumes[0].id}`"
-    return text
+
+def _as_given_up(task: Task, now: float) -> Task:
+    """Return the task's record as ended, so that it starts on the new host without a backoff."""
+    if task.failures:
+        task = replace(task, failures=0, not_before=0.0, since=now)
+    # GONE_BY_OPERATOR must not remain, because that state has the instance replaced.
+    if task.dead and task.state is not TaskState.GONE_BY_OPERATOR:
+        return task
+    return replace(task, state=TaskState.GONE, ready=False, since=now, message=LEFT_HOST)
 
 
 def _record_of(ledger: Ledger, duplicate: Duplicate) -> Pod | Retired:
+    """Return the instance or the retired reservation that the duplicate is a copy of."""
     index = ledger.index
     for volume_id in duplicate.volumes:
         if volume_id in index.volumes:
@@ -131,11 +160,12 @@ def _record_of(ledger: Ledger, duplicate: Duplicate) -> Pod | Retired:
     raise Conflict(f"no record knows {duplicate.what}. {UNCHANGED}. To use it, {WAY_BACK}")
 
 
-def _require_complete(ledger: Ledger, duplicate: Duplicate, held: Reservation) -> None:
-    ids = [volume.id for volume in held.volumes]
-    if ordered := [id_ for id_ in (duplicate.id, *ids) if id_ in ledger.intents]:
-        raise Conflict(f"{', '.join(ordered)} is marked for destruction. {UNCHANGED}")
-    if missing := [id_ for id_ in ids if id_ not in duplicate.volumes]:
+def _require_all_volumes(ledger: Ledger, duplicate: Duplicate, reservation: Reservation) -> None:
+    """Raise Conflict if the duplicate lacks a volume, or one is marked for destruction."""
+    volume_ids = [volume.id for volume in reservation.volumes]
+    if marked := [id_ for id_ in (duplicate.id, *volume_ids) if id_ in ledger.intents]:
+        raise Conflict(f"{', '.join(marked)} is marked for destruction. {UNCHANGED}")
+    if missing := [id_ for id_ in volume_ids if id_ not in duplicate.volumes]:
         raise Conflict(
             f"{duplicate.where} does not offer volume {', '.join(missing)}, and {duplicate.pod}"
             f" cannot run with a part of its data. {UNCHANGED}"
@@ -145,6 +175,7 @@ def _require_complete(ledger: Ledger, duplicate: Duplicate, held: Reservation) -
 def _require_stopped(
     ledger: Ledger, duplicate: Duplicate, pod: Pod, unreachable: Container[str]
 ) -> None:
+    """Raise Conflict if the instance runs on the recorded host, or may write to shared storage."""
     name, host = pod.name, duplicate.recorded_where
     runs = any(task.live for task in pod.servers)
     if runs and duplicate.recorded.agent_id not in unreachable:
@@ -161,7 +192,11 @@ def _require_stopped(
         )
 
 
-def _require_movable(ledger: Ledger, pod: Pod, offer: Offer, force: bool) -> None:
+def _require_may_change_host(ledger: Ledger, pod: Pod, offer: Offer, force: bool) -> None:
+    """Raise Conflict for an instance with replicated volumes, or one that is being moved.
+
+    Without `force`, also raise it if the offer's host breaks the placement rules of svc.yml.
+    """
     name = pod.name
     if pod.data_outlives_agent:
         raise Conflict(
@@ -173,7 +208,8 @@ def _require_movable(ledger: Ledger, pod: Pod, offer: Offer, force: bool) -> Non
         raise Conflict(
             f"{name} is being moved. {UNCHANGED}. First type `holdfast pod move {name} --cancel`"
         )
-    if force or ledger.rank(name) is None:
+    is_in_definition = ledger.rank(name) is not None
+    if force or not is_in_definition:
         return
     peers = ledger.index.peers_of(name, pod.type)
     if refusal := first_refusal(ledger.service.pod(pod.type).placement, offer, peers):
@@ -181,12 +217,3 @@ def _require_movable(ledger: Ledger, pod: Pod, offer: Offer, force: bool) -> Non
             f"{name} would break a placement rule on {offer.hostname}: {refusal}. {UNCHANGED}. To"
             " go on all the same, repeat the command with --force"
         )
-
-
-def _given_up(task: Task, now: float) -> Task:
-    """A task whose agent was marked gone must not have the instance replaced on its new host."""
-    if task.failures:  # the new host is tried at once
-        task = replace(task, failures=0, not_before=0.0, since=now)
-    if task.dead and task.state is not TaskState.GONE_BY_OPERATOR:
-        return task
-    return replace(task, state=TaskState.GONE, ready=False, since=now, message=LEFT_HOST)

@@ -1,8 +1,12 @@
-"""Gives a retired local volume back to its pod instance.
+"""Gives a retired local volume back to its pod instance, for `holdfast volumes restore`.
 
-The instance's record becomes what it was when it left the volume, and what it has now is retired in
-turn: one transaction, after which all follows as if the agent had been away. An instance that runs
-is stopped only once the agent has offered the volume, and room for the instance.
+When an instance leaves an agent, for example in `pod replace`, its record is kept as *retired*,
+with its reservation and persistent volumes. To go back, the retired record becomes the instance's
+record again, and the present one is retired in turn. That is one transaction in the ledger, which
+holds the service's records. Afterwards the instance recovers as if its agent had been away.
+
+An instance that runs is stopped only after the agent has offered the volume, together with enough
+resources for the instance. Until then the command waits, and the core tries it again in each step.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -40,30 +44,31 @@ from holdfast.core.volumes.give_back import Former, MayStop
 from holdfast.mesos.messages import Offer, TaskState
 
 RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")
-"""Why a task is stopped that was given up before its instance got its volumes back."""
+"""The reason for stopping a task that still runs on the retired reservation."""
 
-LOOK_SECONDS = 7.0
-"""How long the agent has to offer the volume before the order is refused."""
+OFFER_TIMEOUT_SECONDS = 7.0
+"""How long the agent has to offer the volume before the command is refused."""
 
-VALID_SECONDS = 60.0
-"""For so long what was offered is taken to be there: a disruption check may have to answer."""
+OFFER_VALID_SECONDS = 60.0
+"""How long an offer counts as proof. The command may still wait for a disruption check."""
 
 
 @dataclass(slots=True)
-class _Look:
-    """Since when an agent's offer is waited for.
-
-    `seen` is when it came last, `agent` who made it, `lacks` what that had no room for.
-    """
+class _OfferWait:
+    """The wait for an offer that contains the volumes of one retired reservation."""
 
     since: float
-    seen: float | None = None
+    """When the wait began."""
+    offered_at: float | None = None
+    """When the volumes were last offered, or None if they were not."""
     agent: AgentPool | None = None
+    """The agent that offered them, with its offered resources."""
     lacks: Refusal | None = None
+    """The resource that the agent did not have enough of for the instance, if any."""
 
 
 class FromAgent:
-    """The `Keeper` of local volumes."""
+    """The part of `volumes restore` for local volumes. It implements `Keeper` of give_back.py."""
 
     def __init__(
         self,
@@ -71,222 +76,304 @@ class FromAgent:
         executor: ExecutorShare,
         new_id: Callable[[], str],
         offers: Callable[[], Collection[Offer]],
-        sweep: Callable[[float], None],
+        request_all_offers: Callable[[float], None],
     ) -> None:
-        """`offers` are those at hand; what is on offer is not in use. `sweep` asks for more."""
         self._ledger = ledger
         self._executor = executor
+        """The resources that an executor needs beside those of its tasks."""
         self._new_id = new_id
         self._offers = offers
-        self._sweep = sweep
-        self._looks: dict[str, _Look] = {}
+        """Returns the offers that the scheduler holds. A volume that is offered is not in use."""
+        self._request_all_offers = request_all_offers
+        self._waits: dict[str, _OfferWait] = {}
+        """By the id of the retired record."""
 
     def agents(self) -> set[str]:
-        """Return the agents whose offers are wanted again soon."""
+        """Return the ids of the agents whose offers a waiting command will need again soon."""
         retired = self._ledger.retired
-        return {retired[id_].reservation.agent_id for id_ in self._looks if id_ in retired}
+        return {retired[id_].reservation.agent_id for id_ in self._waits if id_ in retired}
 
     def find(self, target: str, now: float) -> Former | None:
-        for left in self._ledger.retired.values():
-            if any(volume.id == target for volume in left.reservation.volumes):
-                return self._former(left)
+        """Return the retired reservation that has the volume with the id `target`, or None."""
+        for retired in self._ledger.retired.values():
+            if any(volume.id == target for volume in retired.reservation.volumes):
+                return self._former(retired)
         return None
 
     def left_together(self, former: Former) -> list[Former]:
-        retired, group = self._ledger.retired, self._ledger.retired[former.id].group
-        same = (each for each in retired.values() if group is not None and each.group == group)
-        return [self._former(each) for each in same if self._ledger.rank(each.pod) is not None]
+        """Return the reservations that were retired as one group with this one, if any."""
+        group = self._ledger.retired[former.id].group
+        if group is None:
+            return []
+        return [
+            self._former(retired)
+            for retired in self._ledger.retired.values()
+            # An instance has a rank if svc.yml still asks for it.
+            if retired.group == group and self._ledger.rank(retired.pod) is not None
+        ]
 
-    def _former(self, left: Retired) -> Former:
+    def _former(self, retired: Retired) -> Former:
+        """Describe a retired reservation for the checks that both kinds of volume share."""
         return Former(
-            left.pod,
-            left.id,
-            left.reservation.volumes,
-            how=f"return to agent {left.reservation.hostname}, where the volume is",
-            breach=forbidden_reservation(self._ledger.guardrails, left.reservation),
-            is_half_copy=left.reason.code is CauseCode.HALF_COPY,
-            is_half_restored=is_half_restored(left.former),
+            retired.pod,
+            retired.id,
+            retired.reservation.volumes,
+            how=f"return to agent {retired.reservation.hostname}, where the volume is",
+            breach=forbidden_reservation(self._ledger.guardrails, retired.reservation),
+            is_half_copy=retired.reason.code is CauseCode.HALF_COPY,
+            is_half_restored=is_half_restored(retired.former),
         )
 
+    # -- the checks before anything changes -------------------------------------------------------
+
     def is_ready(
-        self, order: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
+        self, command: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
     ) -> bool:
-        """The disruption check is asked only once the volumes have been offered."""
-        places = [self._ledger.retired[each.id] for each in returning]
-        for left in places:
-            self._require_place(left, alone=len(places) == 1)
+        """Return True once the volumes have been offered and the instances may stop.
+
+        Return False while an offer is awaited. Raises CommandRefused.
+        """
+        records = [self._ledger.retired[former.id] for former in returning]
+        for retired in records:
+            self._require_allowed_host(retired, returns_alone=len(records) == 1)
+        # Refuse early by all rules but the service's disruption check, which runs only once the
+        # volumes have been offered.
         may_stop({Rule.CHECK})
         try:
-            if not self._are_there(places, now):
-                self._sweep(now)
+            if not self._are_all_offered(records, now):
+                self._request_all_offers(now)
                 return False
             may_stop(())
         except CommandRefused:
-            for left in places:
-                self._looks.pop(left.id, None)
+            for retired in records:
+                self._waits.pop(retired.id, None)
             raise
         return True
 
-    def _require_place(self, left: Retired, alone: bool) -> None:
-        """What is placed there by now may leave no place for it."""
-        if was_never_adopted(left.former):
-            raise Conflict(what_is_kept(self._ledger, left.former, left.reason))
-        spec = self._ledger.service.pod(left.former.type)
-        refusal = closed(self._ledger, left.reservation.hostname)
-        if refusal is None and alone:
-            others = self._ledger.index.peers_of(left.pod, spec.type)
-            refusal = first_refusal(spec.placement, left.reservation, others)
+    def _require_allowed_host(self, retired: Retired, returns_alone: bool) -> None:
+        """Raise Conflict if the host is in maintenance, or placement rules forbid it by now.
+
+        A group is not checked against the placement rules, because its other instances move too.
+        """
+        if was_never_adopted(retired.former):  # the volumes have another scheduler's labels
+            raise Conflict(what_is_kept(self._ledger, retired.former, retired.reason))
+        spec = self._ledger.service.pod(retired.former.type)
+        refusal = closed(self._ledger, retired.reservation.hostname)
+        if refusal is None and returns_alone:
+            peers = self._ledger.index.peers_of(retired.pod, spec.type)
+            refusal = first_refusal(spec.placement, retired.reservation, peers)
         if refusal is not None:
-            raise self._former(left).refusal(refusal)
+            raise self._former(retired).refusal(refusal)
 
-    def _are_there(self, returning: Sequence[Retired], now: float) -> bool:
-        """Return whether the agents have offered all volumes that they must offer, and room for the
-        instances; if not, ask again.
-
-        Raises CommandRefused when one has not in all the time it had.
-        """
-        places = [
-            self._ledger.pods[e.pod].reservation for e in returning if e.pod in self._ledger.pods
-        ]
+    def _are_all_offered(self, records: Sequence[Retired], now: float) -> bool:
+        """Return whether each reservation that needs an offer has had one. Raises Conflict."""
+        pods = self._ledger.pods
+        vacated = [pods[retired.pod].reservation for retired in records if retired.pod in pods]
         agents = pools(self._offers()).values()
-        seen = [self._is_there(e, places, agents, now) for e in returning if self._must_be_seen(e)]
-        return all(seen)
+        # A list, so that every reservation is compared with the present offers.
+        results = [
+            self._is_offered(retired, vacated, agents, now)
+            for retired in records
+            if self._needs_offer(retired)
+        ]
+        return all(results)
 
-    def _must_be_seen(self, left: Retired) -> bool:
-        """Return whether the agent must offer the volume before the instance is given it back.
+    def _needs_offer(self, retired: Retired) -> bool:
+        """Return whether the volume must be offered before the instance gets it back.
 
-        Else the instance waits for its agent, as it did before it was replaced: nothing is lost by
-        that while no other task of it runs, if the volume exists and the agent may come back.
+        No offer is needed if the instance is down anyway, the volume is known to have been created,
+        and its agent was not marked gone. The instance then waits for that agent, as it did before
+        it was replaced.
         """
-        pod = self._ledger.pods.get(left.pod)
+        pod = self._ledger.pods.get(retired.pod)
         return (
             (pod is not None and pod.has_live_tasks)
-            or not left.reservation.confirmed
-            or any(task.state is TaskState.GONE_BY_OPERATOR for task in left.tasks)
+            or not retired.reservation.confirmed
+            or any(task.state is TaskState.GONE_BY_OPERATOR for task in retired.tasks)
         )
 
-    def _is_there(
+    def _is_offered(
         self,
-        left: Retired,
-        places: Sequence[Reservation | None],
+        retired: Retired,
+        vacated: Sequence[Reservation | None],
         agents: Collection[AgentPool],
         now: float,
     ) -> bool:
-        look = self._looks.setdefault(left.id, _Look(now))
-        for pool in agents:
-            if has_volumes(left.reservation, pool.seen(left.reservation)):
-                if breach := forbidden_location(self._ledger.guardrails, pool.region):
-                    raise self._former(left).refusal(breach)
-                look.seen, look.agent, look.lacks = now, pool, self._lacking(left, places, pool)
-        if look.seen is not None and now - look.seen > VALID_SECONDS:
-            look.since, look.seen = now, None
-        if look.seen is not None and look.lacks is None:
+        """Return whether a recent offer had the volumes, and enough resources for the instance.
+
+        `vacated` are the present reservations of the returning instances. Raises Conflict when the
+        time for the offer is up.
+        """
+        wait = self._waits.setdefault(retired.id, _OfferWait(now))
+        for agent in agents:
+            if has_volumes(retired.reservation, agent.seen(retired.reservation)):
+                if breach := forbidden_location(self._ledger.guardrails, agent.region):
+                    raise self._former(retired).refusal(breach)
+                wait.offered_at = now
+                wait.agent = agent
+                wait.lacks = self._lacking_resource(retired, vacated, agent)
+
+        if wait.offered_at is not None and now - wait.offered_at > OFFER_VALID_SECONDS:
+            wait.since = now  # the offer is too old, so the wait begins again
+            wait.offered_at = None
+        if wait.offered_at is not None and wait.lacks is None:
             return True
-        if now - look.since < LOOK_SECONDS:
+        if now - wait.since < OFFER_TIMEOUT_SECONDS:
             return False
-        host = left.reservation.hostname
-        why = (
-            f"agent {host} does not offer the volume: the agent is unreachable, or something still"
-            " uses the volume"
-        )
-        if look.lacks is not None:
-            why = f"agent {host}, which has the volume, has no room for {left.pod} ({look.lacks})"
+
+        host = retired.reservation.hostname
+        if wait.lacks is not None:
+            why = (
+                f"agent {host}, which has the volume, has no room for {retired.pod} ({wait.lacks})"
+            )
+        else:
+            why = (
+                f"agent {host} does not offer the volume: the agent is unreachable, or something"
+                " still uses the volume"
+            )
         raise Conflict(
             f"{why}. Nothing was changed, and the volume is kept. Repeat the command when that has"
             " changed",
         )
 
-    def _lacking(
-        self, left: Retired, places: Sequence[Reservation | None], pool: AgentPool
+    def _lacking_resource(
+        self, retired: Retired, vacated: Sequence[Reservation | None], agent: AgentPool
     ) -> Refusal | None:
-        """Return what the agent has no room for, given that instances leave those places."""
-        held, spec = left.reservation, self._ledger.service.pod(left.former.type)
-        free = pool.free(held.pre_reserved_role)
-        free.give_back(pool.seen(held))
-        for place in places:
-            if place is not None and place.hostname == pool.hostname:
-                free.give_back(place.settled().certain)
-        bare = replace(held, cpus=0.0, memory_mb=0.0, gpus=0.0, ports=())
-        return lacking(self._executor, spec, bare, free)
+        """Return which resource the agent lacks for the instance, or None if it has enough.
+
+        The resources of the retired and of the `vacated` reservations count as free.
+        """
+        reservation = retired.reservation
+        free = agent.free(reservation.pre_reserved_role)
+        free.give_back(agent.seen(reservation))
+        for other in vacated:
+            if other is not None and other.hostname == agent.hostname:
+                free.give_back(other.settled().certain)
+        only_volumes = replace(reservation, cpus=0.0, memory_mb=0.0, gpus=0.0, ports=())
+        spec = self._ledger.service.pod(retired.former.type)
+        return lacking(self._executor, spec, only_volumes, free)
+
+    # -- the change of the records ----------------------------------------------------------------
 
     def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
-        ledger, name, left = self._ledger, former.pod, self._ledger.retired[former.id]
-        look = self._looks.pop(left.id, None)
-        pod = ledger.pods.get(name)
-        held = pod.reservation if pod is not None else None
-        ids = ", ".join(volume.id for volume in left.reservation.volumes)
-        kept, had_data = "", held is not None and not activities(ledger, name, NEW_DATA)
-        moved = left.reason.code is CauseCode.MOVED
-        own = (each for each in ledger.retired.values() if each.pod == name)
-        own = (each for each in own if each.reason.code is not CauseCode.HALF_COPY)
-        last = max(own, key=lambda each: each.at)
-        if pod is not None and held is not None:
-            # After a move both volumes are of one member, which has another address on each.
-            code = CauseCode.MOVED if moved and had_data else CauseCode.VOLUME_RESTORED
-            why = reason or Cause(code, f"restored {ids} in its place")
-            ledger.put_retired(Retired(self._new_id(), pod, why, now))
-            kept = what_is_kept(ledger, pod, why)
-        elif last.id != left.id and last.reason.code in STARTS_EMPTY:
-            # The empty volume that was to follow it was never made.
-            text = f"{last.reason.text}; restored {ids} in its place"
-            ledger.put_retired(replace(last, reason=Cause(CauseCode.VOLUME_RESTORED, text)))
-        agent = look.agent if look is not None else None
-        if may_write(ledger, left.former):
-            agent = None  # an offer under another agent id does not prove that it has stopped
-        back = unless_new(ledger, revived(left, agent, now))
-        before = predecessor(pod) if pod is not None else None
-        if before is not None and back.hook and back.deployed is None and back.replaced is None:
-            # It left before a task had run, and takes over from what has run since. No backup is
-            # restored over its volumes.
-            back = replace(back, hook=REPLACE, replaced=replace(before, source=None))
-        if moved and pod is not None and held is not None:
-            back = replace(back, moved=origin_of(pod))
-            kept = ". ".join(filter(None, (gives_up(left, held), kept)))
-        if pod is not None and pod.replicated and (moved or held is None):
-            kept = ". ".join(filter(None, (kept, replicated_are_kept(pod, ledger.replicas))))
-        ledger.put_pod(
-            back, reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
-        )
-        for volume in left.reservation.volumes:
+        """Exchange the instance's record with the retired one, and return the reply.
+
+        `reason` is given if the instance returns in a group, and is stored with what it leaves.
+        """
+        ledger, name = self._ledger, former.pod
+        retired = ledger.retired[former.id]
+        wait = self._waits.pop(retired.id, None)
+        present = ledger.pods.get(name)
+        present_reservation = present.reservation if present is not None else None
+        volume_ids = ", ".join(volume.id for volume in retired.reservation.volumes)
+        restored = Cause(CauseCode.VOLUME_RESTORED, f"restored {volume_ids} in its place")
+        undoes_move = retired.reason.code is CauseCode.MOVED
+        # While a replacement or the restore of a backup is under way, the volumes have no data yet.
+        had_data = present_reservation is not None and not activities(ledger, name, NEW_DATA)
+
+        remarks = []
+        if present is not None and present_reservation is not None:
+            # After a move, both volumes have the data of one member, with another address on each.
+            code = CauseCode.MOVED if undoes_move and had_data else restored.code
+            why = reason or Cause(code, restored.text)
+            ledger.put_retired(Retired(self._new_id(), present, why, now))
+            if undoes_move:
+                remarks.append(gives_up(retired, present_reservation))
+            remarks.append(what_is_kept(ledger, present, why))
+        else:
+            self._correct_last_retirement(retired, restored)
+        is_explained = present_reservation is not None and not undoes_move
+        if present is not None and present.replicated and not is_explained:
+            remarks.append(replicated_are_kept(present, ledger.replicas))
+
+        returned = self._returned_record(retired, present, wait.agent if wait else None, now)
+        ledger.put_pod(returned, reason or restored)
+        for volume in retired.reservation.volumes:
+            # Replicated volumes that were found for this path no longer compete for the instance.
             settle_found(ledger, name, volume.path)
-        ledger.drop_retired(left.id)
-        if had_data and back.replaced is None and reason is None and not moved:
-            owe_restarts(ledger, back)  # the others know it at another address
-        host = left.reservation.hostname
-        text = f"{name} starts on volume {ids} when agent {host} offers it"
-        return f"{text}. {kept}" if kept else text
+        ledger.drop_retired(retired.id)
+        if had_data and returned.replaced is None and reason is None and not undoes_move:
+            owe_restarts(ledger, returned)  # its peers know the instance at another address
+
+        host = retired.reservation.hostname
+        reply = f"{name} starts on volume {volume_ids} when agent {host} offers it"
+        return ". ".join([reply, *(remark for remark in remarks if remark)])
+
+    def _correct_last_retirement(self, returning: Retired, restored: Cause) -> None:
+        """Correct the reason of the instance's newest retired record, if that is another one.
+
+        That reason may say that the instance starts with an empty volume, which was never created.
+        """
+        candidates = (
+            retired
+            for retired in self._ledger.retired.values()
+            if retired.pod == returning.pod and retired.reason.code is not CauseCode.HALF_COPY
+        )
+        newest = max(candidates, key=lambda retired: retired.at)
+        if newest.id != returning.id and newest.reason.code in STARTS_EMPTY:
+            reason = Cause(restored.code, f"{newest.reason.text}; {restored.text}")
+            self._ledger.put_retired(replace(newest, reason=reason))
+
+    def _returned_record(
+        self, retired: Retired, present: Pod | None, agent: AgentPool | None, now: float
+    ) -> Pod:
+        """Return the instance's new record. `agent` has offered the volumes, if any has."""
+        if may_write(self._ledger, retired.former):
+            # A task of that record may still write to an external volume. An offer under another
+            # agent id does not prove that it has stopped.
+            agent = None
+        pod = unless_new(self._ledger, revived(retired, agent, now))
+        if present is None:
+            return pod
+
+        successor = predecessor(present)
+        has_never_run = pod.hook and pod.deployed is None and pod.replaced is None
+        if successor is not None and has_never_run:
+            # The instance left these volumes before a task had run on them. So it starts as the
+            # replacement of what has run since, but no backup is restored over its volumes.
+            pod = replace(pod, hook=REPLACE, replaced=replace(successor, source=None))
+        if retired.reason.code is CauseCode.MOVED and present.reservation is not None:
+            pod = replace(pod, moved=origin_of(present))  # the address that its peers know
+        return pod
 
 
-def gives_up(left: Retired, held: Reservation) -> str:
-    """Return which writes an instance loses that returns to a volume that it has moved from."""
-    at = datetime.fromtimestamp(left.at, UTC)
+def gives_up(retired: Retired, present: Reservation) -> str:
+    """Return a sentence on the writes that are lost if an instance returns to before its move."""
+    moved_at = datetime.fromtimestamp(retired.at, UTC)
     return (
-        f"This gives up all that {left.pod} has written on {held.hostname} since"
-        f" {at:%Y-%m-%d %H:%M:%S} UTC"
+        f"This gives up all that {retired.pod} has written on {present.hostname} since"
+        f" {moved_at:%Y-%m-%d %H:%M:%S} UTC"
     )
 
 
-def revived(left: Retired, agent: AgentPool | None, now: float) -> Pod:
-    """Return the record of the instance as it was, with its failures forgiven.
+def revived(retired: Retired, agent: AgentPool | None, now: float) -> Pod:
+    """Return the instance's record as it was when it was retired, without its crash backoff.
 
-    Of its place only the volumes are kept for sure. When an `agent` offers them nothing of it runs;
-    otherwise a task out of reach runs on, should its agent come back with it. For a policy of
-    replacement it is down from now on.
+    Only the volumes are certain to be still reserved. If an `agent` has offered them, no task of
+    the record runs any more. Otherwise an unreachable task continues if its agent returns with it.
+    The timer for an automatic replacement starts again at `now`.
     """
-    held = left.reservation
-    volumes = held.certain.volumes
+    reservation = retired.reservation
+    existing_volumes = reservation.certain.volumes
     if agent is not None:
-        volumes = frozenset(volume.id for volume in held.volumes)
-        held = replace(held, agent_id=agent.agent_id, hostname=agent.hostname, ip=agent.ip)
-    place = held.bare(volumes)
-    tasks = tuple(_revived(task, agent is not None, now) for task in left.tasks)
-    return replace(left.former, reservation=place, tasks=tasks, restart=None, replace_at=None)
+        existing_volumes = frozenset(volume.id for volume in reservation.volumes)
+        reservation = replace(
+            reservation, agent_id=agent.agent_id, hostname=agent.hostname, ip=agent.ip
+        )
+    tasks = tuple(_revived_task(task, agent is not None, now) for task in retired.tasks)
+    return replace(
+        retired.former,
+        reservation=reservation.bare(existing_volumes),
+        tasks=tasks,
+        restart=None,
+        replace_at=None,
+    )
 
 
-def _revived(task: Task, vacant: bool, now: float) -> Task:
+def _revived_task(task: Task, volumes_were_offered: bool, now: float) -> Task:
     task = replace(task, since=now, failures=0, not_before=0.0)
-    if vacant and task.state is not TaskState.FINISHED:
+    if volumes_were_offered and task.state is not TaskState.FINISHED:
         return replace(task, state=TaskState.GONE, ready=False, message=VACANT)
-    if task.live:  # it is being killed already
+    if task.live:  # the scheduler has been killing it since it was retired, and must continue
         return replace(task, stopping=RESTORING)
     return task

@@ -1,4 +1,13 @@
-"""Gives a retired replicated volume back to its pod instance, or the copy of a snapshot."""
+"""Gives a replicated volume back to its pod instance, for `holdfast volumes restore`.
+
+A *replicated volume* is an image in a Ceph pool (the *storage*). When its instance leaves it, for
+example in `pod replace`, the volume is *retired*: it is kept, and its record gets the field `left`.
+The command returns the instance to such a volume. With a target of the form `ID@NAME`, the instance
+gets a new volume instead, which is a copy of that snapshot.
+
+Either way the instance's present volumes are retired in turn, so nothing is lost. The code here
+only changes the ledger, which holds the service's records.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -32,235 +41,174 @@ from holdfast.core.volumes.give_back import Former, MayStop, may_run
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ReplicatedVolumeSpec
 
-LOOK_SECONDS = 10.0
-"""So long a restore waits for a new answer of the storage before it stops an instance."""
+STORAGE_TIMEOUT_SECONDS = 10.0
+"""How long the command waits for a new listing of the storage before it is refused."""
 
-REMEMBERED_SECONDS = 3600.0
+REMEMBER_COMMAND_SECONDS = 3600.0
+"""How long the time of a command's first attempt is kept."""
+
 _UNCHANGED = "Nothing was changed"
 
 
 class FromStorage:
-    """The `Keeper` of replicated volumes. It knows a snapshot as `ID@NAME`."""
+    """The part of `volumes restore` for replicated volumes. Implements `Keeper` of give_back.py."""
 
     def __init__(self, ledger: Ledger, storage: StorageRunner, new_id: Callable[[], str]) -> None:
-        self._ledger, self._storage, self._new_id = ledger, storage, new_id
-        self._began: dict[str, float] = {}
-        """By the id of an order, when it was first tried."""
+        self._ledger = ledger
+        self._storage = storage
+        """Sends the requests to the Ceph pools."""
+        self._new_id = new_id
+        self._first_attempts: dict[str, float] = {}
+        """By command id: when it was first tried. The core repeats a command that must wait."""
 
     def find(self, target: str, now: float) -> Former | None:
+        """Return the retired volume or the snapshot that `target` names, or None."""
         if not is_replicated(self._ledger, target):
             return None
-        volume = record_of(self._ledger, target.partition("@")[0], now)
-        return self._former(volume, target) if volume.left or "@" in target else None
+        volume_id, is_snapshot, _ = target.partition("@")
+        volume = record_of(self._ledger, volume_id, now)
+        return self._former(volume, target) if volume.left or is_snapshot else None
 
     def left_together(self, former: Former) -> list[Former]:
+        """Return the volumes that were retired as one group with this one, if any."""
         volume = self._ledger.replicated.volumes.get(former.id)
-        group = self._ledger.replicas.left_with(volume).values() if volume and volume.group else ()
-        return [self._former(v, v.id) for v in group if self._ledger.rank(v.pod) is not None]
+        if volume is None or not volume.group:
+            return []
+        return [
+            self._former(member, member.id)
+            for member in self._ledger.replicas.left_with(volume).values()
+            # An instance has a rank if svc.yml still asks for it.
+            if self._ledger.rank(member.pod) is not None
+        ]
 
     def _former(self, volume: ReplicatedVolume, target: str) -> Former:
-        volumes = returning_with(self._ledger.replicas, volume, target.partition("@")[2])
+        """Describe the data for the checks that both kinds of volume share."""
+        _, is_snapshot, snapshot = target.partition("@")
+        # The other volumes that the instance had at that time return with the named one.
+        volumes = returning_with(self._ledger.replicas, volume, snapshot)
+        breaches = (forbidden_return(self._ledger, returning) for returning in volumes)
         return Former(
             volume.pod,
             target,
             volumes,
             how=f"begin on {target}",
-            breach=next(filter(None, (forbidden_return(self._ledger, v) for v in volumes)), None),
+            breach=next((breach for breach in breaches if breach), None),
             is_half_copy=is_half_copy(volume),
-            is_half_restored="@" not in target and volume.left is not None and volume.left.partial,
+            is_half_restored=not is_snapshot and volume.left is not None and volume.left.partial,
         )
 
     def is_ready(
-        self, order: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
+        self, command: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
     ) -> bool:
-        """Before an instance stops, the storage is asked whether it still has the data."""
-        ledger, with_others = self._ledger, len(returning) > 1
-        volume = _require_in_storage(ledger, order.target, now)
-        stops = with_others or may_run(ledger, volume.pod)
-        if stops and not self._has_looked(order, volume.storage, with_others, now):
+        """Return True once the storage has the data and the instances may stop.
+
+        Return False while a response of the storage is awaited. Raises CommandRefused.
+        """
+        ledger = self._ledger
+        is_group = len(returning) > 1
+        volume = _require_in_storage(ledger, command.target, now)
+        stops_an_instance = is_group or may_run(ledger, volume.pod)
+        if stops_an_instance and not self._has_new_listing(command, volume.storage, is_group, now):
             return False
-        for each in returning:
-            _require_in_storage(ledger, each.id, now)
-        if (snapshot := order.target.partition("@")[2]) and not order.force:
+        for former in returning:
+            _require_in_storage(ledger, former.id, now)
+        snapshot = command.target.partition("@")[2]
+        if snapshot and not command.force:
             _require_room_for_copies(ledger, returning_with(ledger.replicas, volume, snapshot))
         may_stop(())
         return True
 
-    def _has_looked(
-        self, order: RestoreVolume, storage: str, with_others: bool, now: float
+    def _has_new_listing(
+        self, command: RestoreVolume, storage: str, is_group: bool, now: float
     ) -> bool:
-        """Return whether the storage has told what it has since the command came.
+        """Return whether the storage has listed its images since the command arrived.
 
-        With `--force` an instance would return alone, not `with_others`."""
-        self._began = {id_: at for id_, at in self._began.items() if now - at < REMEMBERED_SECONDS}
-        began = self._began.setdefault(order.id, now)
-        is_over = now - began >= LOOK_SECONDS
-        if self._storage.has_answered(storage, began) or (is_over and order.force):
+        When the time for that is up, return True with `--force`, and raise Conflict without.
+        """
+        self._first_attempts = {
+            id_: time
+            for id_, time in self._first_attempts.items()
+            if now - time < REMEMBER_COMMAND_SECONDS
+        }
+        first_attempt = self._first_attempts.setdefault(command.id, now)
+        if self._storage.has_answered(storage, first_attempt):
             return True
-        if is_over:
-            forced = "" if with_others else ", or go on without that with --force"
-            raise Conflict(
-                f"storage {storage} has not confirmed in time that it has {order.target}. Nothing"
-                f" was changed. Repeat the command{forced}"
-            )
-        return False
+        if now - first_attempt < STORAGE_TIMEOUT_SECONDS:
+            return False
+        if command.force:
+            return True
+        # `--force` is not suggested for a group, because one instance would then return alone.
+        or_force = "" if is_group else ", or go on without that with --force"
+        raise Conflict(
+            f"storage {storage} has not confirmed in time that it has {command.target}. Nothing"
+            f" was changed. Repeat the command{or_force}"
+        )
 
     def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
-        return _restore(self._ledger, former.id, self._new_id, now, reason)
+        """Give the instance the retired volumes or copies of the snapshot, and return the reply.
+
+        `reason` is given if the instance returns in a group, and is stored with what it leaves.
+        """
+        ledger, target = self._ledger, former.id
+        volume_id, is_snapshot, snapshot = target.partition("@")
+        volume = record_of(ledger, volume_id, now)
+        name = volume.pod
+
+        # `left` says which one-off tasks and hooks have already run on the data.
+        left = volume.left
+        if left is not None and left.done is None and not volume.used:
+            left = replace(left, done={}, hook=CREATE)  # the volume was found empty, so none has
+        returning = returning_with(ledger.replicas, volume, snapshot)
+        warnings = _warnings(ledger, volume, snapshot)
+        if is_snapshot:
+            left = left or _work_done_so_far(ledger, volume, now)
+            returning = [
+                _copy_of(ledger, source, snapshot, self._new_id(), now) for source in returning
+            ]
+
+        new_ids = [new.id for new in returning]
+        displaced = [volume_at(ledger, new.pod, new.path) for new in returning]
+        displaced_ids = [old.id for old in displaced if old is not None]
+        local_ids = _local_volume_ids(ledger, name)
+        if not displaced_ids and not local_ids:
+            _correct_last_retirement(ledger, name, target, now)
+        why = reason or Cause(CauseCode.VOLUME_RESTORED, f"{name} left it for {target}", new_ids[0])
+        _put_instance_on(ledger, name, new_ids, displaced_ids, left, why, self._new_id, now)
+        for new in returning:
+            ledger.replicated.put(replace(new, left=None))
+            # Other volumes that were found for this path no longer compete for the instance.
+            settle_found(ledger, new.pod, new.path)
+
+        if is_snapshot:
+            sources = [f"{new.source.volume_id}@{snapshot}" for new in returning if new.source]
+            reply = f"{name} starts on a copy of {', '.join(sources)}{warnings}"
+            reply += _describe_skipped_tasks(ledger, ledger.pods[name])
+        else:
+            reply = f"{name} starts on volume {volume_id}{warnings}"
+        return reply + _describe_displaced(ledger, displaced_ids, local_ids)
 
 
 def _require_in_storage(ledger: Ledger, target: str, now: float) -> ReplicatedVolume:
-    """Return the record, if the storage has that data and svc.yml has a place for it."""
-    id_, at, name = target.partition("@")
-    volume = record_of(ledger, id_, now)
-    usable_image(ledger, volume)
-    _spec_for(ledger, volume)
-    if at and len(_local(ledger, volume.pod)) > 1:
-        raise Conflict(
-            f"{volume.pod} has several local volumes now, and the snapshot is of one. {_UNCHANGED}."
-            f" First type `holdfast volumes restore {id_}`"
-        )
-    if at:
-        require_snapshot(ledger, volume, name)
+    """Return the volume's record, if the storage has the data and svc.yml has such a volume.
+
+    Raises CommandRefused otherwise.
+    """
+    volume_id, is_snapshot, snapshot = target.partition("@")
+    volume = record_of(ledger, volume_id, now)
+    usable_image(ledger, volume)  # raises if the image is missing or cannot be used
+    _require_spec(ledger, volume)
+    if is_snapshot:
+        if len(_local_volume_ids(ledger, volume.pod)) > 1:
+            raise Conflict(
+                f"{volume.pod} has several local volumes now, and the snapshot is of one."
+                f" {_UNCHANGED}. First type `holdfast volumes restore {volume_id}`"
+            )
+        require_snapshot(ledger, volume, snapshot)
     return volume
 
 
-def _require_room_for_copies(ledger: Ledger, sources: Sequence[ReplicatedVolume]) -> None:
-    """A volume that was not measured counts as full."""
-    wanted = tuple(replace(_spec_for(ledger, each), storage=each.storage) for each in sources)
-    used = (use.used if (use := ledger.observed.used.get(v.id)) else v.size_mb for v in sources)
-    spec = ledger.service.pod(type_of(sources[0].pod))
-    require_room(ledger, replace(spec, replicated_volumes=wanted), int(sum(used)))
-
-
-def _restore(
-    ledger: Ledger, target: str, new_id: Callable[[], str], now: float, reason: Cause | None
-) -> str:
-    """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
-    id_, at, name = target.partition("@")
-    volume = record_of(ledger, id_, now)
-    left = volume.left
-    if left is not None and left.done is None and not volume.used:  # it was found empty
-        left = replace(left, done={}, hook=CREATE)
-    returning = returning_with(ledger.replicas, volume, name)
-    notes = _doubts(ledger, volume, name)
-    if at:
-        left = left or _as_it_is(ledger, volume, now)
-        returning = [_copy_of(ledger, each, name, new_id(), now) for each in returning]
-    given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
-    ids, local = [each.id for each in returning], _local(ledger, volume.pod)
-    why = reason or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} left it for {target}", ids[0])
-    if not given_up and not local:
-        _note_not_empty(ledger, volume.pod, target, now)
-    _begin_on(ledger, volume.pod, ids, given_up, left, why, new_id, now)
-    for each in returning:
-        ledger.replicated.put(replace(each, left=None))
-        settle_found(ledger, each.pod, each.path)
-    copied = ", ".join(f"{v.source.volume_id}@{name}" for v in returning if v.source is not None)
-    text = f"{volume.pod} starts on {f'a copy of {copied}' if at else f'volume {id_}'}{notes}"
-    text += _not_again(ledger, ledger.pods[volume.pod]) if at else ""
-    lacking = ledger.replicas.lacking(given_up)
-    if not (given_up := [each for each in given_up if each not in lacking] or local):
-        return text
-    if not local and (gone := ledger.replicated.volumes[given_up[0]].left) and gone.partial:
-        return (
-            f"{text}. {', '.join(given_up)} is half restored, and only takes up room. To free that,"
-            f" type `holdfast volumes destroy {given_up[0]}`"
-        )
-    return (
-        f"{text}. This gives up all that was written to {', '.join(given_up)} since, which is kept."
-        f" To return to it, type `holdfast volumes restore {given_up[0]}`"
-    )
-
-
-def _note_not_empty(ledger: Ledger, name: str, target: str, now: float) -> None:
-    """Correct why the instance left its last volumes, if empty ones were to follow them."""
-    had = [(v, v.left) for v in ledger.replicated.of_pod(name) if v.left and not is_half_copy(v)]
-    last = max((left.at or now for _, left in had), default=now)
-    for volume, left in had:
-        if (left.at or now) == last and left.reason.code in STARTS_EMPTY:
-            text = f"{left.reason.text}; restored {target} in its place"
-            why = Cause(CauseCode.VOLUME_RESTORED, text)
-            ledger.replicated.put(replace(volume, left=replace(left, reason=why)))
-
-
-def _copy_of(
-    ledger: Ledger, volume: ReplicatedVolume, snapshot: str, id_: str, now: float
-) -> ReplicatedVolume:
-    wanted = replace(_spec_for(ledger, volume), storage=volume.storage)
-    if (pod := ledger.pods.get(volume.pod)) is not None and pod.replicated:
-        keep_sizes(ledger, pod)
-    source = Source(ledger.service.name, volume.id, snapshot)
-    return new_volume(ledger, volume.pod, wanted, id_, now, source)
-
-
-def _as_it_is(ledger: Ledger, volume: ReplicatedVolume, now: float) -> Left:
-    """A snapshot has at most the work that its instance has finished by now."""
-    pod = ledger.pods[volume.pod]
-    return Left(OLDER, now, {**pod.spared, **ledger.configs.finished(pod)})
-
-
-def _doubts(ledger: Ledger, volume: ReplicatedVolume, snapshot: str) -> str:
-    """Return further sentences on what the instance does not get with this volume."""
-    known, told = ledger.replicas, ""
-    if later := later_than(known, volume.id):
-        told += f". WARNING: it is OLDER than volume {later}"
-    if volume.encryption is None and ledger.service.encryption_of(type_of(volume.pod), volume.path):
-        told += ". WARNING: it is NOT encrypted, although svc.yml asks for that"
-    for id_ in staying(known, volume, snapshot):
-        told += f". Its volume {known.volumes[id_].path} ({id_}) is NOT returned, and stays in use"
-    return told
-
-
-def _not_again(ledger: Ledger, pod: Pod) -> str:
-    planned = planned_tasks(ledger.service, pod.type, pod.index)
-    names = ", ".join(each for each in planned if each in pod.spared)
-    return names and (
-        f". Finished tasks do not run again, even if the snapshot is from before them: {names}"
-        " (to run one, type `holdfast plan restart deploy PHASE STEP`)"
-    )
-
-
-def _local(ledger: Ledger, name: str) -> list[str]:
-    """Return the ids of the local volumes that the instance uses."""
-    pod = ledger.pods.get(name)
-    return [volume.id for volume in pod.reservation.volumes] if pod and pod.reservation else []
-
-
-def _begin_on(
-    ledger: Ledger,
-    name: str,
-    ids: list[str],
-    given_up: list[str],
-    left: Left | None,
-    cause: Cause,
-    new_id: Callable[[], str],
-    now: float,
-) -> None:
-    old = ledger.pods.get(name) or Pod(*type_and_index(name), hook=CREATE)
-    if old.reservation is not None:
-        ledger.put_retired(Retired(new_id(), replace(old, replace_at=None), cause, now))
-    known = ledger.replicated.volumes
-    kept = [each for each in old.replicated if each in known and each not in given_up]
-    if left is not None and any(known[each].used for each in kept):  # nothing prepares those again
-        done = (
-            None
-            if left.done is None
-            else {**old.spared, **ledger.configs.finished(old), **left.done}
-        )
-        left = replace(left, done=done, hook=left.hook if old.hook else None)
-    is_known = old.deployed is not None or has_served(old)
-    pod = Pod(
-        old.type,
-        old.index,
-        deployed=old.deployed,
-        moved=origin_of(old) if old.reservation and is_known else old.moved,
-        replicated=(*kept, *ids),
-    )
-    ledger.put_pod(on_data(ledger, pod, left), leaves=cause)
-
-
-def _spec_for(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
+def _require_spec(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
+    """Return the volume's entry in svc.yml. Raises Conflict if there is none."""
     spec = spec_of(ledger.service, replace(volume, left=None))
     if spec is None:
         raise Conflict(
@@ -268,3 +216,148 @@ def _spec_for(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
             f" {_UNCHANGED}. Update the service first"
         )
     return spec
+
+
+def _require_room_for_copies(ledger: Ledger, sources: Sequence[ReplicatedVolume]) -> None:
+    """Raise CommandRefused if the storage lacks the space for copies of these volumes."""
+    specs = tuple(
+        replace(_require_spec(ledger, source), storage=source.storage) for source in sources
+    )
+    used_mb = 0.0
+    for source in sources:
+        measurement = ledger.observed.used.get(source.id)
+        used_mb += measurement.used if measurement else source.size_mb  # in doubt it is full
+    pod_spec = ledger.service.pod(type_of(sources[0].pod))
+    require_room(ledger, replace(pod_spec, replicated_volumes=specs), int(used_mb))
+
+
+def _local_volume_ids(ledger: Ledger, name: str) -> list[str]:
+    """Return the ids of the instance's persistent volumes on its agent."""
+    pod = ledger.pods.get(name)
+    return [volume.id for volume in pod.reservation.volumes] if pod and pod.reservation else []
+
+
+def _copy_of(
+    ledger: Ledger, volume: ReplicatedVolume, snapshot: str, new_id: str, now: float
+) -> ReplicatedVolume:
+    """Return the record of a new volume that will be filled from the volume's snapshot."""
+    spec = replace(_require_spec(ledger, volume), storage=volume.storage)
+    pod = ledger.pods.get(volume.pod)
+    if pod is not None and pod.replicated:
+        keep_sizes(ledger, pod)  # the copy must be as large as the volume has grown
+    source = Source(ledger.service.name, volume.id, snapshot)
+    return new_volume(ledger, volume.pod, spec, new_id, now, source)
+
+
+def _work_done_so_far(ledger: Ledger, volume: ReplicatedVolume, now: float) -> Left:
+    """Return the one-off tasks that count as done on a snapshot of a volume in use.
+
+    A snapshot does not record them, so all that the instance has finished by now count.
+    """
+    pod = ledger.pods[volume.pod]
+    return Left(OLDER, now, {**pod.spared, **ledger.configs.finished(pod)})
+
+
+def _correct_last_retirement(ledger: Ledger, name: str, target: str, now: float) -> None:
+    """Correct the reason of the instance's newest retired volumes.
+
+    That reason may say that the instance starts with empty volumes, which were never created.
+    """
+    retired = [
+        (volume, volume.left)
+        for volume in ledger.replicated.of_pod(name)
+        if volume.left and not is_half_copy(volume)
+    ]
+    newest = max((left.at or now for _, left in retired), default=now)
+    for volume, left in retired:
+        if (left.at or now) == newest and left.reason.code in STARTS_EMPTY:
+            text = f"{left.reason.text}; restored {target} in its place"
+            reason = Cause(CauseCode.VOLUME_RESTORED, text)
+            ledger.replicated.put(replace(volume, left=replace(left, reason=reason)))
+
+
+def _put_instance_on(
+    ledger: Ledger,
+    name: str,
+    new_ids: list[str],
+    displaced_ids: list[str],
+    left: Left | None,
+    cause: Cause,
+    new_id: Callable[[], str],
+    now: float,
+) -> None:
+    """Store a new record for the instance, with the volumes `new_ids` in place of the displaced.
+
+    The present reservation is retired, which stops the tasks. Any agent may start them again.
+    `left` says which one-off tasks have run on the new volumes, and which hook has yet to run.
+    """
+    previous = ledger.pods.get(name) or Pod(*type_and_index(name), hook=CREATE)
+    if previous.reservation is not None:
+        ledger.put_retired(Retired(new_id(), replace(previous, replace_at=None), cause, now))
+
+    volumes = ledger.replicated.volumes
+    kept_ids = [id_ for id_ in previous.replicated if id_ in volumes and id_ not in displaced_ids]
+    if left is not None and any(volumes[id_].used for id_ in kept_ids):
+        # The instance keeps a volume with data. No task or hook may prepare that volume again.
+        done = None
+        if left.done is not None:
+            done = {**previous.spared, **ledger.configs.finished(previous), **left.done}
+        left = replace(left, done=done, hook=left.hook if previous.hook else None)
+
+    peers_know_its_address = previous.deployed is not None or has_served(previous)
+    changes_address = previous.reservation is not None and peers_know_its_address
+    pod = Pod(
+        previous.type,
+        previous.index,
+        deployed=previous.deployed,
+        moved=origin_of(previous) if changes_address else previous.moved,
+        replicated=(*kept_ids, *new_ids),
+    )
+    ledger.put_pod(on_data(ledger, pod, left), leaves=cause)
+
+
+# -- further sentences of the reply; each function returns "" if it has nothing to say ------------
+
+
+def _warnings(ledger: Ledger, volume: ReplicatedVolume, snapshot: str) -> str:
+    """Warn if the volume is not the newest, is not encrypted, or returns without the others."""
+    replicas = ledger.replicas
+    text = ""
+    if newer_id := later_than(replicas, volume.id):
+        text += f". WARNING: it is OLDER than volume {newer_id}"
+    if volume.encryption is None and ledger.service.encryption_of(type_of(volume.pod), volume.path):
+        text += ". WARNING: it is NOT encrypted, although svc.yml asks for that"
+    for id_ in staying(replicas, volume, snapshot):
+        path = replicas.volumes[id_].path
+        text += f". Its volume {path} ({id_}) is NOT returned, and stays in use"
+    return text
+
+
+def _describe_skipped_tasks(ledger: Ledger, pod: Pod) -> str:
+    """Name the one-off tasks that count as done, although the snapshot may be older than they."""
+    planned = planned_tasks(ledger.service, pod.type, pod.index)
+    names = ", ".join(task for task in planned if task in pod.spared)
+    if not names:
+        return ""
+    return (
+        f". Finished tasks do not run again, even if the snapshot is from before them: {names}"
+        " (to run one, type `holdfast plan restart deploy PHASE STEP`)"
+    )
+
+
+def _describe_displaced(ledger: Ledger, replicated_ids: list[str], local_ids: list[str]) -> str:
+    """Say what becomes of the volumes that the instance has just left."""
+    never_created = ledger.replicas.lacking(replicated_ids)
+    ids = [id_ for id_ in replicated_ids if id_ not in never_created] or local_ids
+    if not ids:
+        return ""
+    left = None if local_ids else ledger.replicated.volumes[ids[0]].left
+    if left is not None and left.partial:
+        return (
+            f". {', '.join(ids)} is half restored, and only takes up room. To free that, type"
+            f" `holdfast volumes destroy {ids[0]}`"
+        )
+    return (
+        f". This gives up all that was written to {', '.join(ids)} since, which is kept. To return"
+        f" to it, type `holdfast volumes restore {ids[0]}`"
+    )

@@ -1,4 +1,13 @@
-"""Gives an instance data back that it has left: `volumes restore`, for both kinds of volume."""
+"""Carries out `holdfast volumes restore`, which returns an instance to data that it has left.
+
+When an instance leaves its volumes, for example in `pod replace`, they are *retired* and kept.
+This command gives them back, and retires the instance's present volumes in turn, so nothing is
+lost. This module has the checks that hold for both kinds of volume. A `Keeper` does the rest: one
+for local volumes on agents, and one for replicated volumes in Ceph.
+
+Instances that left their data together, as in the restore of a backup, form a *group*. They also
+return together, because the others would overwrite the older data of a single one.
+"""
 
 from collections.abc import Callable, Collection, Container, Sequence
 from dataclasses import dataclass
@@ -7,9 +16,7 @@ from typing import Protocol
 from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.encryption import missing_key
-from holdfast.core.instances.replace import (
-    replace_pod,
-)
+from holdfast.core.instances.replace import replace_pod
 from holdfast.core.instances.volumes import AnyVolume
 from holdfast.core.orders import RestoreVolume
 from holdfast.core.records.causes import Cause, CauseCode
@@ -19,90 +26,115 @@ from holdfast.core.records.unrecorded import WAY_BACK
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.policy.breach import Breach
 
-KEPT = "Nothing was changed, and the volume is kept"
+VOLUME_IS_KEPT = "Nothing was changed, and the volume is kept"
 
 PassGate = Callable[[Action, str, float, Container[Rule]], None]
-"""Refuses or defers the command unless the instance may stop, apart from the given rules."""
+"""Asks the *gate*, which decides whether an instance may stop, and raises CommandRefused if not.
+The arguments are the action, the instance's name, the time, and the gate's rules to skip."""
 
 MayStop = Callable[[Collection[Rule]], None]
-"""Does the same for all instances that return."""
+"""Asks the gate in the same way for all instances that return. It takes the rules to skip."""
 
 
 @dataclass(frozen=True, slots=True)
 class Former:
-    """The `volumes` that `pod` would return to. Their keeper knows them by `id`.
-
-    `how` words that return, after "cannot". `breach` is why the policy forbids it.
-    """
+    """The retired volumes, or the snapshot, to which one instance would return."""
 
     pod: str
+    """The name of the instance."""
     id: str
+    """The id by which their keeper finds them."""
     volumes: Sequence[AnyVolume]
     how: str
+    """A description of the return that continues "db-0 cannot ..." in a refusal."""
     breach: Breach | None
+    """Why the site's policy forbids the return, or None."""
     is_half_copy: bool
+    """Whether they were the target of a move that did not finish."""
     is_half_restored: bool
+    """Whether a restore from a backup was filling them, and did not finish."""
 
     def refusal(self, why: object) -> Conflict:
-        return Conflict(f"{self.pod} cannot {self.how}: {why}. {KEPT}")
+        """Return the error that refuses this return for the given reason."""
+        return Conflict(f"{self.pod} cannot {self.how}: {why}. {VOLUME_IS_KEPT}")
 
 
 class Keeper(Protocol):
-    """What keeps retired volumes of one kind: the agents, or the pools."""
+    """The part of the command that depends on the kind of volume."""
 
     def find(self, target: str, now: float) -> Former | None:
-        """Return None if it has no such volume."""
+        """Return the retired data that `target` names, or None if this keeper has none."""
 
     def left_together(self, former: Former) -> list[Former]:
-        """Return what the wanted instances of its group have left; see `records/groups.py`."""
+        """Return the data of each instance of the same group that svc.yml still asks for.
+
+        The list is empty if the instance left its data alone.
+        """
 
     def is_ready(
-        self, order: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
+        self, command: RestoreVolume, returning: Sequence[Former], may_stop: MayStop, now: float
     ) -> bool:
-        """Return whether the data is known to be there, and the instances `may_stop`."""
+        """Return True once the data is known to exist and the instances may stop.
+
+        Return False while that is being found out. Raises CommandRefused.
+        """
 
     def give_back(self, former: Former, reason: Cause | None, now: float) -> str:
-        """Retire what the instance has, and give it that data. Return the answer."""
+        """Retire the instance's present volumes, give it the former ones, and return the reply.
+
+        `reason` is stored with the newly retired volumes. It is given only for a group.
+        """
 
 
 @dataclass(frozen=True, slots=True)
 class GiveBack:
-    """`has_left` is told that an instance has left its agent, and returns what it waits for."""
+    """The handler of `volumes restore`."""
 
     ledger: Ledger
+    """The service's records."""
     keepers: Sequence[Keeper]
     new_id: Callable[[], str]
     pass_gate: PassGate
     has_left: Callable[[str, float], str]
+    """Is called with the name of each instance that has left its present agent. It returns a
+    further sentence for the reply, on what the instance waits for, or ""."""
 
-    def order(self, order: RestoreVolume, now: float) -> str | None:
-        """Return the answer, or None while the data is looked for. Raises CommandRefused.
+    def order(self, command: RestoreVolume, now: float) -> str | None:
+        """Carry out the command, and return the reply. Raises CommandRefused.
 
-        Instances that return together all stop: neither budget nor checks apply, as when a backup
-        was restored.
+        Return None while it is unknown whether the data still exists. The core then tries the
+        command again in its next step.
         """
-        keeper, first = self._find(order.target, now)
-        alone = order.force or self.ledger.rank(first.pod) is None
-        returning = [first] if alone else self._together(keeper, first)
-        for each in returning:
-            _require_usable(self.ledger, each)
-            _require_wanted(self.ledger, each.pod)
+        keeper, named = self._find(command.target, now)
+        is_in_definition = self.ledger.rank(named.pod) is not None
+        returns_alone = command.force or not is_in_definition
+        returning = [named] if returns_alone else self._with_group(keeper, named)
+        for former in returning:
+            _require_usable(self.ledger, former)
+            _require_in_definition(self.ledger, former.pod)
+
+        # A group stops all at once, so the gate applies no `max-unavailable` to RESTORE_ALL.
         action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
-        skip = FORCE_SKIPS if order.force or not may_run(self.ledger, first.pod) else ()
+        always_skipped = FORCE_SKIPS if command.force or not may_run(self.ledger, named.pod) else ()
 
-        def may_stop(but: Collection[Rule]) -> None:
-            for each in returning:
-                self.pass_gate(action, each.pod, now, {*skip, *but})
+        def may_stop(skipped: Collection[Rule]) -> None:
+            for former in returning:
+                self.pass_gate(action, former.pod, now, {*always_skipped, *skipped})
 
-        if not keeper.is_ready(order, returning, may_stop, now):
+        if not keeper.is_ready(command, returning, may_stop, now):
             return None
-        text = self._give_back(keeper, returning, now)
-        return text + "".join(self.has_left(each.pod, now) for each in returning)
+        if len(returning) == 1:
+            reply = keeper.give_back(returning[0], None, now)
+        else:
+            reply = self._give_back_group(keeper, returning, now)
+        return reply + "".join(self.has_left(former.pod, now) for former in returning)
 
     def _find(self, target: str, now: float) -> tuple[Keeper, Former]:
+        """Return the retired data that `target` names, with its keeper. Raises CommandRefused."""
         for keeper in self.keepers:
-            if (found := keeper.find(target, now)) is not None:
-                return keeper, found
+            former = keeper.find(target, now)
+            if former is not None:
+                return keeper, former
         for name, pod in self.ledger.pods.items():
             if target in pod.volume_ids:
                 raise Conflict(f"{name} already uses volume {target}; there is nothing to restore")
@@ -111,54 +143,63 @@ class GiveBack:
             f" changed. A quarantined volume is unknown to the records: {WAY_BACK}",
         )
 
-    def _together(self, keeper: Keeper, first: Former) -> list[Former]:
-        spec = self.ledger.service.pod(type_of(first.pod))
-        group = keeper.left_together(first)
-        if group and (why := why_too_few(spec, {each.pod for each in group}, first.pod)):
-            raise Conflict(f"{why}. {KEPT}. Restore a backup instead")
-        return group or [first]
+    def _with_group(self, keeper: Keeper, named: Former) -> list[Former]:
+        """Return the named data with its group. Raises Conflict if too little of that is left."""
+        spec = self.ledger.service.pod(type_of(named.pod))
+        group = keeper.left_together(named)
+        if not group:
+            return [named]
+        if why := why_too_few(spec, {former.pod for former in group}, named.pod):
+            raise Conflict(f"{why}. {VOLUME_IS_KEPT}. Restore a backup instead")
+        return group
 
-    def _give_back(self, keeper: Keeper, returning: Sequence[Former], now: float) -> str:
-        """The instances that a group lacks have newer data, and begin with empty volumes."""
-        if len(returning) == 1:
-            return keeper.give_back(returning[0], None, now)
-        pod_type, names = type_of(returning[0].pod), {each.pod for each in returning}
+    def _give_back_group(self, keeper: Keeper, group: Sequence[Former], now: float) -> str:
+        """Return a group to its data, and return the reply.
+
+        The other instances of the pod type have newer data, so they start with empty volumes.
+        """
+        pod_type = type_of(group[0].pod)
+        names = {former.pod for former in group}
         text = f"returned to their former data: all instances of {pod_type}"
         reason = Cause(CauseCode.ALL_RETURNED, text)
-        told = [keeper.give_back(each, reason, now) for each in returning]
-        for pod in [pod for pod in self.ledger.pods.values() if pod.type == pod_type]:
-            if pod.name not in names and pod.holds_anything:
-                told.append(replace_pod(self.ledger, pod.name, self.new_id, now, reason))
-        return f"all instances of {pod_type} stop first. " + ". ".join(told)
+        replies = [keeper.give_back(former, reason, now) for former in group]
+        for pod in list(self.ledger.pods.values()):
+            if pod.type == pod_type and pod.name not in names and pod.holds_anything:
+                replies.append(replace_pod(self.ledger, pod.name, self.new_id, now, reason))
+        return f"all instances of {pod_type} stop first. " + ". ".join(replies)
 
 
 def may_run(ledger: Ledger, name: str) -> bool:
+    """Return whether the instance has a task that is not known to have ended."""
     return name in ledger.pods and not all(task.dead for task in ledger.pods[name].tasks)
 
 
-def _require_wanted(ledger: Ledger, name: str) -> None:
-    """An instance that svc.yml does not ask for would be stopped at once."""
+def _require_in_definition(ledger: Ledger, name: str) -> None:
+    """Raise Conflict if svc.yml does not ask for the instance, which would be stopped at once."""
     if ledger.rank(name) is not None:
         return
-    type_, index = type_and_index(name)
-    spec = next((each for each in ledger.service.pods if each.type == type_), None)
-    has = f"there is no pod {type_}" if spec is None else f"`count` of {type_} is {spec.count}"
+    pod_type, index = type_and_index(name)
+    spec = next((spec for spec in ledger.service.pods if spec.type == pod_type), None)
+    why = (
+        f"there is no pod {pod_type}" if spec is None else f"`count` of {pod_type} is {spec.count}"
+    )
     raise Conflict(
-        f"svc.yml does not ask for {name}: {has}. {KEPT}. Raise `count` to at least {index + 1},"
-        " then repeat the command",
+        f"svc.yml does not ask for {name}: {why}. {VOLUME_IS_KEPT}. Raise `count` to at least"
+        f" {index + 1}, then repeat the command",
     )
 
 
 def _require_usable(ledger: Ledger, former: Former) -> None:
+    """Raise Conflict if the data is incomplete, forbidden by the policy, or lacks its key."""
     name, ids = former.pod, [volume.id for volume in former.volumes]
     if former.is_half_copy:
         raise Conflict(
             f"volume {ids[0]} was the target of a move of {name} that did not finish, so nothing"
             " can start on it. Nothing was changed"
         )
-    if ordered := [id_ for id_ in ids if id_ in ledger.intents]:
+    if marked := [id_ for id_ in ids if id_ in ledger.intents]:
         raise Conflict(
-            f"volume {', '.join(ordered)} of {name} is marked for destruction, and {name} cannot"
+            f"volume {', '.join(marked)} of {name} is marked for destruction, and {name} cannot"
             " run with a part of its data. Nothing was changed",
         )
     if ids and former.is_half_restored:
@@ -169,5 +210,5 @@ def _require_usable(ledger: Ledger, former: Former) -> None:
         )
     if former.breach:
         raise former.refusal(former.breach)
-    if lacks := missing_key(ledger.keys, former.volumes):
-        raise former.refusal(f"it would wait {lacks}")
+    if for_key := missing_key(ledger.keys, former.volumes):
+        raise former.refusal(f"it would wait {for_key}")

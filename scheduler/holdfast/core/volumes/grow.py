@@ -1,6 +1,12 @@
-"""Has volumes grow where they are, by an operator's order."""
+"""Carries out `holdfast volumes grow`, which enlarges volumes in place and keeps their data.
 
-from collections.abc import Iterator
+The command only stores the *requested size* in the ledger, which holds the service's records.
+That size overrides a smaller one in svc.yml, also for instances that are replaced or added later.
+
+A replicated volume (an image in Ceph) then grows while it is in use. A local volume needs Mesos'
+GROW_VOLUME, which works only on an offered volume, so its instance gets a pending restart.
+"""
+
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
@@ -17,10 +23,10 @@ from holdfast.mesos.scalars import scalar_text
 
 
 def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: float) -> str:
-    """Have the volume at `path` grow to that size, and return the answer.
+    """Request that size for the volumes at `path`, and return the reply to the operator.
 
-    `target` is the id of a volume, a pod instance, or a pod type for all of its instances. The size
-    holds for those that are replaced or added later, too.
+    `target` is the id of a volume, an instance, or a pod type for all of its instances.
+    Raises CommandRefused.
     """
     named = find_volumes(ledger, target, path)
     require_disk(ledger, named, size_mb)
@@ -28,97 +34,123 @@ def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: floa
 
 
 def grow(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
-    """Store the order, and return the answer. A partly converted type has volumes of both kinds."""
-    path, held = named.path, named.volumes
-    small = {name: volume for name, volume in held.items() if volume.size_mb < size_mb}
-    if held and not small:
+    """Store the requested size for the `named` volumes, and return the reply.
+
+    If all of them have that size already, the command cancels an earlier, larger request instead.
+    """
+    path, volumes = named.path, named.volumes
+    too_small = {name: volume for name, volume in volumes.items() if volume.size_mb < size_mb}
+    if volumes and not too_small:
         return take_back(ledger, named, size_mb, now)
-    outdated = {
+
+    # A request for one instance hides that for its pod type, so remove the superseded ones.
+    superseded = {
         size_key(name, path): None
-        for name, volume in held.items()
+        for name, volume in volumes.items()
         if volume.grows_in_use or ledger.ordered_size(name, path) < size_mb
     }
-    ledger.put_sizes({**outdated, size_key(named.owner, path): OrderedSize(size_mb, now)})
-    told = []
-    if stopping := [name for name, volume in small.items() if not volume.grows_in_use]:
-        for name in stopping:
+    ledger.put_sizes({**superseded, size_key(named.owner, path): OrderedSize(size_mb, now)})
+
+    # A pod type that is being converted has both local and replicated volumes.
+    sentences = []
+    restarting = [name for name, volume in too_small.items() if not volume.grows_in_use]
+    if restarting:
+        for name in restarting:
             have_grown(ledger, ledger.pods[name])
-        told.append(
-            f"volume {path} of {', '.join(stopping)} grows to {size_mb} MB with its data. Each"
+        sentences.append(
+            f"volume {path} of {', '.join(restarting)} grows to {size_mb} MB with its data. Each"
             " instance restarts for that when its agent has the room, one after the other; those"
             " that are down are first"
         )
-    else:  # those that are not converted yet may have waited for a larger size
-        for name in held:
+    else:
+        # An instance with a local volume may have been waiting to restart for a larger size.
+        for name in volumes:
             stop_growing(ledger, name)
-    if online := {name: volume.storage for name, volume in small.items() if volume.grows_in_use}:
-        told.append(
-            f"volume {path} of {', '.join(online)} grows to {size_mb} MB with its data, without a"
+
+    storages = {name: volume.storage for name, volume in too_small.items() if volume.grows_in_use}
+    if storages:
+        sentences.append(
+            f"volume {path} of {', '.join(storages)} grows to {size_mb} MB with its data, without a"
             " restart. That cannot be undone: a replicated volume never shrinks"
-            + replicated.lack_of_room(ledger, online.values(), size_mb)
+            + replicated.lack_of_room(ledger, storages.values(), size_mb)
         )
-    return ". The ".join(told) or f"volume {path} of {named.owner} will have at least {size_mb} MB"
+    if not sentences:  # no volume exists yet
+        return f"volume {path} of {named.owner} will have at least {size_mb} MB"
+    return ". The ".join(sentences)
 
 
 def take_back(ledger: Ledger, named: Named, size_mb: int, now: float) -> str:
-    """Take back orders to grow that could not be carried out yet, and return the answer.
+    """Lower the requests that are not carried out yet to `size_mb`, and return the reply.
 
-    Too large a size by mistake must not stay a wish for ever. Raises CommandRefused without any.
+    Without this, a size that was mistyped and fits no agent would wait for ever.
+    Raises Conflict if no request is waiting.
     """
-    owner, path, held = named.owner, named.path, named.volumes
-    waiting = [n for n, volume in held.items() if ledger.ordered_size(n, path) > volume.size_mb]
+    owner, path = named.owner, named.path
+    waiting = [
+        name
+        for name, volume in named.volumes.items()
+        if ledger.ordered_size(name, path) > volume.size_mb
+    ]
     if not waiting:
-        raise Conflict(f"volume {path} of {owner} {_why_unchanged(ledger, named)}")
-    ledger.put_sizes({size_key(n, path): OrderedSize(size_mb, now) for n in (owner, *waiting)})
+        raise Conflict(f"volume {path} of {owner} {_explain_no_change(ledger, named)}")
+    size = OrderedSize(size_mb, now)
+    ledger.put_sizes({size_key(name, path): size for name in (owner, *waiting)})
     for name in waiting:
         stop_growing(ledger, name)
     return f"volume {path} of {', '.join(waiting)} no longer waits to grow"
 
 
-def _why_unchanged(ledger: Ledger, named: Named) -> str:
-    least = min(volume.size_mb for volume in named.volumes.values())
+def _explain_no_change(ledger: Ledger, named: Named) -> str:
+    """Return the end of the refusal: the volumes are large enough, or svc.yml makes them grow."""
+    smallest_mb = min(volume.size_mb for volume in named.volumes.values())
     spec = specs_of(ledger, named.owner).get(named.path)
-    online = all(volume.grows_in_use for volume in named.volumes.values())
-    if spec is None or spec.size_mb <= least or not online:
-        return f"has {scalar_text(least)} MB already. Nothing was changed"
-    return (
-        f"grows to {spec.size_mb} MB, as svc.yml asks. Nothing was changed. To take it back, set"
-        f" `size` to {scalar_text(least)} there"
-    )
+    all_grow_in_use = all(volume.grows_in_use for volume in named.volumes.values())
+    if spec is not None and spec.size_mb > smallest_mb and all_grow_in_use:
+        return (
+            f"grows to {spec.size_mb} MB, as svc.yml asks. Nothing was changed. To take it back,"
+            f" set `size` to {scalar_text(smallest_mb)} there"
+        )
+    return f"has {scalar_text(smallest_mb)} MB already. Nothing was changed"
 
 
 def stop_growing(ledger: Ledger, name: str) -> None:
-    """Cancel the restart of an instance for the size of a volume, unless it is still needed."""
+    """Cancel the instance's pending restart for a resize, unless a volume still needs it."""
     if activities(ledger, name, [Activity.RESIZE]):
         follow_sizes(ledger, ledger.pods[name])
 
 
 def have_grown(ledger: Ledger, pod: Pod) -> None:
-    """Have an instance restart for its larger volume when its turn comes. One that is down starts
-    without a further pause: perhaps it failed because the volume is full.
+    """Schedule the restart in which the instance's local volumes grow.
+
+    This also clears the crash backoff, because a full volume may be why the tasks have failed.
     """
     tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
     follow_sizes(ledger, replace(pod, tasks=tasks))
 
 
 def follow_sizes(ledger: Ledger, pod: Pod) -> None:
-    """Store the instance, with a pending restart if its volumes differ from the ordered sizes.
+    """Store the instance, with a pending restart if a local volume lacks its requested size.
 
-    An instance that is down, or owes another restart, needs none: each start resizes volumes. The
-    restart is stored so that it happens only once if Mesos does not change the size.
+    Every start resizes the volumes. So an instance that is down, or has a pending restart for
+    another reason, needs no further one. The restart is stored, and not derived from the sizes, so
+    that the instance restarts only once if Mesos fails to change the size.
     """
     if not activities(ledger, pod.name, [Activity.OWED_RESTART]):
         is_down = all(task.dead for task in pod.tasks)
-        pod = replace(pod, restart=None if is_down else next(_resizes(ledger, pod), None))
+        pod = replace(pod, restart=None if is_down else _resize_cause(ledger, pod))
     ledger.put_pod(pod)
 
 
-def _resizes(ledger: Ledger, pod: Pod) -> Iterator[Cause]:
+def _resize_cause(ledger: Ledger, pod: Pod) -> Cause | None:
+    """Return the reason for a restart if a local volume must grow or shrink, otherwise None."""
     for volume in pod.local_volumes:
-        path, order = volume.path, order_of(ledger.sizes, pod.name, volume.path)
-        if order and order.size_mb > volume.size_mb:
-            text = f"its volume {path} grows to {order.size_mb} MB"
-            yield Cause(CauseCode.VOLUME_GROWS, text, path)
-        elif order and order.shrinks:
-            text = f"its volume {path} shrinks to {order.size_mb} MB"
-            yield Cause(CauseCode.VOLUME_SHRINKS, text, path)
+        requested = order_of(ledger.sizes, pod.name, volume.path)
+        if requested is None:
+            continue
+        if requested.size_mb > volume.size_mb:
+            text = f"its volume {volume.path} grows to {requested.size_mb} MB"
+            return Cause(CauseCode.VOLUME_GROWS, text, volume.path)
+        if requested.shrinks:
+            text = f"its volume {volume.path} shrinks to {requested.size_mb} MB"
+            return Cause(CauseCode.VOLUME_SHRINKS, text, volume.path)
+    return None

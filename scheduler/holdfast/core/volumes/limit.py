@@ -1,4 +1,4 @@
-"""Refuses an order to grow volumes beyond the service's limit in the operator's policy."""
+"""Refuses to grow volumes beyond the disk limit that the site's policy sets for a service."""
 
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
@@ -10,20 +10,26 @@ from holdfast.service.policy.limits import Taken, over_limits
 
 
 def require_disk(ledger: Ledger, named: Named, size_mb: int) -> None:
-    """Raise Conflict if the order makes the service exceed its disk, or exceed it further."""
+    """Raise Conflict if growing the `named` volumes to that size would break the disk limit.
+
+    A service that is over its limit already may still make a change that adds nothing.
+    """
     if ledger.guardrails.limits.disk_mb is None:
         return
-    taken = taken_disk(ledger)
+    present_mb = taken_disk(ledger)
 
-    def ordered(name: str, at: str) -> int:
-        is_meant = at == named.path and named.owner in (name, type_of(name))
-        return max(taken(name, at), size_mb if is_meant else 0)
+    def grown_mb(name: str, path: str) -> int:
+        is_named = path == named.path and named.owner in (name, type_of(name))
+        return max(present_mb(name, path), size_mb if is_named else 0)
 
-    before, after = _breach(ledger, taken), _breach(ledger, ordered)
+    before, after = _disk_breach(ledger, present_mb), _disk_breach(ledger, grown_mb)
     if after is not None and (before is None or after.amount > before.amount):
         raise Conflict(f"with that size, {after}. Nothing was changed")
 
 
-def _breach(ledger: Ledger, taken: Taken) -> Breach | None:
-    found = over_limits(ledger.guardrails, ledger.service, taken)
-    return next((each for each in found if each.rule is Rule.LIMIT_DISK), None)
+def _disk_breach(ledger: Ledger, volume_mb: Taken) -> Breach | None:
+    """Return how the service breaks its disk limit with these sizes, or None if it does not."""
+    for breach in over_limits(ledger.guardrails, ledger.service, volume_mb):
+        if breach.rule is Rule.LIMIT_DISK:
+            return breach
+    return None

@@ -1,4 +1,10 @@
-"""Finds the volumes that an operator names in an order about their size."""
+"""Resolves the target of `volumes grow` and `volumes shrink` to the volumes that it means.
+
+The operator names a volume's id, an instance such as `db-0`, or a pod type such as `db`. A volume
+is *local* (a persistent volume on an agent), which is resized during a restart of its instance, or
+*replicated* (an image in Ceph), which grows in use. While a pod type is being converted from one
+kind to the other, its instances have both.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -13,73 +19,99 @@ from holdfast.service.volume_kinds import as_local
 
 @dataclass(frozen=True, slots=True)
 class Named:
-    """The `volumes` at one `path`, by instance. `owner` is a pod instance or a pod type."""
+    """The volumes that a command on sizes applies to."""
 
     owner: str
+    """The name of an instance, or a pod type for all of its instances."""
     path: str
+    """The path of the volume in svc.yml."""
     volumes: Mapping[str, AnyVolume]
+    """The existing volumes at that path, by instance name. Empty if none was created yet."""
 
 
 def find_volumes(ledger: Ledger, target: str, path: str) -> Named:
-    """Return the volumes of either kind that are to change their size. Raises CommandRefused.
+    """Return the volumes that the operator means. Raises CommandRefused if they cannot be resized.
 
-    `target` is the id of a volume, a pod instance, or a pod type for all of its instances; `path`
-    may be empty where there is but one.
+    `target` is the id of a volume, an instance or a pod type. `path` may be empty if the pod has
+    only one volume.
     """
-    found = list(in_use(ledger, target))
-    if found and found[0][1].id == target:
-        target, path = found[0][0], found[0][1].path
+    candidates = list(in_use(ledger, target))
+    owner = target
+    if candidates:
+        instance_name, volume = candidates[0]
+        if volume.id == target:
+            owner, path = instance_name, volume.path
+    else:
+        _require_instance_or_type(ledger, target)
+
+    specs = specs_of(ledger, owner)
+    if pod_spec := _pod_spec_of(ledger, owner):
+        path = pod_spec.volume_named(path)
+    replicated_paths = {volume.path for _, volume in candidates if volume.grows_in_use}
+    path = _choose_path(owner, path, specs.keys() | replicated_paths)
+    volumes = {name: volume for name, volume in candidates if volume.path == path}
+
+    all_grow_in_use = bool(volumes) and all(volume.grows_in_use for volume in volumes.values())
+    asks_for_mount_disk = path in specs and specs[path].kind is VolumeKind.MOUNT
+    has_mount_disk = not all(volume.can_grow for volume in volumes.values())
+    if has_mount_disk or (asks_for_mount_disk and not all_grow_in_use):
+        raise Conflict(
+            f"volume {path} of {owner} is a whole disk, whose size cannot change. Nothing was"
+            " changed. To move to larger disks, set a larger `size` in svc.yml, update, and type"
+            " `holdfast pod move` for each instance: its data is copied",
+        )
+    return Named(owner, path, volumes)
+
+
+def _require_instance_or_type(ledger: Ledger, target: str) -> None:
     names = [*(spec.type for spec in ledger.service.pods), *ledger.instance_names()]
-    if not found and target not in names:
+    if target not in names:
         raise NotFound(
             f"{target} is no volume in use, pod instance or pod type; nothing was changed. There"
             f" are {', '.join(names)}",
         )
-    asked = specs_of(ledger, target)
-    if spec := _pod_of(ledger, target):
-        path = spec.volume_named(path)
-    path = _one_path(target, path, {*asked, *(v.path for _, v in found if v.grows_in_use)})
-    held = {name: volume for name, volume in found if volume.path == path}
-    restarts = not held or not all(volume.grows_in_use for volume in held.values())
-    wants_disk = restarts and path in asked and asked[path].kind is VolumeKind.MOUNT
-    if wants_disk or not all(volume.can_grow for volume in held.values()):
-        raise Conflict(
-            f"volume {path} of {target} is a whole disk, whose size cannot change. Nothing was"
-            " changed. To move to larger disks, set a larger `size` in svc.yml, update, and type"
-            " `holdfast pod move` for each instance: its data is copied",
-        )
-    return Named(target, path, held)
 
 
-def _one_path(owner: str, path: str, paths: set[str]) -> str:
+def _choose_path(owner: str, path: str, paths: set[str]) -> str:
+    """Return `path` if it is among `paths`, or the only one if it is empty. Raises Conflict."""
     if not paths:
         raise Conflict(f"{owner} has no volumes; nothing was changed")
     if not path and len(paths) == 1:
         (path,) = paths
     if path not in paths:
-        what = f"has no volume {path} in svc.yml" if path else "has several volumes"
-        there = ", ".join(sorted(paths))
-        raise Conflict(f"{owner} {what}: name one of {there} with --path. Nothing was changed")
+        problem = f"has no volume {path} in svc.yml" if path else "has several volumes"
+        choices = ", ".join(sorted(paths))
+        raise Conflict(f"{owner} {problem}: name one of {choices} with --path. Nothing was changed")
     return path
 
 
 def specs_of(ledger: Ledger, owner: str) -> dict[str, VolumeSpec]:
-    """Return by path the volumes that svc.yml has for a pod instance or type, as local ones: an
-    instance that is not converted yet has those."""
-    spec = _pod_of(ledger, owner)
-    return {volume.path: volume for volume in as_local(spec, ()).volumes} if spec else {}
+    """Return the volumes that svc.yml has for an instance or pod type, by their paths.
+
+    Replicated volumes are described as local ones, which an instance still has until it is
+    converted.
+    """
+    spec = _pod_spec_of(ledger, owner)
+    if spec is None:
+        return {}
+    return {volume.path: volume for volume in as_local(spec, ()).volumes}
 
 
-def _pod_of(ledger: Ledger, owner: str) -> PodSpec | None:
-    types = {spec.type: spec for spec in ledger.service.pods}
-    return types.get(owner if owner in types else type_of(owner))
+def _pod_spec_of(ledger: Ledger, owner: str) -> PodSpec | None:
+    """Return the pod of svc.yml for the name of an instance or of a pod type."""
+    specs = {spec.type: spec for spec in ledger.service.pods}
+    return specs.get(owner if owner in specs else type_of(owner))
 
 
 def in_use(ledger: Ledger, target: str) -> Iterator[tuple[str, AnyVolume]]:
-    """Yield the volumes that `target` names, each after its instance. An instance that is being
-    decommissioned does not restart any more, so only what grows in use counts of it."""
-    for pod in sorted(ledger.pods.values(), key=lambda each: each.index):
+    """Yield the instance name and the volume for each volume in use that `target` names.
+
+    An instance that svc.yml no longer asks for is being decommissioned, and will not restart. So
+    its local volumes cannot be resized any more, and are left out.
+    """
+    for pod in sorted(ledger.pods.values(), key=lambda pod: pod.index):
+        is_in_definition = ledger.rank(pod.name) is not None
         for volume in volumes_of(ledger, pod):
             is_named = target in (volume.id, pod.name, pod.type)
-            if is_named and (volume.grows_in_use or ledger.rank(pod.name) is not None):
+            if is_named and (volume.grows_in_use or is_in_definition):
                 yield pod.name, volume

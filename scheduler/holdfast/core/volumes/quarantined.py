@@ -1,4 +1,9 @@
-"""Reserved resources that no record explains."""
+"""A reserved resource that none of the scheduler's records explains.
+
+Such a resource appears in an offer after the records were restored from an old copy, or when
+another framework uses the same Mesos role. It may hold data, so the scheduler *quarantines* it: it
+neither uses nor destroys the resource, and shows it to the operator.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -6,20 +11,23 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Quarantined:
-    """Something reserved for our role that no record explains. It is kept and reported.
-
-    `id` is the volume's persistence id, or the reservation's resource id where there is no volume.
-    `size` is MB for disk and memory, a count of CPUs or ports otherwise. `principal` has reserved
-    it. `owner` is whose it is by its labels if it is foreign, None if this service made it.
-    """
+    """One quarantined persistent volume or reservation, as an offer has shown it."""
 
     id: str
+    """The persistence id of a volume. Without a volume, the reservation's resource id."""
     kind: str
+    """What it is: "volume", or the name of a reserved resource."""
     size: float
+    """MB for disk and memory, otherwise the number of CPUs or ports."""
     agent_id: str
     hostname: str
     labels: Mapping[str, str]
+    """The labels of its reservation."""
     since: float
+    """When this scheduler first saw it, in seconds since the epoch."""
     principal: str | None = None
+    """The Mesos principal that has reserved it."""
     owner: str | None = None
+    """The service or framework that its labels name. None if this service has made it."""
     ip: str = ""
+    """The address of the agent."""

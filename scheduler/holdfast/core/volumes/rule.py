@@ -1,8 +1,17 @@
-"""Grows volumes by the rules of svc.yml, or proposes it where an operator must agree."""
+"""Applies the `grow` rules of svc.yml, which enlarge a volume when it is nearly full.
+
+Example: with `above: 80` and `by: 50`, a volume of 1000 MB that uses 850 MB grows to 1500 MB.
+Executors measure the use of their volumes once a minute. With `approve: true` the rule only
+proposes the new size to the operator.
+
+A rule stores a *requested size*, as `holdfast volumes grow` does. A replicated volume (an image in
+Ceph) then grows in use, and a local volume at the next restart of its instance.
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from math import ceil
+from typing import NamedTuple
 
 from holdfast.agent.ceph.rules.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.disruption.disruption_budget import DownInstances
@@ -23,121 +32,166 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import GrowthRule
 from holdfast_executor.contract.volume_use import VolumeUse
 
-FOLLOWS_SECONDS = 180.0
-"""So long after an order to grow, a measurement may still be of the smaller file system."""
+CHECK_SECONDS = 5.0
+"""How often the rules are evaluated."""
 
-LOOK_SECONDS = 5.0
-"""How often it is looked for what is due."""
+FILE_SYSTEM_LAG_SECONDS = 180.0
+"""For this long after a request to grow, a measurement may still show the smaller file system."""
 
-AGAIN_SECONDS = 300.0
-"""After so long a volume is to grow again that did not, as its agent had no room after all."""
+RETRY_SECONDS = 300.0
+"""The least time before a rule acts again on a volume whose last request was not carried out."""
+
+
+class _DueGrowth(NamedTuple):
+    """A volume that its rule would enlarge now."""
+
+    volume: AnyVolume
+    rule: GrowthRule
+    growth: ProposedGrowth
 
 
 class GrowthRules:
-    """Looks now and then for volumes that are due; `proposed` wait for an operator."""
+    """The `grow` rules of one service. The core calls `step` in each of its steps."""
 
     def __init__(
-        self, ledger: Ledger, out: Outbox, down: DownInstances, update_waits: Callable[[str], bool]
+        self,
+        ledger: Ledger,
+        outbox: Outbox,
+        down: DownInstances,
+        update_waits: Callable[[str], bool],
     ) -> None:
-        """`update_waits` tells whether an update is kept from an instance by other instances."""
         self._ledger = ledger
-        self._out = out
+        """The service's records."""
+        self._outbox = outbox
         self._down = down
+        """The instances that do not serve."""
         self._update_waits = update_waits
+        """Takes an instance's name, and returns whether others keep an update from reaching it."""
         self._rules = {
             (spec.type, volume.path): volume.grow
             for spec in ledger.service.pods
             for volume in spec.all_volumes
             if volume.grow is not None
         }
-        self._next = 0.0
+        """The rules by pod type and volume path."""
+        self._next_check = 0.0
         self.proposed: tuple[ProposedGrowth, ...] = ()
+        """The proposals that wait for an operator's approval."""
 
     def step(self, now: float) -> None:
-        """Have those volumes grow that are due."""
+        """Apply the rules. During an update, also give failing instances its larger sizes early."""
         ledger = self._ledger
-        updates = ledger.deployed not in (None, ledger.target_id)
-        if not (self._rules or updates) or now < self._next:
+        is_updating = ledger.deployed not in (None, ledger.target_id)
+        if not (self._rules or is_updating) or now < self._next_check:
             return
-        self._next = now + LOOK_SECONDS
-        if updates:
-            for text in grow_ahead_of_update(ledger, self._down.names, self._update_waits, now):
-                self._out.log(text)
+        self._next_check = now + CHECK_SECONDS
+        if is_updating:
+            for line in grow_ahead_of_update(ledger, self._down.names, self._update_waits, now):
+                self._outbox.log(line)
         if self._rules:
-            self._follow_rules(now)
+            self._apply_rules(now)
 
-    def _follow_rules(self, now: float) -> None:
-        proposed = []
-        began = {(each.pod, each.path): each.since for each in self.proposed}
-        for volume, rule, growth in self._due(now):
+    def _apply_rules(self, now: float) -> None:
+        """Grow each volume that is due, or propose that. A new proposal is logged as a warning."""
+        proposals = []
+        first_proposed = {(old.pod, old.path): old.since for old in self.proposed}
+        for volume, rule, growth in self._due_volumes(now):
             if rule.approve:
-                proposed.append(replace(growth, since=began.get((growth.pod, growth.path), now)))
-                continue
-            pod = self._ledger.pods[growth.pod]
-            size = OrderedSize(growth.size_mb, now)
-            self._ledger.put_sizes({size_key(growth.pod, growth.path): size})
-            if not volume.grows_in_use:
-                have_grown(self._ledger, pod)
-            self._out.log(f"{growth.why}. It grows to {growth.size_mb} MB, by the rule in svc.yml")
-        for growth in proposed:
-            if growth not in self.proposed:
-                self._out.log(str(growth), warning=True)
-        self.proposed = tuple(proposed)
+                since = first_proposed.get((growth.pod, growth.path), now)
+                proposals.append(replace(growth, since=since))
+            else:
+                self._grow(volume, growth, now)
+        for proposal in proposals:
+            if proposal not in self.proposed:
+                self._outbox.log(str(proposal), warning=True)
+        self.proposed = tuple(proposals)
 
-    def _due(self, now: float) -> Iterator[tuple[AnyVolume, GrowthRule, ProposedGrowth]]:
+    def _grow(self, volume: AnyVolume, growth: ProposedGrowth, now: float) -> None:
+        """Store the requested size, and schedule a restart if the volume cannot grow in use."""
+        pod = self._ledger.pods[growth.pod]
+        self._ledger.put_sizes(
+            {size_key(growth.pod, growth.path): OrderedSize(growth.size_mb, now)}
+        )
+        if not volume.grows_in_use:
+            have_grown(self._ledger, pod)
+        self._outbox.log(f"{growth.why}. It grows to {growth.size_mb} MB, by the rule in svc.yml")
+
+    def _due_volumes(self, now: float) -> Iterator[_DueGrowth]:
+        """Yield the volumes that are fuller than their rule allows, and may grow now."""
         for name in self._ledger.instance_names():
             pod = self._ledger.pods.get(name)
-            for volume in (each for each in volumes_of(self._ledger, pod) if each.can_grow):
+            if pod is None:
+                continue
+            for volume in volumes_of(self._ledger, pod):
                 rule = self._rules.get((type_of(name), volume.path))
-                if not pod or not rule:
+                if rule is None or not volume.can_grow:
                     continue
-                stalled = fails_to_start(self._ledger, pod, now)
-                if obstacle(self._ledger, Activity.GROWTH_RULE, name, stalled=stalled):
-                    continue
-                use = self._ledger.observed.used.get(volume.id)
-                used = use.used if use else _told_full(pod, volume)
-                if use is not None and volume.has_own_file_system:
-                    used = max(used, self._taken(name, volume, use, now))
+                is_stalled = fails_to_start(self._ledger, pod, now)
+                if obstacle(self._ledger, Activity.GROWTH_RULE, name, stalled=is_stalled):
+                    continue  # another operation, such as a move, is working on the instance
+                used = self._used_mb(pod, volume, now)
                 size = next_size(rule, volume.size_mb, used)
-                if size is not None and self._may_grow(pod, volume, rule, now):
+                if size is not None and self._has_waited_enough(pod, volume, rule, now):
                     why = f"volume {volume.path} of {name} uses {used:.0f} of {volume.size_mb:g} MB"
-                    yield volume, rule, ProposedGrowth(name, volume.path, size, why)
+                    yield _DueGrowth(volume, rule, ProposedGrowth(name, volume.path, size, why))
 
-    def _taken(self, name: str, volume: AnyVolume, use: VolumeUse, now: float) -> float:
-        """Return the MB of an image that are not free, also those that its file system needs."""
-        last = order_of(self._ledger.sizes, name, volume.path)
-        if not use.disk or (last is not None and now - last.at < FOLLOWS_SECONDS):
-            return 0.0
-        own = min(max(0.0, volume.size_mb - use.disk), OVERHEAD_MB + OVERHEAD * volume.size_mb)
-        return use.disk - use.free + own
+    def _used_mb(self, pod: Pod, volume: AnyVolume, now: float) -> float:
+        """Return how much of the volume is in use.
 
-    def _may_grow(self, pod: Pod, volume: AnyVolume, rule: GrowthRule, now: float) -> bool:
-        """Return whether the last order is long enough ago. One that is down does not wait for
-        that: more room may be all that it lacks.
+        Without a measurement, a volume counts as full if a task has failed because it was full.
         """
-        last = order_of(self._ledger.sizes, pod.name, volume.path)
-        if last is None:
+        measurement = self._ledger.observed.used.get(volume.id)
+        if measurement is None:
+            return volume.size_mb if _has_failed_for_full_volume(pod, volume) else 0.0
+        if volume.has_own_file_system:
+            return max(measurement.used, self._not_free_mb(pod, volume, measurement, now))
+        return measurement.used
+
+    def _not_free_mb(
+        self, pod: Pod, volume: AnyVolume, measurement: VolumeUse, now: float
+    ) -> float:
+        """Return how much of a volume with its own file system is not free, or 0 if unknown.
+
+        This includes the space that the file system needs for itself.
+        """
+        last_request = order_of(self._ledger.sizes, pod.name, volume.path)
+        may_be_outdated = last_request and now - last_request.at < FILE_SYSTEM_LAG_SECONDS
+        if not measurement.disk or may_be_outdated:
+            return 0.0
+        beyond_file_system = max(0.0, volume.size_mb - measurement.disk)
+        overhead = min(beyond_file_system, OVERHEAD_MB + OVERHEAD * volume.size_mb)
+        return measurement.disk - measurement.free + overhead
+
+    def _has_waited_enough(self, pod: Pod, volume: AnyVolume, rule: GrowthRule, now: float) -> bool:
+        """Return whether the rule's `wait` since the last request for this volume is over.
+
+        A failing instance need not wait, because free space may be all that it lacks.
+        """
+        last_request = order_of(self._ledger.sizes, pod.name, volume.path)
+        if last_request is None:
             return True
-        if last.size_mb > volume.size_mb:  # it has yet to grow, or could not
-            return now >= last.at + max(rule.wait, AGAIN_SECONDS)
-        return now >= last.at + rule.wait or self._down.fails(pod.name)
+        if last_request.size_mb > volume.size_mb:  # it has yet to grow, or its agent had no space
+            return now >= last_request.at + max(rule.wait, RETRY_SECONDS)
+        return now >= last_request.at + rule.wait or self._down.fails(pod.name)
 
 
 def next_size(rule: GrowthRule, size_mb: float, used_mb: float) -> int | None:
-    """Return the size that a volume gets; None while it has room, or is as large as it may be."""
+    """Return the volume's new size, or None if it has enough space or has reached `up_to_mb`.
+
+    The size grows by `rule.by` percent, repeatedly, until at most `rule.above` percent are used.
+    """
     size: float = size_mb
     while used_mb > size * rule.above / 100 and size < rule.up_to_mb:
         size = min(rule.up_to_mb, ceil(size * (100 + rule.by) / 100))
     return int(size) if size > size_mb else None
 
 
-def _told_full(pod: Pod, volume: AnyVolume) -> float:
-    """Return the use of a volume that was not measured: all of it if its server failed for that."""
+def _has_failed_for_full_volume(pod: Pod, volume: AnyVolume) -> bool:
+    """Return whether the instance has a present failure whose cause is that this volume is full."""
     cause = instance_cause(pod)
-    full = (
+    return (
         cause is not None
         and not cause.over
         and cause.failed.kind is FailureKind.DISK_FULL
         and volume.path in cause.failed.full_volumes
     )
-    return volume.size_mb if full else 0.0

@@ -1,6 +1,13 @@
-"""Destroys the key of a volume, so that its data cannot be read wherever its disk is."""
+"""Carries out `holdfast volumes destroy --shred`, which also destroys the volume's encryption key.
 
-from collections.abc import Mapping
+Without its key the data cannot be read, even on a disk that the scheduler can no longer reach.
+The scheduler keeps each volume's key in ZooKeeper, and may have copies in further places.
+
+The core does no input or output. So the command asks the engine to drop the key, and is then tried
+again in each step, until `ledger.keys` shows that the key is gone from every place.
+"""
+
+from collections.abc import Mapping, Sequence
 
 from holdfast.core.effects import DropKey
 from holdfast.core.errors import Conflict, NotFound, NotYet
@@ -12,12 +19,13 @@ from holdfast.core.replicated.orders import is_replicated
 from holdfast.core.volumes.destroy import copying_to, destroy_volume
 from holdfast.core.volumes.quarantined import Quarantined
 
-OUT_OF_REACH = (
+REMAINING_COPIES = (
     "Holdfast cannot reach ZooKeeper's logs and snapshots, or copies and versions that others keep:"
     " whoever has one of them and the state key has this key, until you change the state key and"
     " destroy the former one. A machine that has run the instance may have the key in its memory"
     " until it is restarted"
 )
+"""The part of the reply that says where the key may still exist."""
 
 
 def shred_volume(
@@ -27,72 +35,101 @@ def shred_volume(
     quarantined: Mapping[str, Quarantined],
     now: float,
 ) -> str | None:
-    """Destroy the volume and its key. Return the answer once the key is known to be gone. None
-    if the engine has yet to act, and the command is to be tried again in the next step."""
-    kept = ledger.keys.known.get(volume_id)
-    if kept is None or kept.service != ledger.service.name or kept.secret:
-        raise _refusal(ledger, volume_id, kept, quarantined)
+    """Destroy the volume and its key. Raises CommandRefused.
+
+    Return the reply once the key is known to be gone. Return None while the engine has yet to act.
+    `quarantined` has the volumes that no record explains, and `owner` is the value of `--owner`,
+    which the operator must give for such a volume of another service.
+    """
+    key = ledger.keys.known.get(volume_id)
+    # A key that is derived from an operator's `secret` is not the scheduler's to destroy.
+    if key is None or key.service != ledger.service.name or key.secret:
+        raise _refusal(ledger, volume_id, key, quarantined)
     shredding.refuse_in_use(ledger, volume_id)
-    ids = [volume_id, *shredding.with_same_key(ledger, volume_id)]
-    if not kept.shredded and not shredding.was_forgotten(ledger, volume_id):
-        if move := copying_to(ledger, volume_id):  # `destroy_volume` may give up its whole target
-            raise Conflict(
-                f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed."
-                f" Its key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
-            )
-        if is_replicated(ledger, volume_id):
-            owner = None  # a framework that has taken it over needs the key
-        try:
-            destroy_volume(ledger, volume_id, owner, quarantined, now)
-        except NotFound:  # it was forgotten with its machine, or its record is lost
-            shredding.require_listings(ledger, volume_id)
-    copies = [ledger.keys.known[each] for each in ids]
-    if not all(each.shredded for each in copies):
-        ledger.key_orders += [DropKey(each, shred=True) for each in ids]
+
+    # A volume that was made from a snapshot has a copy of its origin's key. All copies must go.
+    volume_ids = [volume_id, *shredding.with_same_key(ledger, volume_id)]
+    if not key.shredded and not shredding.was_forgotten(ledger, volume_id):
+        _mark_for_destruction(ledger, volume_id, owner, quarantined, now)
+    keys = [ledger.keys.known[id_] for id_ in volume_ids]
+    if not all(key.shredded for key in keys):
+        ledger.key_orders += [DropKey(id_, shred=True) for id_ in volume_ids]
         return None
-    kept = max(copies, key=lambda each: (bool(each.uncopied), each.copying))
-    if kept.copying and not kept.uncopied:
-        second = " and ".join(ledger.keys.places)
-        raise NotYet(
-            f"the key of volume {volume_id} is gone from ZooKeeper, and is still being removed from"
-            f" {second}. Repeat the command to see when that is done",
-            second,
-        )
-    if kept.uncopied:
-        raise Conflict(
-            f"the key of volume {volume_id} is gone from ZooKeeper, but NOT from all its places:"
-            f" {kept.uncopied}. The scheduler keeps trying. Repeat the command to see when it is"
-        )
+
+    _require_gone_from_all_places(ledger, volume_id, keys)
     places = " and ".join(("ZooKeeper", *ledger.keys.places))
-    text = f"the key of volume {volume_id} is destroyed in {places}. {OUT_OF_REACH}"
-    if volume_id in ledger.intents:
-        text += (
+    reply = f"the key of volume {volume_id} is destroyed in {places}. {REMAINING_COPIES}"
+    if volume_id in ledger.intents:  # the volume itself is marked for destruction, and still exists
+        reply += (
             ". The volume is destroyed when its agent offers it. If that never comes back, type"
             f" `holdfast volumes forget {volume_id}`"
         )
-    return text
+    return reply
+
+
+def _mark_for_destruction(
+    ledger: Ledger,
+    volume_id: str,
+    owner: str | None,
+    quarantined: Mapping[str, Quarantined],
+    now: float,
+) -> None:
+    """Do what `volumes destroy` does, which also refuses a volume that is in use."""
+    # `destroy_volume` could give up all volumes of a move's target, and not only this one.
+    if move := copying_to(ledger, volume_id):
+        raise Conflict(
+            f"volume {volume_id} is the target of a move of {move.pod}. Nothing was changed."
+            f" Its key is destroyed with the half copy: `holdfast pod move {move.pod} --cancel`"
+        )
+    if is_replicated(ledger, volume_id):
+        # Ignore `--owner`: another framework that has taken this Ceph image over needs the key.
+        owner = None
+    try:
+        destroy_volume(ledger, volume_id, owner, quarantined, now)
+    except NotFound:
+        # Only the key is left: the volume was forgotten with its machine, or its record is lost.
+        # Each Ceph pool must have responded, because one may have the volume in use.
+        shredding.require_listings(ledger, volume_id)
+
+
+def _require_gone_from_all_places(ledger: Ledger, volume_id: str, keys: Sequence[KeyState]) -> None:
+    """Raise CommandRefused while a place other than ZooKeeper still has one of the keys."""
+    # `uncopied` is the error of a failed removal. `copying` says that a removal is under way.
+    worst = max(keys, key=lambda key: (bool(key.uncopied), key.copying))
+    if worst.uncopied:
+        raise Conflict(
+            f"the key of volume {volume_id} is gone from ZooKeeper, but NOT from all its places:"
+            f" {worst.uncopied}. The scheduler keeps trying. Repeat the command to see when it is"
+        )
+    if worst.copying:
+        places = " and ".join(ledger.keys.places)
+        raise NotYet(
+            f"the key of volume {volume_id} is gone from ZooKeeper, and is still being removed from"
+            f" {places}. Repeat the command to see when that is done",
+            places,
+        )
 
 
 def _refusal(
-    ledger: Ledger, volume_id: str, kept: KeyState | None, quarantined: Mapping[str, Quarantined]
+    ledger: Ledger, volume_id: str, key: KeyState | None, quarantined: Mapping[str, Quarantined]
 ) -> Conflict | NotFound:
-    volumes = recorded_volumes(ledger)
-    found = {id_: encryption_in(item.labels) for id_, item in quarantined.items()}
-    found |= {id_: volume.encryption for id_, volume in volumes.items()}
-    its = found.get(volume_id)
-    if kept is not None and kept.service == ledger.service.name:
-        its = Encryption(kept.secret)
-    elif volume_id not in found:
+    """Return the error for a volume whose key this service cannot destroy."""
+    encryptions = {id_: encryption_in(item.labels) for id_, item in quarantined.items()}
+    encryptions |= {id_: volume.encryption for id_, volume in recorded_volumes(ledger).items()}
+    encryption = encryptions.get(volume_id)
+    if key is not None and key.service == ledger.service.name:
+        encryption = Encryption(key.secret)
+    elif volume_id not in encryptions:
         return NotFound(
             f"there is no volume {volume_id}, and no key of it; `holdfast volumes list` shows all"
         )
-    if its is None:
+    if encryption is None:
         why = "it is not encrypted, so there is no key to destroy"
-    elif its.secret:
+    elif encryption.secret:
         why = (
-            f"its key is derived from secret {its.secret}, which Holdfast cannot destroy. Its data"
-            " is unreadable once all copies of that secret are gone: first move the other volumes"
-            " to another secret"
+            f"its key is derived from secret {encryption.secret}, which Holdfast cannot destroy."
+            " Its data is unreadable once all copies of that secret are gone: first move the other"
+            " volumes to another secret"
         )
     else:
         why = "this service does not have its key, so it cannot tell that the key is gone"

@@ -1,4 +1,13 @@
-"""Has volumes shrink, by an operator's order alone, and only if their data fits well."""
+"""Carries out `holdfast volumes shrink`, which makes local volumes smaller and keeps their data.
+
+Only this command shrinks a volume. A smaller `size` in svc.yml never does. Mesos' SHRINK_VOLUME
+does not check how much data a volume has, so this module compares the new size with the last
+measurement of the volume's executor.
+
+There are two steps. `shrink_volumes` stores the requested size and a pending restart in the ledger,
+which holds the service's records. When the instance has stopped and its volumes are offered,
+`Shrinking` returns the offer operations.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -15,100 +24,120 @@ from holdfast.core.volumes.named import find_volumes, specs_of
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 
-FITS = 0.8
-"""The part of the new size that may be in use."""
+MAX_USED_FRACTION = 0.8
+"""The data may take at most this part of the new size."""
 
-PATIENCE_SECONDS = 10.0
-"""The longest that an instance waits for its volumes to shrink; then it starts as they are."""
+TIMEOUT_SECONDS = 10.0
+"""How long a stopped instance waits for its volumes to shrink. Then it starts with the old size."""
 
 
 def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: float) -> str:
-    """Have the volume at `path` shrink to that size, and return the answer; `target` is as in
-    `grow_volumes`.
+    """Request that size for the volumes at `path`, and return the reply to the operator.
+
+    `target` is the id of a volume, an instance, or a pod type for all of its instances.
+    Raises CommandRefused.
     """
     named = find_volumes(ledger, target, path)
-    owner, path, held = named.owner, named.path, named.volumes
-    if not all(volume.can_shrink for volume in held.values()):
+    owner, path, volumes = named.owner, named.path, named.volumes
+    if not all(volume.can_shrink for volume in volumes.values()):
         raise Conflict(f"a replicated volume cannot shrink. Nothing was changed of {target}")
-    large = {name: volume for name, volume in held.items() if volume.size_mb > size_mb}
-    if {volume.size_mb for volume in held.values()} == {size_mb}:
+    if {volume.size_mb for volume in volumes.values()} == {size_mb}:
+        # The present size cancels a request to grow that is still waiting.
         return take_back(ledger, named, size_mb, now)
-    if not large:
-        most = max((volume.size_mb for volume in held.values()), default=0)
-        text = f"volume {path} of {owner} has {scalar_text(most)} MB. Nothing was changed"
-        raise Conflict(text)
-    least = specs_of(ledger, owner)[path].size_mb
-    if size_mb < least:
+
+    too_large = {name: volume for name, volume in volumes.items() if volume.size_mb > size_mb}
+    if not too_large:
+        largest = scalar_text(max((volume.size_mb for volume in volumes.values()), default=0))
+        raise Conflict(f"volume {path} of {owner} has {largest} MB. Nothing was changed")
+    minimum_mb = specs_of(ledger, owner)[path].size_mb
+    if size_mb < minimum_mb:
         raise Conflict(
-            f"svc.yml asks for at least {least} MB. Nothing was changed. Set a smaller `size` there"
-            " first: that alone changes no volume",
+            f"svc.yml asks for at least {minimum_mb} MB. Nothing was changed. Set a smaller `size`"
+            " there first: that alone changes no volume",
         )
-    for name, volume in large.items():
-        if (why := _does_not_fit(ledger, volume, size_mb)) is not None:
+    for name, volume in too_large.items():
+        if why := _why_data_does_not_fit(ledger, volume, size_mb):
             raise Conflict(f"volume {path} of {name} {why}. Nothing was changed")
-    orders: dict[str, OrderedSize | None] = {size_key(name, path): None for name in held}
-    orders[size_key(owner, path)] = OrderedSize(size_mb, now)
-    orders |= {size_key(name, path): OrderedSize(size_mb, now, shrinks=True) for name in large}
-    ledger.put_sizes(orders)
-    for name in held.keys() - large.keys():
+
+    # Replace all earlier requests for these volumes; None removes one.
+    sizes: dict[str, OrderedSize | None] = {size_key(name, path): None for name in volumes}
+    sizes[size_key(owner, path)] = OrderedSize(size_mb, now)
+    for name in too_large:
+        sizes[size_key(name, path)] = OrderedSize(size_mb, now, shrinks=True)
+    ledger.put_sizes(sizes)
+
+    for name in volumes.keys() - too_large.keys():
         stop_growing(ledger, name)
-    for name in large:
+    for name in too_large:
         follow_sizes(ledger, ledger.pods[name])
     return (
-        f"volume {path} of {', '.join(large)} shrinks to {size_mb} MB with its data. Each instance"
-        " restarts for that, one after the other"
+        f"volume {path} of {', '.join(too_large)} shrinks to {size_mb} MB with its data. Each"
+        " instance restarts for that, one after the other"
     )
 
 
 class Shrinking:
-    """Makes volumes smaller before their instance starts."""
+    """The step of the offer evaluator that shrinks an instance's volumes before it starts."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._since: dict[str, float] = {}
+        self._first_attempt: dict[str, float] = {}
+        """By instance name: when SHRINK_VOLUME was first considered for it."""
 
     def operations(self, pod: Pod, pool: AgentPool, now: float) -> tuple[list[Json], list[str]]:
-        """Return what makes the volumes of the instance smaller, and what was decided.
+        """Return the SHRINK_VOLUME operations for the instance, and lines for the log.
 
-        All of them must be on offer. Their new size is used once the agent offers it. Mesos does
-        not look at the data, so its use is looked at again.
+        `pool` has the offered resources of the agent, and must include all the instance's volumes.
+        A request ends when an offer shows the new size, when the data no longer fits, or after
+        `TIMEOUT_SECONDS`.
         """
-        found: list[Json] = []
-        decisions = []
-        for key, order, volume in self._ordered(pod, pool):
-            surplus = round(volume.size_mb - order.size_mb, 3)
-            if surplus > 0:
-                why = _does_not_fit(self._ledger, volume, order.size_mb)
-                if now >= self._since.setdefault(pod.name, now) + PATIENCE_SECONDS:
-                    why = why or "keeps its size: Mesos has not changed it"
-                if why is None:
+        shrink_operations: list[Json] = []
+        log_lines = []
+        for key, requested, volume in self._volumes_to_shrink(pod, pool):
+            surplus_mb = round(volume.size_mb - requested.size_mb, 3)
+            if surplus_mb > 0:
+                why_not = self._why_keeps_size(pod, volume, requested.size_mb, now)
+                if why_not is None:
                     offered = pool.reserved[volume.resource_id]
-                    there = next(disk for disk in offered if disk.persistence_id == volume.id)
-                    found.append(operations.shrink_volume(there.raw, surplus))
+                    disk = next(disk for disk in offered if disk.persistence_id == volume.id)
+                    shrink_operations.append(operations.shrink_volume(disk.raw, surplus_mb))
                     continue
-                decisions.append(f"volume {volume.path} of {pod.name} {why}")
-            self._ledger.put_sizes({key: replace(order, shrinks=False)})
-        if not found:
-            self._since.pop(pod.name, None)
-        return found, decisions
+                log_lines.append(f"volume {volume.path} of {pod.name} {why_not}")
+            self._ledger.put_sizes({key: replace(requested, shrinks=False)})
+        if not shrink_operations:
+            self._first_attempt.pop(pod.name, None)
+        return shrink_operations, log_lines
 
-    def _ordered(self, pod: Pod, pool: AgentPool) -> Iterator[tuple[str, OrderedSize, Volume]]:
-        """Yield the volumes that are to shrink, in the size that the agent offers them."""
-        for volume in pod.reservation.volumes if pod.reservation and self._ledger.sizes else ():
+    def _why_keeps_size(self, pod: Pod, volume: Volume, size_mb: int, now: float) -> str | None:
+        """Return why the request is given up, or None. The data may have grown meanwhile."""
+        first_attempt = self._first_attempt.setdefault(pod.name, now)
+        if why := _why_data_does_not_fit(self._ledger, volume, size_mb):
+            return why
+        if now >= first_attempt + TIMEOUT_SECONDS:
+            return "keeps its size: Mesos has not changed it"
+        return None
+
+    def _volumes_to_shrink(
+        self, pod: Pod, pool: AgentPool
+    ) -> Iterator[tuple[str, OrderedSize, Volume]]:
+        """Yield each request to shrink: its key, the request, and the volume as offered."""
+        if pod.reservation is None or not self._ledger.sizes:
+            return
+        for volume in pod.reservation.volumes:
             key = size_key(pod.name, volume.path)
-            order = self._ledger.sizes.get(key)
-            if order is not None and order.shrinks:
-                yield key, order, sized(volume, pool)
+            requested = self._ledger.sizes.get(key)
+            if requested is not None and requested.shrinks:
+                yield key, requested, sized(volume, pool)
 
 
-def _does_not_fit(ledger: Ledger, volume: AnyVolume, size_mb: int) -> str | None:
-    """Return why the volume cannot become that small; None if its data fits well."""
+def _why_data_does_not_fit(ledger: Ledger, volume: AnyVolume, size_mb: int) -> str | None:
+    """Return why the volume cannot become that small, or None if its data leaves enough space."""
     use = ledger.observed.used.get(volume.id)
     if use is None:
         return "was not measured yet: that takes up to a minute once its instance runs"
-    if use.used > FITS * size_mb:
+    if use.used > MAX_USED_FRACTION * size_mb:
         return (
-            f"uses {use.used:.0f} MB, more than {FITS:.0%} of {size_mb} MB. It needs at least"
-            f" {use.used / FITS:.0f} MB"
+            f"uses {use.used:.0f} MB, more than {MAX_USED_FRACTION:.0%} of {size_mb} MB. It needs"
+            f" at least {use.used / MAX_USED_FRACTION:.0f} MB"
         )
     return None

@@ -1,4 +1,7 @@
-"""Finds how much disk each volume of a service takes, which can be more than svc.yml asks for."""
+"""Computes how much disk the volumes of a service take, for the disk limit of the site's policy.
+
+A volume can be larger than svc.yml says, because an operator or a `grow` rule has enlarged it.
+"""
 
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.records.sizes import ordered_size
@@ -6,11 +9,18 @@ from holdfast.core.records.stored_service import StoredService
 from holdfast.service.policy.limits import Taken
 
 
-def taken_disk(known: StoredService) -> Taken:
-    """A MOUNT volume has a whole disk, whatever it asks for, so its real size is left out."""
+def taken_disk(state: StoredService) -> Taken:
+    """Return a function that gives the MB of a volume, by its instance's name and its path.
 
-    def taken(name: str, path: str) -> int:
-        has = (v for v in volumes_of(known, known.pods.get(name)) if v.path == path and v.can_grow)
-        return max([ordered_size(known.sizes, name, path), *(int(v.size_mb) for v in has)])
+    That is the larger of the volume's present size and the size that was requested for it. The
+    present size of a MOUNT volume does not count: it has an entire disk, whatever it asks for.
+    """
 
-    return taken
+    def taken_mb(name: str, path: str) -> int:
+        sizes = [ordered_size(state.sizes, name, path)]
+        for volume in volumes_of(state, state.pods.get(name)):
+            if volume.path == path and volume.can_grow:
+                sizes.append(int(volume.size_mb))
+        return max(sizes)
+
+    return taken_mb

@@ -84,7 +84,7 @@ def rebalances_anywhere(patch):
 
 def returns_to_a_volume_outside(patch):
     patch.setattr(from_agent, "forbidden_reservation", nothing)
-    patch.setattr(from_agent.FromAgent, "_must_be_seen", nothing)  # its offer is judged, too
+    patch.setattr(from_agent.FromAgent, "_needs_offer", nothing)  # its offer is judged, too
 
 
 def replicates_in_any_storage(patch):

@@ -126,7 +126,7 @@ def recommends_any_foreign_volume(patch):
 
 
 def spares_all_after_a_snapshot(patch):
-    patch.setattr(from_storage, "_as_it_is", lambda *arguments: None)
+    patch.setattr(from_storage, "_work_done_so_far", lambda *arguments: None)
 
 
 def lets_a_replay_hide_the_damage(patch):
