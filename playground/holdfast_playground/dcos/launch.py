@@ -3,6 +3,7 @@
 import ctypes
 import json
 import os
+import sys
 
 AGENT_ROOT = "PLAYGROUND_AGENT_ROOT"
 AGENT_MOUNTS = "PLAYGROUND_AGENT_MOUNTS"
@@ -14,6 +15,9 @@ PRIVATE = 0x44000
 """MS_PRIVATE | MS_REC"""
 READ_ONLY = 0x1021
 """MS_BIND | MS_REMOUNT | MS_RDONLY"""
+DETACH = 2
+"""MNT_DETACH"""
+LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def in_root(launch_info: str) -> str:
@@ -28,27 +32,44 @@ def in_root(launch_info: str) -> str:
     sources = json.loads(os.environ[AGENT_MOUNTS])
     volumes = (mount["target"] for mount in info.get("mounts", ()))
     sources |= {path: path for path in volumes if outside(path) != path}
-    mounts = [{"source": root, "target": root, "flags": BIND}]
+    arguments = [sys.executable, "-IS", __file__, root, json.dumps(sources)]
+    enter = {"shell": False, "value": sys.executable, "arguments": arguments}
+    info.setdefault("pre_exec_commands", []).append(enter)
+    return json.dumps(info)
+
+
+def enter_root(root: str, sources: dict[str, str]) -> None:
+    """Mount the `sources` by their targets in the root, and make it this mount namespace's root.
+
+    That also moves the launcher, whose child this process is. Mesos' own `rootfs` would not do:
+    before 1.9 it takes no mounts at this point, and before 1.8 it needs /proc/sysrq-trigger.
+    """
+    _mount(root, root, BIND)
     for target, source in sources.items():
         is_file = os.path.isfile(source)
         os.makedirs(root + (os.path.dirname(target) if is_file else target), exist_ok=True)
         if is_file:
             open(root + target, "a").close()
-        mounts.append({"source": source, "target": root + target, "flags": BIND})
+        _mount(source, root + target, BIND)
         if source != target:  # the programs, which are in the user's cache
-            mounts.append({"target": root + target, "flags": READ_ONLY})
-    operations = info.setdefault("file_operations", [])
-    operations += ({"operation": "MOUNT", "mount": mount} for mount in mounts)
-    return json.dumps(info | {"rootfs": root})
+            _mount(None, root + target, READ_ONLY)
+    os.chdir(root)
+    # The previous root ends up mounted over the new one, and is detached: see pivot_root(2).
+    if LIBC.pivot_root(b".", b".") or LIBC.umount2(b".", DETACH):
+        raise OSError(ctypes.get_errno(), f"cannot enter {root}")
+
+
+def _mount(source: str | None, target: str, flags: int) -> None:
+    if LIBC.mount(source and os.fsencode(source), os.fsencode(target), None, flags, None):
+        raise OSError(ctypes.get_errno(), f"cannot mount {target}")
 
 
 def use_hosts_file() -> None:
     """Let this process, and no other, resolve names as the agent's tasks do. Raises OSError."""
-    libc = ctypes.CDLL(None, use_errno=True)
     if (
-        libc.unshare(CLONE_NEWNS)
-        or libc.mount(None, b"/", None, PRIVATE, None)
-        or libc.mount(os.fsencode(outside("/etc/hosts")), b"/etc/hosts", None, BIND, None)
+        LIBC.unshare(CLONE_NEWNS)
+        or LIBC.mount(None, b"/", None, PRIVATE, None)
+        or LIBC.mount(os.fsencode(outside("/etc/hosts")), b"/etc/hosts", None, BIND, None)
     ):
         raise OSError(ctypes.get_errno(), "cannot mount the agent's /etc/hosts")
 
@@ -59,3 +80,7 @@ def outside(path: str) -> str:
         if f"{path}/".startswith(f"{target}/"):
             return f"{source}{path.removeprefix(target)}"
     return os.environ[AGENT_ROOT] + path
+
+
+if __name__ == "__main__":
+    enter_root(sys.argv[1], json.loads(sys.argv[2]))
