@@ -5,9 +5,10 @@ from dataclasses import FrozenInstanceError, fields, is_dataclass
 import pytest
 
 from holdfast.core import view
-from holdfast.core.records import pods
+from holdfast.core.records import pods, reservations, task_records
 
-SHARED = [each for module in (pods, view) for each in vars(module).values() if is_dataclass(each)]
+MODULES = pods, reservations, task_records, view
+SHARED = [each for module in MODULES for each in vars(module).values() if is_dataclass(each)]
 
 
 @pytest.mark.parametrize("kind", [each for each in SHARED if isinstance(each, type)])

@@ -1,4 +1,12 @@
-"""The record of a backup of svc.yml: when it was last made, and restored on trial."""
+"""The stored record of when a backup was last made and tested, and findings about backups.
+
+Each section under `backups` in svc.yml has a plan that makes the backups, such as `backup-daily`.
+A second plan, such as `verify-daily`, makes test restores: it restores a backup only to prove that
+the backup works. The stored keys call a test restore a "trial". `core/backups/` keeps the record up
+to date, and derives findings from it. The findings are shown to operators, and are not stored.
+
+All times are in seconds since the epoch.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -8,90 +16,120 @@ from typing import Any, NamedTuple
 from holdfast.core.records.causes import Cause, cause_from_json, cause_to_json
 
 BACKUPS = "backups/"
+"""The folder of the `BackupRecord`s in ZooKeeper. Each record is named after its plan."""
 
 
 class BackupOf(NamedTuple):
-    """The plan of a backup or of its trial, and the pod instance or pod type that it is for."""
+    """A plan of backups, together with the instance or pod type whose backups are meant."""
 
     plan: str
+    """The plan that makes or tests the backups; "" if the subject is only a repository."""
     owner: str
+    """The name of a pod instance or a pod type. Without a plan it is the name of the repository."""
 
 
 class FindingKind(Enum):
-    """The kinds of findings on backups. They are not stored."""
+    """The kinds of findings about backups. The values are not stored."""
 
     FAILED = auto()
+    """The last try of a backup has failed, or a test restore could not be carried out."""
     LONG_STOP = auto()
+    """An instance has been stopped for its backup for a long time."""
     LATE = auto()
+    """A backup is overdue."""
     NO_REPOSITORY = auto()
+    """The scheduler lacks the repository that svc.yml names, or the service may not use it."""
     TRIAL_FAILED = auto()
+    """A test restore could not restore the backup."""
     AT_RISK = auto()
+    """The repository of a backup has a problem."""
     TRIAL_LATE = auto()
+    """Two test restores in a row were missed."""
     SUSPENDED = auto()
+    """An operator has suspended the schedule."""
     CAVEAT = auto()
+    """A backup or a restore has succeeded with a warning."""
     NOT_RESTORED = auto()
+    """An instance was replaced with empty volumes, so its new backups lack its previous data."""
     NOT_PRUNED = auto()
+    """No old backups are removed until a restore has ended."""
     OTHER_REPOSITORY = auto()
+    """A repository that no section of svc.yml writes to has a problem."""
     SETTINGS = auto()
+    """The env-file of a repository needs an operator's attention."""
     FILLING = auto()
+    """The disk of a repository is nearly full."""
 
 
 class Finding(NamedTuple):
-    """What is to be said of a backup `since` then. One on a repository alone is `of` no plan, and
-    has the repository as its owner. `command` replaces the usual one of its kind."""
+    """A problem or a remark about backups that operators are shown."""
 
     kind: FindingKind
     of: BackupOf
+    """The backups, or the repository, that the finding is about."""
     since: float
+    """When the situation began."""
     text: str
+    """The message for operators."""
     command: str = ""
+    """The command that operators should type; "" for the usual command of this kind of finding."""
 
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """The last restore on trial of a backup; `fault` says why it failed, if it did."""
+    """The result of the last test restore that an instance has carried out."""
 
     at: float
+    """When the test restore began."""
     fault: Cause | None = None
+    """Why the test restore failed; None if it passed."""
 
 
 class Seen(NamedTuple):
-    """While the records said that an instance's last good backup began at `made`, the `newest` in
-    the repositories began at that time; 0 without any. It is `elsewhere` if only a former `to` has
-    it."""
+    """The result of looking for an instance's last good backup in the repositories."""
 
     made: float
+    """When that backup began, according to the records at the time of the search."""
     newest: float
+    """When the newest backup in the repositories began; 0 if the instance has no backup there."""
     elsewhere: bool = False
+    """Whether the backup is only in a repository that `to` in svc.yml no longer names."""
 
 
 @dataclass(frozen=True, slots=True)
 class BackupRecord:
-    """A backup by the name of its plan. Times are in seconds since the epoch.
-
-    `since` is when the scheduler first had it to make; `made` is when the last good backup of each
-    pod instance began, `trials` are the last ones that instances have carried out. If that
-    backup was deleted or lost, `left` has when the newest began that still exists; 0 without any.
-    `renewed` is when an instance last left its data for other volumes: no earlier backup is of
-    its present ones. It is kept only under the guardrail `max-backup-age`.
-    """
+    """The stored state of one section under `backups`. All mappings are by instance name."""
 
     plan: str
+    """The name of the plan that makes the backups."""
     since: float
+    """When the scheduler first had to make these backups."""
     made: Mapping[str, float] = field(default_factory=dict)
+    """When the last good backup of each instance began."""
     trials: Mapping[str, Trial] = field(default_factory=dict)
+    """The last test restore that each instance has carried out."""
     left: Mapping[str, float] = field(default_factory=dict)
+    """When the newest remaining backup began, or 0 if none remains. An instance is listed only if
+    its last good backup was deleted or lost."""
     renewed: Mapping[str, float] = field(default_factory=dict)
+    """When each instance last exchanged its volumes for others. No earlier backup has the data of
+    its present volumes. This is recorded only under the site policy's rule `max-backup-age`."""
 
     @property
     def existing(self) -> dict[str, float]:
-        """When the last good backup that exists began, for the instances that have one."""
-        return {name: at for name in self.made if (at := self.last_of(name))}
+        """When the newest good backup that still exists began, for each instance that has one."""
+        times = {}
+        for instance in self.made:
+            began = self.last_of(instance)
+            if began:
+                times[instance] = began
+        return times
 
     def last_of(self, instance: str) -> float:
-        """Return the same for one instance; 0 if it has none."""
-        made = self.made.get(instance, 0.0)
-        return min(made, self.left.get(instance, made))
+        """Return when the instance's newest good backup that still exists began; 0 without one."""
+        last_made = self.made.get(instance, 0.0)
+        newest_remaining = self.left.get(instance, last_made)
+        return min(last_made, newest_remaining)
 
 
 def _trial_to_json(trial: Trial) -> dict[str, Any]:
@@ -103,20 +141,24 @@ def _trial_from_json(data: Mapping[str, Any]) -> Trial:
 
 
 def backup_to_json(record: BackupRecord) -> dict[str, Any]:
-    """Return the record as JSON; `backup_from_json` is its inverse."""
-    return {
+    """Return the JSON to store. `backup_from_json` reads it."""
+    data: dict[str, Any] = {
         "plan": record.plan,
         "since": record.since,
         "made": dict(record.made),
-        "trials": {name: _trial_to_json(trial) for name, trial in record.trials.items()},
-        **({"left": dict(record.left)} if record.left else {}),
-        **({"renewed": dict(record.renewed)} if record.renewed else {}),
+        "trials": {instance: _trial_to_json(trial) for instance, trial in record.trials.items()},
     }
+    if record.left:
+        data["left"] = dict(record.left)
+    if record.renewed:
+        data["renewed"] = dict(record.renewed)
+    return data
 
 
 def backup_from_json(data: Mapping[str, Any]) -> BackupRecord:
-    """Raises KeyError, TypeError or ValueError when `data` is not such a record."""
+    """Read a stored record. Raises KeyError, TypeError or ValueError if the record is damaged."""
     trials = {name: _trial_from_json(trial) for name, trial in data.get("trials", {}).items()}
-    made, left = dict(data["made"]), dict(data.get("left", {}))
+    made = dict(data["made"])
+    newest_remaining = dict(data.get("left", {}))
     renewed = dict(data.get("renewed", {}))
-    return BackupRecord(data["plan"], data["since"], made, trials, left, renewed)
+    return BackupRecord(data["plan"], data["since"], made, trials, newest_remaining, renewed)

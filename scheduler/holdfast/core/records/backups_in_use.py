@@ -1,8 +1,12 @@
-"""Keeps `keep` and `prune` away from backups that are being restored.
+"""Keeps backup tasks from removing old backups while a restore needs one of them.
 
-The task of a backup learns at its launch what it may remove. So while a restore needs a backup of
-a section, the tasks of that section are launched without both, and those from before are ended.
-All backups of the section stay: a restore that fails is repeated with another one.
+A section under `backups` in svc.yml may have the options `keep` and `prune`. Its task then removes
+old backups after it has made a new one. The task learns at its launch whether it may do so.
+Therefore, while a restore needs a backup of a section, the launcher starts the section's tasks
+without both options, and `backups/give_way.py` ends the tasks that were launched earlier.
+
+All backups of the section are protected, because a restore that fails is repeated with another
+backup. The functions read the ledger, which has all records of one service in memory.
 """
 
 from collections.abc import Iterator, Mapping
@@ -18,78 +22,116 @@ from holdfast.service.model import BackupSpec, backup_task, trial_plan
 
 
 def needed_backups(ledger: Ledger) -> Iterator[tuple[str, BackupSource]]:
-    """Yield the backups of this service that are in use, each after who is to get it."""
-    yield from ((name, each) for name, each in ledger.index.restoring.items() if not each.service)
+    """Yield a pair (receiver, backup) for each backup of this service that a restore needs.
+
+    The receiver is the instance that gets the data: `db-0`, or `db-0 of SERVICE` for an instance of
+    another service. A restore counts while it runs, and also while its command still waits.
+    """
+    for receiver, source in ledger.index.restoring.items():
+        is_backup_of_this_service = not source.service
+        if is_backup_of_this_service:
+            yield receiver, source
     for restore in ledger.observed.restores.waiting.values():
         yield from restore.sources.items()
     yield from ledger.observed.restores.of_others.items()
 
 
 def removes(backup: BackupSpec) -> bool:
-    """Return whether its task removes something after a backup."""
+    """Return whether svc.yml asks the section's task to remove old backups after a new one."""
     return bool(backup.keep or backup.prune)
 
 
-def why_spared(ledger: Ledger, name: str, backup: BackupSpec) -> str:
-    """Return why a backup that the instance begins now must remove nothing; "" if it may."""
+def why_spared(ledger: Ledger, instance: str, backup: BackupSpec) -> str | None:
+    """Return why a backup task that the instance starts now must not remove old backups.
+
+    Return None if the task may remove them, or if its section never removes any.
+    """
     if not removes(backup):
-        return ""
+        return None
+    # After lost records were rebuilt, nothing is removed until an operator has resumed the work.
     if awaits_operator(ledger.orders):
         return AFTER_REBUILD
-    for reader, source in needed_backups(ledger):
+    for receiver, source in needed_backups(ledger):
         if source.backup == backup.name:
-            return f"the restore of {reader} needs a backup"
-    for tester in _testers(ledger, trial_plan(backup.name)):
-        if tester == name or backup.member:
+            return f"the restore of {receiver} needs a backup"
+    for tester in _instances_with_test_restore(ledger, trial_plan(backup.name)):
+        # With `member`, one instance backs up for all, and its task removes the backups of all.
+        if tester == instance or backup.member:
             return f"the test restore of {tester} needs a backup"
-    return ""
+    return None
 
 
 def suspended(ledger: Ledger, now: float) -> Iterator[Finding]:
-    """Yield remarks for operators: a restore that never ends would let the repository fill."""
-    readers = {source.backup: reader for reader, source in needed_backups(ledger)}
-    for plan, (pod, backup) in ledger.service.backups.items():
-        if backup.name in readers and removes(backup):
-            text = f"{plan} removes no old backups until the restore of {readers[backup.name]} ends"
-            yield Finding(FindingKind.NOT_PRUNED, BackupOf(plan, pod.type), now, text)
+    """Yield a finding for each section that removes no old backups because of a restore.
+
+    Operators must know this, because a restore that never ends would let the repository fill.
+    """
+    receiver_by_section = {source.backup: receiver for receiver, source in needed_backups(ledger)}
+    for plan, (pod_spec, backup) in ledger.service.backups.items():
+        if backup.name in receiver_by_section and removes(backup):
+            receiver = receiver_by_section[backup.name]
+            text = f"{plan} removes no old backups until the restore of {receiver} ends"
+            yield Finding(FindingKind.NOT_PRUNED, BackupOf(plan, pod_spec.type), now, text)
 
 
-def _testers(ledger: Ledger, plan: str) -> Iterator[str]:
-    """Yield the instances that have their turn for a test restore, or wait to test a chosen one."""
-    yield from (name for name, turns in ledger.turns.items() if plan in turns)
-    runs = ledger.runs[plan].runs if plan in ledger.runs else ()
-    yield from (run.only for run in runs if run.backup_id and not run.ended)
+def _instances_with_test_restore(ledger: Ledger, plan: str) -> Iterator[str]:
+    """Yield the instances that need a backup for `plan`, which is a plan of test restores.
+
+    These instances have their turn in the plan's run, or wait to test a backup that was chosen.
+    """
+    for instance, turn_by_plan in ledger.turns.items():
+        if plan in turn_by_plan:
+            yield instance
+    if plan not in ledger.runs:
+        return
+    for run in ledger.runs[plan].runs:
+        if run.backup_id and not run.ended:
+            yield run.only
 
 
 def may_remove(ledger: Ledger, pod: Pod, section: str, maker: str) -> bool:
-    """Return whether the instance is making a backup after which it may remove one of `maker`.
+    """Return whether `pod` runs a backup task that may remove backups of the instance `maker`.
 
-    What a former scheduler has launched may.
+    `section` is the name of the section in svc.yml. Only the memory of this scheduler process says
+    that a task was launched without `keep` and `prune`. So a task that a previous scheduler has
+    launched counts as a task that may remove backups.
     """
     task = pod.task(backup_task(section))
-    if (
-        task is None
-        or task.dead
-        or ledger.observed.restores.sparing.get((pod.name, task.name)) == task.id
-    ):
+    if task is None or task.dead:
         return False
-    backup = next((t.backup for t in ledger.spec_of(pod).tasks if t.name == task.name), None)
-    if backup is None or not removes(backup) or mode_of(pod, task, backup) is not Mode.BACK_UP:
+    harmless_task_id = ledger.observed.restores.sparing.get((pod.name, task.name))
+    if task.id == harmless_task_id:
         return False
-    return pod.name == maker or (bool(backup.member) and pod.type == type_of(maker))
+    task_specs = ledger.spec_of(pod).tasks
+    backup = next((spec.backup for spec in task_specs if spec.name == task.name), None)
+    if backup is None or not removes(backup):
+        return False
+    if mode_of(pod, task, backup) is not Mode.BACK_UP:  # the same task also restores and checks
+        return False
+    if pod.name == maker:
+        return True
+    backs_up_for_all = bool(backup.member)
+    return backs_up_for_all and pod.type == type_of(maker)
 
 
-def maker_of(reader: str, source: BackupSource) -> str:
-    """Return the instance that has made a backup of `Restores.needed`."""
-    return source.instance or reader.partition(" ")[0]
+def maker_of(receiver: str, source: BackupSource) -> str:
+    """Return the instance that has made the backup, for a pair that `needed_backups` yields."""
+    if source.instance:
+        return source.instance
+    # The maker has the receiver's name. That name may be followed by the receiver's service.
+    return receiver.partition(" ")[0]
 
 
 def tell_of_copies(ledgers: Mapping[str, Ledger]) -> None:
-    """Let each service of a framework know which of its backups the others begin with."""
-    needed: dict[str, dict[str, BackupSource]] = {}
+    """Record in each ledger which of the service's backups other services are being restored from.
+
+    `ledgers` has the ledgers of all services of the framework, by service name.
+    """
+    needed_by_service: dict[str, dict[str, BackupSource]] = {}
     for service, ledger in ledgers.items():
-        for name, source in ledger.index.restoring.items():
+        for instance, source in ledger.index.restoring.items():
             if source.service:
-                needed.setdefault(service_key(source.service), {})[f"{name} of {service}"] = source
+                needed = needed_by_service.setdefault(service_key(source.service), {})
+                needed[f"{instance} of {service}"] = source
     for service, ledger in ledgers.items():
-        ledger.observed.restores.of_others = needed.get(service_key(service), {})
+        ledger.observed.restores.of_others = needed_by_service.get(service_key(service), {})

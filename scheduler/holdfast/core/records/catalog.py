@@ -1,4 +1,9 @@
-"""The listing of a service's backups, as its repositories have them. It is never stored."""
+"""The listing of a service's backups, as read from its restic repositories. It is never stored.
+
+The scheduler reads the repositories outside the core, and `build_listing` makes the listing from
+their snapshots. The API shows the listing, and commands such as a restore choose a backup from it.
+A repository has one folder for each instance and each section under `backups` in svc.yml.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -9,16 +14,18 @@ from holdfast.agent.backup.rules.manifest import Manifest
 from holdfast.agent.backup.rules.trouble import Trouble
 from holdfast.service.instance_names import type_and_index, type_of
 
-NAMED = 10
-"""So many instances are named for one cause."""
+MOST_NAMES_IN_MESSAGE = 10
+"""The largest number of items in a message's list of instances, including "and 3 more"."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Place:
-    """A `folder` of a `repository`, as `hosted.backup_folder` names it: SERVICE/INSTANCE/NAME."""
+    """A folder in a repository. It has the backups of one instance for one section of svc.yml."""
 
     repository: str
+    """The name of the repository."""
     folder: str
+    """The path SERVICE/INSTANCE/SECTION, as `hosted.backup_folder` forms it."""
 
     @property
     def instance(self) -> str:
@@ -26,16 +33,18 @@ class Place:
 
     @property
     def name(self) -> str:
-        """The section of `backups` in svc.yml that writes there, or did."""
+        """The section under `backups` in svc.yml that writes to the folder, or once did."""
         return self.folder.split("/")[2]
 
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """A backup in a repository. Its properties are described at `Stored`."""
+    """One backup in a repository."""
 
     repository: str
+    """The name of the repository."""
     stored: Stored
+    """The facts that the repository has about the backup."""
 
     @property
     def id(self) -> str:
@@ -44,125 +53,156 @@ class Backup:
 
     @property
     def place(self) -> Place:
+        """The folder that has the backup."""
         return Place(self.repository, self.stored.folder)
 
     @property
     def instance(self) -> str:
+        """The instance that has made the backup."""
         return self.place.instance
 
     @property
     def name(self) -> str:
+        """The section under `backups` in svc.yml that has made the backup."""
         return self.place.name
 
     @property
     def manifest(self) -> Manifest | None:
-        """None if it is incomplete, or older than manifests."""
+        """The backup's description of itself.
+
+        It is None if the backup is incomplete, or was made by a release that wrote no manifests.
+        """
         return self.stored.manifest
 
     @property
     def at(self) -> float:
+        """When the backup began, in seconds since the epoch."""
         return self.stored.at
 
     @property
     def run(self) -> int:
+        """The number of the run of the backup plan that has made the backup; 0 if it has none."""
         return self.stored.run
 
     @property
     def verified(self) -> bool | None:
+        """Whether the last test restore passed; None without a test. A damaged backup has False."""
         return self.stored.verified
 
     @property
     def unsupported(self) -> str:
+        """Why this release of Holdfast must neither read nor remove the backup; "" if it may."""
         return self.stored.unsupported
 
     def is_like(self, other: "Backup") -> bool:
-        """Return whether both are of the same instance, made in the same way."""
+        """Return whether the same instance has made both backups, for the same section."""
         return (self.name, self.instance) == (other.name, other.instance)
 
 
 @dataclass(frozen=True, slots=True)
 class Unread:
-    """A part of a repository that may have backups which are not listed. `why` has the cause and
-    the way out. `instance` is "" if they may be of any instance."""
+    """A part of a repository that may have backups which the listing lacks."""
 
     repository: str
+    """The name of the repository."""
     trouble: Trouble
+    """The kind of failure, as a code of the backup program."""
     why: str
+    """The cause and the remedy, as a message for operators."""
     instance: str = ""
+    """The instance whose backups may be missing; "" if those of any instance may be missing."""
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """The complete `backups` and the `incomplete` ones, the latest first. It proves that a backup
-    does not exist only if nothing is `unread`. `folders` are those that exist and were read."""
+    """A listing of backups. It proves that a backup does not exist only if it has no `gaps`."""
 
     backups: tuple[Backup, ...] = ()
+    """The complete backups, the latest first."""
     unread: tuple[Unread, ...] = ()
+    """The parts of repositories that may have more backups."""
     incomplete: tuple[Backup, ...] = ()
+    """The backups that still lack their manifest, the latest first."""
     folders: frozenset[Place] = frozenset()
+    """The folders that exist and were read."""
 
     @property
     def unreadable(self) -> dict[str, str]:
-        """All that is `unread` in words, by repository."""
-        causes: dict[str, dict[str, list[str]]] = {}
-        for each in self.unread:
-            causes.setdefault(each.repository, {}).setdefault(each.why, []).append(each.instance)
-        return {
-            repository: ". ".join(_of_instances(names, why) for why, names in found.items())
-            for repository, found in causes.items()
-        }
+        """One message about all `gaps` of each repository, by the name of the repository."""
+        # By repository, and then by the gap's message: the instances that are affected.
+        grouped: dict[str, dict[str, list[str]]] = {}
+        for gap in self.unread:
+            instances_by_reason = grouped.setdefault(gap.repository, {})
+            instances_by_reason.setdefault(gap.why, []).append(gap.instance)
+        messages = {}
+        for repository, instances_by_reason in grouped.items():
+            messages[repository] = ". ".join(
+                _describe_gap(instances, why) for why, instances in instances_by_reason.items()
+            )
+        return messages
 
-    def with_id(self, id_: str) -> Backup | None:
-        """Return the backup with that short id, complete or not."""
-        return next((each for each in (*self.backups, *self.incomplete) if each.id == id_), None)
+    def with_id(self, short_id: str) -> Backup | None:
+        """Return the backup with that short id, complete or not; None if the listing lacks it."""
+        for backup in (*self.backups, *self.incomplete):
+            if backup.id == short_id:
+                return backup
+        return None
 
-    def preferring(self, is_first: Callable[[Backup], bool]) -> "Found":
-        """Return it with these copies before others of the same id: a repository may be a copy of
-        another one."""
-        place = {each.id: number for number, each in enumerate(self.backups)}
-        ordered = sorted(self.backups, key=lambda each: (place[each.id], not is_first(each)))
-        return replace(self, backups=tuple(ordered))
+    def preferring(self, is_preferred: Callable[[Backup], bool]) -> "Found":
+        """Return the listing with each preferred backup before other backups of the same id.
+
+        An id can occur twice, because a repository may be a copy of another repository.
+        """
+        position_by_id = {backup.id: position for position, backup in enumerate(self.backups)}
+        backups = sorted(
+            self.backups, key=lambda backup: (position_by_id[backup.id], not is_preferred(backup))
+        )
+        return replace(self, backups=tuple(backups))
 
     def last_of_their_data(self) -> frozenset[str]:
-        """Return the ids of the good backups whose data no later good one has.
+        """Return the short ids of the good backups whose data is in no later good backup.
 
-        As for `keep`, only those of one section of `backups` in one repository stand in for each
-        other, and those of several instances only if one instance backs up for all.
+        Backups are compared in the same groups as for the option `keep` of svc.yml. A group has the
+        backups of one instance, for one section and in one repository. If one instance backs up for
+        all, the group has the backups of all instances of the pod type.
         """
         groups: dict[tuple[str, str, str], list[Stored]] = {}
-        for each in self.backups:
-            shared = each.manifest is not None and each.manifest.for_all
-            whose = type_of(each.instance) if shared else each.instance
-            groups.setdefault((each.repository, each.name, whose), []).append(each.stored)
-        return frozenset(
-            last.short_id
-            for group in groups.values()
-            for last in retention.last_of_their_data(group)
-        )
+        for backup in self.backups:
+            is_for_all = backup.manifest is not None and backup.manifest.for_all
+            owner = type_of(backup.instance) if is_for_all else backup.instance
+            groups.setdefault((backup.repository, backup.name, owner), []).append(backup.stored)
+        short_ids = set()
+        for group in groups.values():
+            for stored in retention.last_of_their_data(group):
+                short_ids.add(stored.short_id)
+        return frozenset(short_ids)
 
 
 def listing(
     folders: Iterable[tuple[Place, Sequence[Snapshot]]], unread: Iterable[Unread] = ()
 ) -> Found:
-    """Return the listing of folders, each with its snapshots."""
-    read = dict(folders)
-    found = [
-        Backup(place.repository, stored)
-        for place, snapshots in read.items()
-        for stored in backups_in(place.folder, snapshots)
-        if not stored.is_foreign
-    ]
-    found.sort(key=lambda each: (-each.at, each.id))
+    """Return the listing of the folders that were read. Each folder comes with its snapshots."""
+    snapshots_by_folder = dict(folders)
+    backups = []
+    for folder, snapshots in snapshots_by_folder.items():
+        for stored in backups_in(folder.folder, snapshots):
+            if not stored.is_foreign:  # a foreign snapshot was made by hand, not by Holdfast
+                backups.append(Backup(folder.repository, stored))
+    backups.sort(key=lambda backup: (-backup.at, backup.id))
     return Found(
-        backups=tuple(each for each in found if each.stored.complete),
+        backups=tuple(backup for backup in backups if backup.stored.complete),
         unread=tuple(unread),
-        incomplete=tuple(each for each in found if not each.stored.complete),
-        folders=frozenset(read),
+        incomplete=tuple(backup for backup in backups if not backup.stored.complete),
+        folders=frozenset(snapshots_by_folder),
     )
 
 
-def _of_instances(instances: Sequence[str], why: str) -> str:
-    names = sorted(set(filter(None, instances)), key=type_and_index)
-    if len(names) > NAMED:
-        names[NAMED - 1 :] = [f"and {len(names) - NAMED + 1} more"]
-    return f"{', '.join(names)}: {why}" if names else why
+def _describe_gap(instances: Sequence[str], why: str) -> str:
+    """Return a message like "db-0, db-1: WHY", or only `why` if no instance is named."""
+    names = sorted({instance for instance in instances if instance}, key=type_and_index)
+    if not names:
+        return why
+    if len(names) > MOST_NAMES_IN_MESSAGE:
+        shown = MOST_NAMES_IN_MESSAGE - 1
+        names = [*names[:shown], f"and {len(names) - shown} more"]
+    return f"{', '.join(names)}: {why}"

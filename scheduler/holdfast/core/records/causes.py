@@ -1,7 +1,11 @@
-"""Why something happened: a code for programs, and a text for people.
+"""Causes: stored reasons for an event, each with a code for programs and a text for people.
 
-Decisions look at the code and the subject only, so any text may be reworded. The values of the
-codes are stored: none is ever changed or reused, and a new one needs a new format.
+Records use a cause to say why a task has ended or is being killed, why an instance must restart,
+or why an instance has left its volumes. A volume that its instance has left is "retired": it is
+kept until an operator destroys it.
+
+The core decides only by a cause's code and subject, so every text may be reworded. The values of
+the codes are stored. Never change or reuse a value. A new code needs a new format of the records.
 """
 
 from collections.abc import Mapping
@@ -11,137 +15,186 @@ from typing import Any
 
 
 class CauseCode(StrEnum):
-    """The codes, grouped by the field that has them."""
+    """The codes of causes, grouped by the field of a record that has them."""
 
     OTHER = "other"
-    """Nothing follows from it: a plain report of Mesos or of an executor, for example."""
+    """No decision depends on the cause. An example is a plain message of Mesos or an executor."""
 
-    # Task.message: how a task ended.
+    # Task.message: how a task has ended.
     DRAINED = "drained"
+    """Mesos has ended the task to empty its agent (DRAIN_AGENT)."""
     VACANT = "vacant"
+    """The instance's reservation is unused, so the task cannot be running there."""
     BACK_AS_ANOTHER = "back_as_another"
+    """The task's agent is back with another agent id, and offers the instance's volumes."""
     BACKUP_MADE = "backup_made"
+    """The task has made a backup. The subject is the id of the backup."""
 
-    # Task.stopping: why a task is killed.
+    # Task.stopping: why the scheduler kills a task.
     NEW_CONFIGURATION = "new_configuration"
+    """The instance gets a new definition."""
     TASK_REMOVED = "task_removed"
+    """svc.yml no longer has the task."""
     RELAUNCH = "relaunch"
+    """A plan launches the task again."""
     FOR_BACKUP = "for_backup"
+    """The volumes are backed up while the instance is stopped."""
     ESSENTIAL_FAILED = "essential_failed"
+    """An essential task of the same instance has failed. The subject is the name of that task."""
     RESOURCES_NEEDED = "resources_needed"
+    """Another task of the instance needs the same resources."""
     UNPLANNED = "unplanned"
+    """No plan launches the task any more."""
     MAINTENANCE = "maintenance"
+    """The agent goes into maintenance."""
     OPERATOR_RESTART = "operator_restart"
+    """An operator has restarted the instance."""
     PAUSED = "paused"
+    """An operator has paused the task."""
     RESUMED = "resumed"
+    """An operator has resumed the paused task."""
     PLAN_STOPPED = "plan_stopped"
+    """The plan that launched the task was stopped, or has ended the task early."""
     NEW_CERTIFICATE = "new_certificate"
+    """The task restarts to get a new certificate."""
     MOVING = "moving"
+    """The instance moves to another agent with its data."""
 
-    # Pod.restart, and then Task.stopping: why an instance restarts when its turn comes.
+    # Pod.restart, and later Task.stopping: why an instance restarts as soon as it may stop.
     VOLUME_GROWS = "volume_grows"
+    """A volume must become larger. The subject is the path of the volume."""
     VOLUME_SHRINKS = "volume_shrinks"
+    """A volume must become smaller. The subject is the path of the volume."""
     PEER_REPLACED = "peer_replaced"
+    """Another instance, on which this instance depends, was replaced or has moved."""
 
-    # Retired.reason: why an instance left its volumes. The first two also stop tasks.
+    # Retired.reason: why an instance has left its volumes. The first two codes also stop tasks.
     DECOMMISSIONED = "decommissioned"
+    """svc.yml no longer asks for the instance."""
     VOLUME_RESTORED = "volume_restored"
+    """The instance got other existing volumes instead, such as volumes that it had before."""
     OPERATOR_REPLACE = "operator_replace"
+    """An operator has replaced the instance, so it starts with empty volumes."""
     POLICY_REPLACE = "policy_replace"
+    """The replacement policy has replaced the instance."""
     MARKED_GONE = "marked_gone"
+    """The instance was replaced because its agent was marked as gone in Mesos."""
     FROM_BACKUP = "from_backup"
+    """The instance got new volumes for a restore. The subject is the id of the backup."""
     ALL_RETURNED = "all_returned"
+    """All instances of the pod type have returned to their previous volumes together."""
     NEVER_STARTED = "never_started"
+    """The launch or the creation that the reservation or volume was made for did not happen."""
     UNINSTALLED = "uninstalled"
+    """The service is being uninstalled."""
     REBUILT = "rebuilt"
+    """The volumes were found when lost or outdated records were rebuilt."""
     MOVED = "moved"
-    """After a proven copy the subject has the ids of the move and the new volumes, with commas."""
+    """The instance has moved. If the copy was proven equal, the subject has the id of the move and
+    the ids of the new volumes, separated by commas."""
     HALF_COPY = "half_copy"
+    """The volumes were the target of a move that did not finish."""
     FAILED_OVER = "failed_over"
-    """Also the message of the tasks that the instance has left behind."""
+    """The instance has started on another agent with its replicated volumes. This code is also the
+    message of the tasks that remained on the previous agent."""
 
-    # Trial.fault.
+    # RestoreTestResult.fault: why a test restore has failed.
     TRIAL_FAILED = "trial_failed"
+    """A test restore could not restore the backup."""
 
-    # Only told to disruption checks, and never stored.
+    # Never stored. It is only passed to a service's own check of whether an instance may stop.
     OPERATOR_COMMAND = "operator_command"
+    """An operator's command or a drill wants to stop the instance."""
 
 
 STARTS_EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
-"""An instance that leaves its volumes for such a reason gets empty ones."""
+"""The codes of a replacement: the instance leaves its volumes, and gets empty ones."""
 
 LEFT_TO_PEERS = (*STARTS_EMPTY, CauseCode.DECOMMISSIONED)
+"""The codes after which only the other instances of the pod type can still serve the data."""
+
 SHARED = "shared"
-"""The subject of those reasons while the data of the other instances descends from the volume's."""
+"""A subject for the codes in `CODES_RELYING_ON_PEERS`. It says that the other instances had copies
+of the retired volume's data, and that their present data descends from those copies."""
 
 RESIZES = (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS)
+"""The codes of a restart that changes the size of a volume."""
 
 OF_MOVES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
-"""A record with such a code requires the feature `moves`."""
+"""The codes of moves. Only a release that knows the feature `moves` may read a record with one."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """`subject` is the id or name that the code refers to, where a decision needs it."""
+    """A stored reason for an event."""
 
     code: CauseCode
     text: str
+    """The reason as a message for people. No decision may depend on the text."""
     subject: str = ""
+    """The id or name that the code refers to, if a decision needs it."""
 
     def __str__(self) -> str:
         return self.text
 
 
 NO_MESSAGE = Cause(CauseCode.OTHER, "")
+"""The message of a task about which nothing was reported."""
 
 DRAINED = Cause(CauseCode.DRAINED, "its agent was drained")
-"""The message of a task that Mesos ended to empty its agent (DRAIN_AGENT)."""
+"""The message of a task that Mesos has ended to empty its agent (DRAIN_AGENT)."""
 
 VACANT = Cause(
     CauseCode.VACANT, "the agent offered the whole reservation again, so nothing runs there"
 )
-"""The message of a task that is lost because the reservation of its instance is free."""
+"""The message of a task that counts as lost because the reservation of its instance is free."""
 
 BACK_AS_ANOTHER = Cause(
     CauseCode.BACK_AS_ANOTHER, "its agent is back with another id, and nothing uses its volumes"
 )
-"""The message of a task whose agent offers the volumes under another id."""
+"""The message of a task whose agent offers the volumes under another agent id."""
 
 MOVING = Cause(CauseCode.MOVING, "it moves to another agent")
-"""Why the tasks of an instance are stopped before the switch."""
+"""Why the tasks of an instance are stopped before the instance switches to a move's target."""
 
 HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
-"""Why the target of a move is retired."""
+"""Why the target of a move is retired, if the target is known to have only an unfinished copy."""
 
 KEPT = "kept"
-"""The subject of a half copy that is not destroyed by itself."""
+"""A subject for the code HALF_COPY. It says that the volumes are not destroyed automatically."""
 
 KEPT_TARGET = Cause(
     CauseCode.HALF_COPY,
     "the target of a move that did not finish. It may have OTHER files than the copy: look first",
     KEPT,
 )
-"""The same, if it is not known what is on it."""
+"""Why the target of a move is retired, if the contents of the target are not known."""
 
 
 def reported(text: str) -> Cause:
-    """Return a message from which nothing follows."""
+    """Return a cause that only carries a message, and on which no decision depends."""
     return Cause(CauseCode.OTHER, text) if text else NO_MESSAGE
 
 
-def may_lose_writes(leaves: Cause) -> bool:
-    """Return whether a pod type may lack data after an instance has left its volumes like this."""
-    goes_back = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
-    return leaves.code in (*goes_back, *LEFT_TO_PEERS) and leaves.subject != SHARED
+def may_lose_writes(reason: Cause) -> bool:
+    """Return whether a pod type may lack data after an instance has left its volumes for `reason`.
+
+    That is so if the instance goes back to earlier data, or if its data is given up and the other
+    instances are not known to have copies.
+    """
+    if reason.subject == SHARED:
+        return False
+    to_earlier_data = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
+    return reason.code in to_earlier_data or reason.code in LEFT_TO_PEERS
 
 
 def has_code(cause: Cause | None, code: CauseCode) -> bool:
-    """Return whether there is a cause, and it has that code."""
+    """Return whether there is a cause, and the cause has that code."""
     return cause is not None and cause.code is code
 
 
 def cause_to_json(cause: Cause) -> dict[str, Any]:
-    """Return the cause as JSON; `cause_from_json` is its inverse."""
+    """Return the JSON to store. `cause_from_json` reads it."""
     data = {"code": cause.code.value, "text": cause.text}
     if cause.subject:
         data["subject"] = cause.subject
@@ -149,5 +202,8 @@ def cause_to_json(cause: Cause) -> dict[str, Any]:
 
 
 def cause_from_json(data: Mapping[str, Any]) -> Cause:
-    """Raises ValueError for an unknown code, and KeyError or TypeError for what is no cause."""
+    """Read a stored cause.
+
+    Raises ValueError for an unknown code, and KeyError or TypeError if `data` is no cause.
+    """
     return Cause(CauseCode(data["code"]), data["text"], data.get("subject", ""))

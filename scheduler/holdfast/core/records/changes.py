@@ -1,49 +1,68 @@
-"""Tells the parts of a core which pod instances have changed, so that none looks at all."""
+"""Tracks which pod instances have changed, so that no part of the core has to scan all instances.
+
+A part of the core calls `follow` once, and gets its own set of instance names. The ledger, which
+holds the service's records in memory, adds a name to all these sets whenever the instance changes.
+The part removes the names that it has processed.
+
+Each set is a dictionary whose values are None, because a dictionary keeps the order of insertion.
+"""
 
 
 class Changes:
+    """The sets of changed instances of one service, one set for each follower."""
+
     def __init__(self) -> None:
         self._pod_names: dict[str, None] = {}
+        """The names of all instances that have a record."""
         self._followers: list[dict[str, None]] = []
-        self._listeners: list[dict[str, None]] = []
+        """The sets that get the name of each changed instance."""
+        self._report_followers: list[dict[str, None]] = []
+        """The sets among `_followers` that also get the instances with a changed report."""
 
     def put(self, name: str) -> None:
-        """The pod instance has a new record."""
+        """Register that the instance has a new record, or its first one."""
         self._pod_names[name] = None
         self.look_again(name)
 
     def drop(self, name: str) -> None:
+        """Register that the record of the instance was deleted."""
         del self._pod_names[name]
         self.look_again(name)
 
     def forget_followers(self) -> None:
-        self._followers, self._listeners = [], []
+        """Stop adding names to the sets that were handed out so far."""
+        self._followers = []
+        self._report_followers = []
 
     def pod_names(self) -> dict[str, None]:
-        """Return all that have a record. A copy is ten times as fast as a new dictionary."""
-        return self._pod_names.copy()
+        """Return a new set with the names of all instances that have a record."""
+        return self._pod_names.copy()  # a copy is ten times as fast as building a dictionary
 
     def follow(self) -> dict[str, None]:
-        """Return the pod instances with a change of their record, or of what they left, from now
-        on; to begin with all there are.
+        """Return a set that collects the changed instances, in the order of their first change.
 
-        They are in the order of their first change. Whoever follows clears what it has looked at.
+        The set begins with all instances that have a record. A change of a reservation that an
+        instance has left counts as a change of the instance. The caller removes the names that it
+        has processed.
         """
         names = self.pod_names()
         self._followers.append(names)
         return names
 
     def follow_reports(self, names: dict[str, None]) -> None:
-        """From now on add the instances that `follow` would, and those with new `evidence`."""
+        """From now on, add to `names` each changed instance and each one with a changed report.
+
+        A report is the message that an executor sends once a minute about its volumes and checks.
+        """
         self._followers.append(names)
-        self._listeners.append(names)
+        self._report_followers.append(names)
 
     def reported(self, name: str) -> None:
-        """The `evidence` of the pod instance has changed."""
-        for names in self._listeners:
+        """Register that a report has changed `Observed.evidence` for the instance."""
+        for names in self._report_followers:
             names[name] = None
 
     def look_again(self, name: str) -> None:
-        """Have those that follow the records look at the pod instance."""
+        """Add the instance to the set of each follower, so that all of them process it again."""
         for names in self._followers:
             names[name] = None

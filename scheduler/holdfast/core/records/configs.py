@@ -1,4 +1,12 @@
-"""Compares the configurations of a service with each other, and with what instances have run."""
+"""Holds the definitions of a service, and compares them with each other and with what has run.
+
+A definition is one version of svc.yml, stored under a config id. During an update the instances
+run under different definitions. Plans use the comparisons here to decide whether an instance must
+restart, and whether a task must run again.
+
+Each task has a goal: a server must be running and ready, and a ONCE or FINISH task must have
+finished. `Task.reached` is the config id under which the task last reached its goal.
+"""
 
 from collections.abc import Mapping
 
@@ -12,20 +20,27 @@ from holdfast.service.one_off import task_changed
 
 
 class Configs(dict[str, ServiceSpec]):
-    """The configurations by id. Only the ledger changes them."""
+    """The definitions by config id. Only the ledger, which holds all records, changes them."""
 
     def __init__(self, configs: Mapping[str, ServiceSpec]) -> None:
         super().__init__(configs)
-        self._sizes: Mapping[str, OrderedSize] = {}
-        self._same: dict[tuple[str, str, str, str | None], bool] = {}
+        self._requested_sizes: Mapping[str, OrderedSize] = {}
+        """The sizes that were requested for volumes beyond svc.yml, by `size_key`."""
+        self._comparisons: dict[tuple[str, str, str, str | None], bool] = {}
+        """Cached results, by pod type, wanted config id, other config id and task name."""
         self._identities: dict[tuple[str, str], str] = {}
+        """Cached results of `pod_identity`, by config id and pod type."""
 
     def compare_with(self, sizes: Mapping[str, OrderedSize]) -> None:
-        """From now on, a volume counts as at least as large as was ordered for its pod type."""
-        self._sizes, self._same = sizes, {}
+        """From now on, count a volume as at least as large as was requested for its pod type.
+
+        So no instance restarts when svc.yml only catches up with the size that the volumes have.
+        """
+        self._requested_sizes = sizes
+        self._comparisons = {}
 
     def pod_identity(self, config_id: str, pod_type: str) -> str:
-        """Return the identity of what runs of a pod type under a configuration."""
+        """Return a digest of those parts of a pod type's definition that affect running tasks."""
         key = (config_id, pod_type)
         if key not in self._identities:
             spec = self[config_id].pod(pod_type)
@@ -33,67 +48,95 @@ class Configs(dict[str, ServiceSpec]):
         return self._identities[key]
 
     def asks_the_same(self, pod_type: str, config_id: str) -> SameConfig:
-        """Return what compares other configurations with `config_id`, for that pod type."""
+        """Return a function that compares another definition with `config_id`, for one pod type.
 
-        def same(other: str, task: str | None = None, /) -> bool:
-            if other == config_id:
+        Without a task name, the function returns whether an instance that runs under the other
+        definition needs no restart. With a task name, it returns whether the task need not run
+        again if it has reached its goal under the other definition.
+        """
+
+        def is_equivalent(other_id: str, task_name: str | None = None, /) -> bool:
+            if other_id == config_id:
                 return True
-            key = (pod_type, config_id, other, task)
-            if key not in self._same:
-                here, there = (
-                    spec and as_all_are(spec, self._sizes)
-                    for spec in (self._pod_of(config_id, pod_type), self._pod_of(other, pod_type))
-                )
-                self._same[key] = _asks_the_same(here, there, task)
-            return self._same[key]
+            key = (pod_type, config_id, other_id, task_name)
+            if key not in self._comparisons:
+                wanted = self._resized_pod_spec(config_id, pod_type)
+                other = self._resized_pod_spec(other_id, pod_type)
+                self._comparisons[key] = _are_equivalent(wanted, other, task_name)
+            return self._comparisons[key]
 
-        return same
+        return is_equivalent
 
-    def _pod_of(self, config_id: str, pod_type: str) -> PodSpec | None:
+    def _pod_spec(self, config_id: str, pod_type: str) -> PodSpec | None:
+        """Return the pod type's definition; None if the config id or the pod type is unknown."""
         service = self.get(config_id)
-        pods = service.pods if service else ()
-        return next((pod for pod in pods if pod.type == pod_type), None)
+        if service is None:
+            return None
+        return next((spec for spec in service.pods if spec.type == pod_type), None)
+
+    def _resized_pod_spec(self, config_id: str, pod_type: str) -> PodSpec | None:
+        """Return `_pod_spec` with the volume sizes that were requested for all instances."""
+        spec = self._pod_spec(config_id, pod_type)
+        return None if spec is None else as_all_are(spec, self._requested_sizes)
 
     def is_deployed(self, pod: Pod, config_id: str) -> bool:
-        """Return whether all that the deploy plan launches in the instance has reached its goal."""
-        reached = self.reached(pod, config_id)
-        return bool(reached) and all(reached.values())
+        """Return whether the instance is deployed under that definition.
+
+        The deploy plan must have tasks for the instance, and all of them must have reached their
+        goals.
+        """
+        is_done_by_task = self.reached(pod, config_id)
+        return bool(is_done_by_task) and all(is_done_by_task.values())
 
     def reached(self, pod: Pod, config_id: str) -> dict[str, bool]:
-        """Return what the deploy plan launches in the instance, and whether that has reached its
-        goal."""
-        spec = self._pod_of(config_id, pod.type)
+        """Return by task name whether the task has reached its goal under that definition.
+
+        The result has the tasks that the deploy plan launches in the instance. It is empty if the
+        definition lacks the pod type.
+        """
+        spec = self._pod_spec(config_id, pod.type)
         if spec is None:
             return {}
         aim = Aim(self.asks_the_same(pod.type, config_id))
-        return {
-            name: is_done(spec.task(name), pod.task(name), aim)
-            or is_spared(spec.task(name), pod, aim)
-            for name in planned_tasks(self[config_id], pod.type, pod.index)
-        }
+        is_done_by_task = {}
+        for name in planned_tasks(self[config_id], pod.type, pod.index):
+            task_spec = spec.task(name)
+            has_reached_goal = is_done(task_spec, pod.task(name), aim)
+            is_done_by_task[name] = has_reached_goal or is_spared(task_spec, pod, aim)
+        return is_done_by_task
 
     def finished(self, pod: Pod) -> dict[str, str]:
-        """Return the tasks of an instance that have finished, and the configuration they last did
-        so under: their work is on its volumes. One of them may be about to do it again."""
-        return {
-            task.name: task.reached
-            for task in pod.tasks
-            if task.reached is not None
-            and (spec := self._pod_of(task.reached, pod.type)) is not None
-            and spec.ends(task.name)
-        }
+        """Return by task name the config id under which each ONCE or FINISH task last finished.
+
+        The work of these tasks is on the instance's volumes. Such a task may be about to run again.
+        """
+        config_by_task = {}
+        for task in pod.tasks:
+            if task.reached is None:
+                continue
+            spec = self._pod_spec(task.reached, pod.type)
+            if spec is not None and spec.ends(task.name):  # the task ends by itself
+                config_by_task[task.name] = task.reached
+        return config_by_task
 
     def deployed_tasks(self, pod: Pod) -> tuple[str, ...]:
-        """Return what the deploy plan launches in the instance under the configuration it is
-        deployed."""
-        service = self.get(pod.deployed or "")
-        spec = self._pod_of(pod.deployed, pod.type) if pod.deployed else None
-        return planned_tasks(service, pod.type, pod.index) if service and spec else ()
+        """Return the names of the deploy plan's tasks under the instance's last deployment.
+
+        The result is empty if the instance was never deployed.
+        """
+        if not pod.deployed or self._pod_spec(pod.deployed, pod.type) is None:
+            return ()
+        return planned_tasks(self[pod.deployed], pod.type, pod.index)
 
 
-def _asks_the_same(here: PodSpec | None, there: PodSpec | None, task: str | None) -> bool:
-    if here is None:
+def _are_equivalent(wanted: PodSpec | None, other: PodSpec | None, task_name: str | None) -> bool:
+    """Return whether a pod, or one task, that has run under `other` also counts under `wanted`."""
+    if wanted is None:
         return False
-    if there is None:  # in doubt a task that has finished does not run again over its work
-        return task is not None and here.ends(task)
-    return not (pod_changed(there, here) if task is None else task_changed(there, here, task))
+    if other is None:
+        # The other definition is unknown. In doubt, a task that has finished does not run again,
+        # because it would run over its own work.
+        return task_name is not None and wanted.ends(task_name)
+    if task_name is None:
+        return not pod_changed(other, wanted)
+    return not task_changed(other, wanted, task_name)

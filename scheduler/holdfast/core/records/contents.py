@@ -1,4 +1,11 @@
-"""Tells from its record what a retired volume holds. `progress/last_copy.py` builds on this."""
+"""Judges from the records which data a retired volume holds.
+
+A volume is retired when its instance leaves it, for example in a replacement or a move. It is
+normally kept until an operator destroys it by name. The stored reason for the retirement says
+whether the volume can hold data at all, and the reason's `subject` may say where copies of the data
+are. `progress/last_copy.py` relies on that subject to find volumes that hold the last copy. So
+this module also clears the subject when the copies become doubtful.
+"""
 
 from dataclasses import replace
 from typing import Protocol
@@ -13,62 +20,89 @@ from holdfast.service.model import VolumeKind
 
 
 class RetiredRecords(Protocol):
-    """What these rules need of the ledger, which applies one of them itself."""
+    """The part of the ledger, the service's records in memory, that this module needs.
+
+    It is a protocol because the ledger imports this module.
+    """
 
     retired: dict[str, Retired]
+    """The retired reservations with their local volumes, by id."""
     replicated: ReplicatedRecords
+    """The records of the volumes in Ceph."""
     index: Index
+    """Lookup tables over the records."""
 
     def put_retired(self, retired: Retired) -> None: ...
     def put_intent(self, intent: DestroyIntent) -> None: ...
 
 
-def is_disposable(left: Retired, volume: Volume) -> bool:
-    """Return whether the volume is known to be empty, or to have only an unfinished copy.
-
-    A whole disk comes with what is on it, even if nothing has run there.
-    """
-    if left.reason.code is CauseCode.NEVER_STARTED:
-        return not left.reservation.used and volume.kind is not VolumeKind.MOUNT
-    return left.reason.code is CauseCode.HALF_COPY and left.reason.subject != KEPT
+def is_disposable(retired: Retired, volume: Volume) -> bool:
+    """Return whether the volume is known to be empty, or to have only a move's unfinished copy."""
+    reason = retired.reason
+    if reason.code is CauseCode.NEVER_STARTED:
+        # A MOUNT disk comes with the files that are on it, even if no task has run there.
+        return not retired.reservation.used and volume.kind is not VolumeKind.MOUNT
+    return reason.code is CauseCode.HALF_COPY and reason.subject != KEPT
 
 
 def has_only_a_part(pod: Pod) -> bool:
-    """Return whether the volumes have nothing but a part of a backup.
+    """Return whether the instance's volumes hold nothing but an unfinished restore of a backup.
 
-    A mark that names no backup may be on a volume that a server has written to since.
+    The result is False if only a mark on a volume shows the restore, and the mark names no backup.
+    A server may have written to such a volume since the mark was made.
     """
     return is_half_restored(pod) and pod.source != MARKED
 
 
-def discard(ledger: RetiredRecords, left: Retired, now: float) -> None:
-    """Have the disposable volumes destroyed. No other local volume goes without an order."""
-    for volume in left.reservation.volumes:
-        if is_disposable(left, volume):
+def discard(ledger: RetiredRecords, retired: Retired, now: float) -> None:
+    """Store the intent to destroy each disposable volume of the retired reservation.
+
+    No other local volume is destroyed without an operator's command.
+    """
+    for volume in retired.reservation.volumes:
+        if is_disposable(retired, volume):
             ledger.put_intent(DestroyIntent(volume.id, now))
 
 
-def doubt_copies(ledger: RetiredRecords, name: str) -> None:
-    """Forget where moves have copied the instance's data: outdated records may lack its return."""
-    for left in [ledger.retired[id_] for id_ in ledger.index.left_by(name)]:
-        if left.reason.code is CauseCode.MOVED and left.reason.subject:
-            ledger.put_retired(replace(left, reason=replace(left.reason, subject="")))
+def doubt_copies(ledger: RetiredRecords, instance: str) -> None:
+    """Forget to which volumes the instance's moves have copied its data.
+
+    Call this if the records may be outdated. The instance may have returned to a move's source in
+    the meantime, and then the source has data that the copy lacks.
+    """
+    for retired_id in ledger.index.left_by(instance):
+        retired = ledger.retired[retired_id]
+        if retired.reason.code is CauseCode.MOVED and retired.reason.subject:
+            ledger.put_retired(replace(retired, reason=_without_subject(retired.reason)))
 
 
 def doubt_peers(ledger: RetiredRecords, pod_type: str) -> None:
-    """The instances of the type no longer count as copies of any volume that is retired now."""
-    for old in list(ledger.retired.values()):
-        if old.reason.subject == SHARED and old.former.type == pod_type:
-            ledger.put_retired(replace(old, reason=replace(old.reason, subject="")))
-    for image in list(ledger.replicated.volumes.values()):
-        left = image.left
-        if left and left.reason.subject == SHARED and type_of(image.pod) == pod_type:
-            left = replace(left, reason=replace(left.reason, subject=""))
-            ledger.replicated.put(replace(image, left=left))
+    """Stop counting the instances of a pod type as copies of the type's retired volumes.
+
+    Call this if the instances may have lost data. It affects only volumes that are retired now.
+    """
+    for retired in list(ledger.retired.values()):
+        if retired.reason.subject == SHARED and retired.former.type == pod_type:
+            ledger.put_retired(replace(retired, reason=_without_subject(retired.reason)))
+    for volume in list(ledger.replicated.volumes.values()):
+        retirement = volume.left
+        if retirement is None:
+            continue
+        if retirement.reason.subject == SHARED and type_of(volume.pod) == pod_type:
+            retirement = replace(retirement, reason=_without_subject(retirement.reason))
+            ledger.replicated.put(replace(volume, left=retirement))
+
+
+def _without_subject(reason: Cause) -> Cause:
+    return replace(reason, subject="")
 
 
 def label_of(reason: Cause) -> str:
-    """Describe a retired volume. The text of these reasons is about the volume that followed it."""
+    """Describe to operators a volume that was retired for that reason.
+
+    Two kinds of reasons need another text, because their own text describes the volume that the
+    instance got next.
+    """
     if reason.code is CauseCode.FROM_BACKUP:
         return f"the data from before the restore of backup {reason.subject}".rstrip()
     if reason.code is CauseCode.ALL_RETURNED:

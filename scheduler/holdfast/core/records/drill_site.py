@@ -1,4 +1,10 @@
-"""What the scheduler's process has for drills. It is not stored."""
+"""Describes the means that the scheduler's process has for failure drills.
+
+A drill causes a failure on purpose, and checks that the service survives it and that operators are
+notified. The core does no input or output, so the process sends it these facts in an event. The
+core uses them to decide which drills can run. The facts are not stored in ZooKeeper, but the
+recordings in `tests/records/` contain the names of the fields.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -8,18 +14,22 @@ from holdfast.service.model import Fault
 
 @dataclass(frozen=True, slots=True)
 class DrillSite:
-    """`playground` has the faults that a playground can be asked for, each with "" or with why it
-    cannot cause it; None on any other cluster. `has_successor` says that a standby waits, or that
-    something restarts this scheduler. `told` are the services whose failures a route of `--notify`
-    gets, and `after` the seconds after which it does outside a drill. `troubles` has the
-    conditions of the process itself, such as a failing route, as "code: headline".
-    """
+    """The facts about the scheduler's process and its cluster that drills depend on."""
 
     playground: Mapping[Fault, str] | None = field(default=None, hash=False)
+    """The faults that a playground, Holdfast's local test cluster, can be asked to cause. Each
+    value says why the playground cannot cause the fault, or is "" if it can. The field is None on
+    any other cluster."""
     has_successor: bool = False
+    """Whether a standby scheduler waits, or something restarts this scheduler when it exits."""
     told: frozenset[str] = frozenset()
+    """The names of the services whose failures are sent to a route of the option `--notify`."""
     after: float = 0.0
+    """The seconds after which a route is notified of a failure, outside a drill."""
     troubles: tuple[str, ...] = ()
+    """The problems of the process itself, such as a failing route. Each has the code and the
+    headline of the problem."""
 
 
 NO_SITE = DrillSite()
+"""The facts that the core assumes until the process has sent its own."""

@@ -1,7 +1,16 @@
-"""Stores the records of pod instances, of what they left behind, and of destroy intents as JSON.
+"""Converts the records of pod instances, retired reservations and destroy intents to and from JSON.
 
-What each pod instance has is converted by hand: that is done at each status update, and for all
-instances at the start.
+The JSON is stored in ZooKeeper, so no key may change. A retired reservation is one that its
+instance has left. A destroy intent is the stored permission to destroy a volume.
+
+The parts that every instance has are converted by hand instead of by a generic `Codec`, for speed:
+the scheduler encodes an instance at each status update, and decodes all instances when it starts.
+
+Many keys are written only if they have a value, and are read with a default, because records of
+earlier releases lack them. A record that an earlier release would misread lists the features that
+it needs under the key `REQUIRES`. A release that lacks such a feature refuses to open the records.
+
+Each `..._from_json` raises KeyError, TypeError or ValueError if the record is damaged.
 """
 
 from collections.abc import Mapping
@@ -47,27 +56,39 @@ from holdfast.service.model import ANY_ROLE
 Json = Mapping[str, Any]
 
 INTENT = Codec(DestroyIntent)
-_SEEN = Codec(Seen)
-_PREDECESSOR = Codec(Predecessor)
-_ORIGIN = Codec(Origin)
+"""Converts a `DestroyIntent` to JSON and back."""
 
-REQUIRES_MOVES: Json = {REQUIRES: ["moves"]}
+# Few instances have these parts, so the generic codec is fast enough for them.
+_AMOUNTS_CODEC = Codec(Seen)
+_PREDECESSOR_CODEC = Codec(Predecessor)
+_ORIGIN_CODEC = Codec(Origin)
+
+MOVES_FEATURE = "moves"
+"""The feature of records that mention a move of an instance to another agent."""
+
 LABELS_FEATURE = "reservation-labels"
+"""The feature of records with a reservation that may have the label keys of release 0.17.0."""
+
+
+# -- paths in ZooKeeper ---------------------------------------------------------------------------
 
 
 def pod_path(name: str) -> str:
     return f"pods/{name}"
 
 
-def retired_path(id_: str) -> str:
-    return f"retired/{id_}"
+def retired_path(retired_id: str) -> str:
+    return f"retired/{retired_id}"
 
 
 def intent_path(volume_id: str) -> str:
     return f"intents/{quote(volume_id, safe='')}"
 
 
-def _optional_cause(data: Json | None) -> Cause | None:
+# -- tasks ----------------------------------------------------------------------------------------
+
+
+def _optional_cause_from_json(data: Json | None) -> Cause | None:
     return None if data is None else cause_from_json(data)
 
 
@@ -80,7 +101,7 @@ def _certified_from_json(data: Json) -> Certified:
 
 
 def _task_to_json(task: Task) -> dict[str, Any]:
-    return {
+    data: dict[str, Any] = {
         "name": task.name,
         "id": task.id,
         "config": task.config_id,
@@ -94,31 +115,41 @@ def _task_to_json(task: Task) -> dict[str, Any]:
         "stopping": cause_to_json(task.stopping) if task.stopping else None,
         "failures": task.failures,
         "not_before": task.not_before,
-        **({"ip": task.ip} if task.ip else {}),
-        "paused": task.paused,
-        **({"certified": _certified_to_json(task.certified)} if task.certified else {}),
-        **({"proving": task.proving} if task.proving is not None else {}),
-        **({"last_status": task.last_status} if task.last_status else {}),
-        **({"failed": FAILURE.to_json(task.failed)} if task.failed else {}),
-        **({"fenced": list(task.fenced)} if task.fenced else {}),
-        **({"confirmed_stopped": True} if task.confirmed_stopped else {}),
-        **({"mount": task.mount.value} if task.mount else {}),
     }
+    if task.ip:
+        data["ip"] = task.ip
+    data["paused"] = task.paused
+    if task.certified:
+        data["certified"] = _certified_to_json(task.certified)
+    if task.proving is not None:
+        data["proving"] = task.proving
+    if task.last_status:
+        data["last_status"] = task.last_status
+    if task.failed:
+        data["failed"] = FAILURE.to_json(task.failed)
+    if task.fenced:
+        data["fenced"] = list(task.fenced)
+    if task.confirmed_stopped:
+        data["confirmed_stopped"] = True
+    if task.mount:
+        data["mount"] = task.mount.value
+    return data
 
 
 def _task_from_json(data: Json) -> Task:
+    # Thousands of tasks have the same name and config id. `intern` lets them share one string.
     return Task(
         name=intern(data["name"]),
         id=data["id"],
         config_id=intern(data["config"]),
         state=TaskState(data["state"]),
         ready=data["ready"],
-        message=_optional_cause(data["message"]) or NO_MESSAGE,
+        message=_optional_cause_from_json(data["message"]) or NO_MESSAGE,
         since=data["since"],
         launched=data["launched"],
         reached=data["reached"] and intern(data["reached"]),
         run=data["run"],
-        stopping=_optional_cause(data["stopping"]),
+        stopping=_optional_cause_from_json(data["stopping"]),
         failures=data["failures"],
         not_before=data["not_before"],
         ip=data.get("ip"),
@@ -133,29 +164,7 @@ def _task_from_json(data: Json) -> Task:
     )
 
 
-def reservation_to_json(reservation: Reservation) -> dict[str, Any]:
-    """Return the reservation as JSON; `reservation_from_json` is its inverse."""
-    return {
-        "resource_id": reservation.resource_id,
-        "agent_id": reservation.agent_id,
-        "hostname": reservation.hostname,
-        "ip": reservation.ip,
-        "region": reservation.region,
-        "zone": reservation.zone,
-        "attributes": dict(reservation.attributes),
-        "cpus": reservation.cpus,
-        "memory_mb": reservation.memory_mb,
-        "ports": [_port_to_json(port) for port in reservation.ports],
-        "volumes": [_volume_to_json(volume) for volume in reservation.volumes],
-        "confirmed": reservation.confirmed,
-        "gpus": reservation.gpus,
-        "pre_reserved_role": reservation.pre_reserved_role,
-        "framework_id": reservation.framework_id,
-        "used": reservation.used,
-        "seen": _SEEN.to_json(reservation.seen) if reservation.seen else None,
-        **({"new_key": True} if reservation.new_key else {}),
-        **({"relabelling": True} if reservation.relabelling else {}),
-    }
+# -- reservations ---------------------------------------------------------------------------------
 
 
 def _port_to_json(port: Port) -> dict[str, Any]:
@@ -167,19 +176,26 @@ def _port_from_json(data: Json) -> Port:
 
 
 def _volume_to_json(volume: Volume) -> dict[str, Any]:
-    disk = {"source": volume.source, "provider_id": volume.provider_id}
-    return {
+    data: dict[str, Any] = {
         "id": volume.id,
         "resource_id": volume.resource_id,
         "path": volume.path,
         "size_mb": volume.size_mb,
-        **(disk if volume.source is not None else {}),
-        **({"vanished": volume.vanished} if volume.vanished is not None else {}),
-        **({"fault": list(volume.fault)} if volume.fault is not None else {}),
-        **({"encryption": ENCRYPTION.to_json(volume.encryption)} if volume.encryption else {}),
-        **({"new_key": True} if volume.new_key else {}),
-        **({"stamp": stamp_to_json(volume.stamp)} if volume.stamp != NO_STAMP else {}),
     }
+    if volume.source is not None:
+        data["source"] = volume.source
+        data["provider_id"] = volume.provider_id
+    if volume.vanished is not None:
+        data["vanished"] = volume.vanished
+    if volume.fault is not None:
+        data["fault"] = list(volume.fault)
+    if volume.encryption:
+        data["encryption"] = ENCRYPTION.to_json(volume.encryption)
+    if volume.new_key:
+        data["new_key"] = True
+    if volume.stamp != NO_STAMP:
+        data["stamp"] = stamp_to_json(volume.stamp)
+    return data
 
 
 def _volume_from_json(data: Json) -> Volume:
@@ -198,8 +214,36 @@ def _volume_from_json(data: Json) -> Volume:
     )
 
 
+def reservation_to_json(reservation: Reservation) -> dict[str, Any]:
+    """Return the JSON of a reservation with its ports and volumes."""
+    data: dict[str, Any] = {
+        "resource_id": reservation.resource_id,
+        "agent_id": reservation.agent_id,
+        "hostname": reservation.hostname,
+        "ip": reservation.ip,
+        "region": reservation.region,
+        "zone": reservation.zone,
+        "attributes": dict(reservation.attributes),
+        "cpus": reservation.cpus,
+        "memory_mb": reservation.memory_mb,
+        "ports": [_port_to_json(port) for port in reservation.ports],
+        "volumes": [_volume_to_json(volume) for volume in reservation.volumes],
+        "confirmed": reservation.confirmed,
+        "gpus": reservation.gpus,
+        "pre_reserved_role": reservation.pre_reserved_role,
+        "framework_id": reservation.framework_id,
+        "used": reservation.used,
+        "seen": _AMOUNTS_CODEC.to_json(reservation.seen) if reservation.seen else None,
+    }
+    if reservation.new_key:
+        data["new_key"] = True
+    if reservation.relabelling:
+        data["relabelling"] = True
+    return data
+
+
 def reservation_from_json(data: Json) -> Reservation:
-    """Raises KeyError, TypeError or ValueError when `data` is not a reservation."""
+    """Read the JSON that `reservation_to_json` writes."""
     return Reservation(
         resource_id=data["resource_id"],
         agent_id=data["agent_id"],
@@ -216,42 +260,45 @@ def reservation_from_json(data: Json) -> Reservation:
         gpus=data.get("gpus", 0.0),
         pre_reserved_role=data.get("pre_reserved_role", ANY_ROLE),
         framework_id=data["framework_id"],
-        used=data.get("used", True),
-        seen=_SEEN.from_json(data["seen"]) if data.get("seen") else None,
+        used=data.get("used", True),  # in doubt, the volumes may hold data
+        seen=_AMOUNTS_CODEC.from_json(data["seen"]) if data.get("seen") else None,
         new_key=data.get("new_key", False),
         relabelling=data.get("relabelling", False),
     )
 
 
-def _adopting_to_json(its: Adopting) -> dict[str, Any]:
+# -- instances ------------------------------------------------------------------------------------
+
+
+def _instance_adoption_to_json(state: Adopting) -> dict[str, Any]:
     return {
-        "name": its.name,
-        "resources": list(its.resources),
-        "servers": its.servers,
-        "stage": its.stage.value,
-        "since": its.since,
-        "wanted": its.wanted,
-        "tasks": [_task_to_json(task) for task in its.tasks],
-        "owed": its.owed,
+        "name": state.name,
+        "resources": list(state.resources),
+        "servers": state.servers,
+        "stage": state.stage.value,
+        "since": state.since,
+        "wanted": state.wanted,
+        "tasks": [_task_to_json(task) for task in state.tasks],
+        "owed": state.owed,
     }
 
 
-def _adopting_from_json(data: Json) -> Adopting:
+def _instance_adoption_from_json(data: Json) -> Adopting:
     return Adopting(
-        data["name"],
-        tuple(data["resources"]),
-        data["servers"],
-        Stage(data["stage"]),
-        data["since"],
-        data["wanted"],
-        tuple(map(_task_from_json, data["tasks"])),
-        data["owed"],
+        name=data["name"],
+        resources=tuple(data["resources"]),
+        servers=data["servers"],
+        stage=Stage(data["stage"]),
+        since=data["since"],
+        wanted=data["wanted"],
+        tasks=tuple(map(_task_from_json, data["tasks"])),
+        owed=data["owed"],
     )
 
 
 def pod_to_json(pod: Pod) -> dict[str, Any]:
-    """Return the record of a pod instance as JSON; `pod_from_json` is its inverse."""
-    return {
+    """Return the JSON of a pod instance with its reservation and its tasks."""
+    data: dict[str, Any] = {
         "type": pod.type,
         "index": pod.index,
         "reservation": reservation_to_json(pod.reservation) if pod.reservation else None,
@@ -259,40 +306,24 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "executor": None if pod.executor is None else unpacked(pod.executor),
         "deployed": pod.deployed,
         "hook": pod.hook,
-        "replaced": _PREDECESSOR.to_json(pod.replaced) if pod.replaced else None,
+        "replaced": _PREDECESSOR_CODEC.to_json(pod.replaced) if pod.replaced else None,
         "spared": dict(pod.spared),
         "restart": cause_to_json(pod.restart) if pod.restart else None,
         "replace_at": pod.replace_at,
-        **({"moved": _ORIGIN.to_json(pod.moved)} if pod.moved else {}),
-        **({"replicated": list(pod.replicated)} if pod.replicated else {}),
-        **({"adoption": _adopting_to_json(pod.adoption)} if pod.adoption else {}),
-        **_requires(pod),
     }
-
-
-def _requires(pod: Pod, reason: Cause = NO_MESSAGE) -> Json:
-    """Return the features that a reader of the instance, or of what it left for `reason`, needs."""
-    features = ["moves"] if reason.code in OF_MOVES or _knows_moves(pod) else []
-    if pod.replicated or any(t.message.code is CauseCode.FAILED_OVER for t in pod.tasks):
-        features.append(FEATURE)
-    if pod.reservation is not None and pod.reservation.is_encrypted:
-        features.append(encryption.FEATURE)
-    if pod.reservation is not None and pod.reservation.may_have_new_key:
-        features.append(LABELS_FEATURE)
-    if pod.adoption is not None:
-        features.append(adoption.FEATURE)
-    return {REQUIRES: features} if features else {}
-
-
-def _knows_moves(pod: Pod) -> bool:
-    """Return whether the record has something of a move, which earlier releases cannot read."""
-    return pod.moved is not None or any(
-        t.stopping.code in OF_MOVES for t in pod.tasks if t.stopping
-    )
+    if pod.moved:
+        data["moved"] = _ORIGIN_CODEC.to_json(pod.moved)
+    if pod.replicated:
+        data["replicated"] = list(pod.replicated)
+    if pod.adoption:
+        data["adoption"] = _instance_adoption_to_json(pod.adoption)
+    if features := _required_features(pod):
+        data[REQUIRES] = features
+    return data
 
 
 def pod_from_json(data: Json) -> Pod:
-    """Raises KeyError, TypeError or ValueError when `data` is not a pod record."""
+    """Read the JSON that `pod_to_json` writes."""
     return Pod(
         type=data["type"],
         index=data["index"],
@@ -301,32 +332,60 @@ def pod_from_json(data: Json) -> Pod:
         executor=packed(data["executor"]),
         deployed=data["deployed"],
         hook=data["hook"],
-        replaced=_PREDECESSOR.from_json(data["replaced"]) if data.get("replaced") else None,
+        replaced=_PREDECESSOR_CODEC.from_json(data["replaced"]) if data.get("replaced") else None,
         spared=data["spared"],
-        restart=_optional_cause(data["restart"]),
+        restart=_optional_cause_from_json(data["restart"]),
         replace_at=data["replace_at"],
-        moved=_ORIGIN.from_json(data["moved"]) if "moved" in data else None,
+        moved=_ORIGIN_CODEC.from_json(data["moved"]) if "moved" in data else None,
         replicated=tuple(data.get("replicated", ())),
-        adoption=_adopting_from_json(data["adoption"]) if "adoption" in data else None,
+        adoption=_instance_adoption_from_json(data["adoption"]) if "adoption" in data else None,
     )
 
 
 def retired_to_json(retired: Retired) -> dict[str, Any]:
-    """Return the record of what was left behind; `retired_from_json` is its inverse."""
-    return {
+    """Return the JSON of a retired reservation, which contains its instance's previous record."""
+    data: dict[str, Any] = {
         "id": retired.id,
         "former": pod_to_json(retired.former),
         "reason": cause_to_json(retired.reason),
         "at": retired.at,
-        **_requires(retired.former, retired.reason),
     }
+    if features := _required_features(retired.former, retired.reason):
+        data[REQUIRES] = features
+    return data
 
 
 def retired_from_json(data: Json) -> Retired:
-    """Raises KeyError, TypeError or ValueError when `data` is not such a record."""
+    """Read the JSON that `retired_to_json` writes."""
     return Retired(
         id=data["id"],
         former=pod_from_json(data["former"]),
         reason=cause_from_json(data["reason"]),
         at=data["at"],
     )
+
+
+def _required_features(pod: Pod, retired_for: Cause = NO_MESSAGE) -> list[str]:
+    """Return the features that a release must know to read the instance's record.
+
+    `retired_for` is the reason for the retirement, if the record is part of a retired reservation.
+    """
+    features = []
+    if retired_for.code in OF_MOVES or _mentions_move(pod):
+        features.append(MOVES_FEATURE)
+    if pod.replicated or any(task.message.code is CauseCode.FAILED_OVER for task in pod.tasks):
+        features.append(FEATURE)
+    if pod.reservation is not None and pod.reservation.is_encrypted:
+        features.append(encryption.FEATURE)
+    if pod.reservation is not None and pod.reservation.may_have_new_key:
+        features.append(LABELS_FEATURE)
+    if pod.adoption is not None:
+        features.append(adoption.FEATURE)
+    return features
+
+
+def _mentions_move(pod: Pod) -> bool:
+    """Return whether the record has a field or a cause code that only moves write."""
+    if pod.moved is not None:
+        return True
+    return any(task.stopping.code in OF_MOVES for task in pod.tasks if task.stopping)

@@ -1,7 +1,8 @@
-"""The ids that Mesos has given the framework.
+"""The stored record of the framework ids that Mesos has given this framework.
 
-After its failover timeout a framework goes on under a new id, on volumes that are labelled with the
-one before. So none of them is ever forgotten.
+Mesos removes a framework whose failover timeout has passed. Holdfast then subscribes again, gets a
+new id, and keeps using its volumes. The labels of these volumes still name the previous id, so no
+id is ever forgotten.
 """
 
 from dataclasses import dataclass
@@ -12,30 +13,36 @@ from pydantic import Field
 from holdfast.codec import Codec
 
 FRAMEWORK_PATH = "framework"
+"""The path of the record in ZooKeeper."""
 
 
 @dataclass(frozen=True, slots=True)
 class FrameworkIds:
-    """`current` is None before the first subscription; `former` are those it had, oldest first."""
+    """The present id of the framework, and all its previous ids."""
 
     current: Annotated[str | None, Field(alias="id")] = None
+    """The present id; None before the first subscription."""
     former: tuple[str, ...] = ()
+    """The previous ids, the oldest first."""
 
     @property
     def all(self) -> frozenset[str]:
-        """All that the framework has or had."""
-        return frozenset({*self.former, *([self.current] if self.current else ())})
+        """All ids that the framework has or had."""
+        return frozenset(self._oldest_first())
 
     def renewed(self, framework_id: str) -> "FrameworkIds":
-        """Return the same once the framework has that id."""
+        """Return the record with `framework_id` as the present id, and all others as previous."""
         if self.current == framework_id:
             return self
-        known = (*self.former, *([self.current] if self.current else ()))
-        return FrameworkIds(framework_id, tuple(id_ for id_ in known if id_ != framework_id))
+        former = tuple(other for other in self._oldest_first() if other != framework_id)
+        return FrameworkIds(framework_id, former)
+
+    def _oldest_first(self) -> tuple[str, ...]:
+        return (*self.former, self.current) if self.current else self.former
 
 
 NONE_YET = FrameworkIds()
-"""Of a framework that Mesos does not know yet."""
-
+"""The record of a framework that has never subscribed."""
 
 FRAMEWORK_IDS = Codec(FrameworkIds)
+"""Converts a `FrameworkIds` to JSON and back."""

@@ -1,7 +1,9 @@
-"""Tells which volumes are half restored, and names their backup outside of the records.
+"""Recognizes an unfinished restore, and encodes the name of its backup for labels and marks.
 
-The same JSON is in the mark on a volume, in a label of the volume's disk, and in a label of the
-task that restores it. So the backup is known when the records are lost.
+A restore fills an instance's new volumes from a backup. Until the restore task has finished, the
+volumes are "half restored", and no server may start on them. This must also be known if the records
+in ZooKeeper are lost. So the same JSON text names the backup in three more places: in a mark on the
+volume, in a Mesos label of the volume's disk, and in a label of the restore task.
 """
 
 import json
@@ -14,29 +16,34 @@ from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.mesos.parse import labels_of
 
 RESTORE_LABEL = "holdfast_restore"
-"""On a disk it says what the volume was created for. It stays after the restore has ended."""
+"""The key of the label with that JSON. On a disk, the label says which restore the volume was
+created for. It stays on the disk after the restore has ended."""
 
 REPLACES_LABEL = "holdfast_replaces"
-"""On such a disk: one volume of each instance that left its data for the restore, with commas."""
+"""The key of a second label on such a disk. Its value has the id of one previous volume of each
+instance that has left its data for the restore, separated by commas."""
 
 MARKED = BackupSource("", "")
-"""The source of an instance whose volume has a mark that names no backup to restore."""
+"""The `Pod.source` of an instance whose volume is marked as half restored, but names no backup."""
 
 _NAME = re.compile(r"\w[\w.-]*")
+"""A valid name of a section of backups, id of a backup, or name of an instance."""
+
 _SERVICE = re.compile(r"/?\w[\w.-]*(/\w[\w.-]*)*")
+"""A valid name of a service, such as `/team/db`."""
 
 
 def is_half_restored(pod: Pod) -> bool:
-    """Return whether the volumes of the instance are to get a backup, and lack some of it."""
+    """Return whether the instance is being restored, and its restore task has not finished yet."""
     if pod.restore_task is None:
         return False
     task = pod.task(pod.restore_task)
-    return task is None or task.reached is None
+    return task is None or task.reached is None  # `reached` is set when the task finishes
 
 
 def source_to_text(source: BackupSource, service: str, instance: str) -> str:
-    """Return the JSON for a backup that is restored into that instance of that service."""
-    named = {
+    """Return the JSON that names a backup which is restored into that instance of that service."""
+    fields = {
         "backup": source.backup,
         "id": source.snapshot,
         "service": source.service or service,
@@ -44,37 +51,50 @@ def source_to_text(source: BackupSource, service: str, instance: str) -> str:
         "time": source.time,
         "for_all": source.for_all,
     }
-    return json.dumps(named, separators=(",", ":"))
+    return json.dumps(fields, separators=(",", ":"))
 
 
 def source_from_text(text: str, service: str, instance: str) -> BackupSource | None:
-    """The inverse of `source_to_text`; None for any other text, since tasks can write marks."""
+    """Read the JSON that `source_to_text` writes. Return None for any other text.
+
+    Tasks can write marks on their volumes, so the text is not trusted, and each value is checked.
+    """
     try:
-        named = json.loads(text)
-        backup, id_, maker, of, time = (
-            named[key] for key in ("backup", "id", "service", "instance", "time")
-        )
-        if not (all(map(_NAME.fullmatch, (backup, id_, of))) and _SERVICE.fullmatch(maker)):
+        fields = json.loads(text)
+        section = fields["backup"]
+        backup_id = fields["id"]
+        maker_service = fields["service"]
+        maker_instance = fields["instance"]
+        point_in_time = fields["time"]
+        if not all(_NAME.fullmatch(name) for name in (section, backup_id, maker_instance)):
             return None
-        if time not in ("", LATEST):
-            datetime.fromisoformat(time)
+        if not _SERVICE.fullmatch(maker_service):
+            return None
+        if point_in_time not in ("", LATEST):
+            datetime.fromisoformat(point_in_time)  # raises ValueError if it is no time
     except (ValueError, TypeError, KeyError, RecursionError):
         return None
-    for_all = named.get("for_all")
+    for_all = fields.get("for_all")
     return BackupSource(
-        backup,
-        id_,
-        time,
-        instance="" if of == instance else of,
-        service="" if maker == service else maker,
+        backup=section,
+        snapshot=backup_id,
+        time=point_in_time,
+        instance="" if maker_instance == instance else maker_instance,
+        service="" if maker_service == service else maker_service,
         for_all=for_all if isinstance(for_all, bool) else None,
     )
 
 
 def made_for(pod: Pod) -> str:
-    """Return RESTORE_LABEL of the volumes that the last executor of the instance got, or ""."""
+    """Return the value of RESTORE_LABEL on the disks of the instance's last executor.
+
+    Return "" if no disk has the label.
+    """
     resources: Sequence[dict[str, object]] = (pod.executor or {}).get("resources", ())
     for resource in resources:
-        if "disk" in resource and RESTORE_LABEL in (labels := labels_of(resource)):
+        if "disk" not in resource:
+            continue
+        labels = labels_of(resource)
+        if RESTORE_LABEL in labels:
             return labels[RESTORE_LABEL]
     return ""

@@ -1,4 +1,17 @@
-"""Finds pod instances and what they left behind without looking at all of them."""
+"""Lookup tables over a service's records, so that no step has to scan thousands of instances.
+
+The ledger, which holds the records in memory, updates the index with each change of a record. The
+index is not stored. It covers three kinds of records:
+
+- pod instances, by name, such as `db-0`;
+- retired reservations, by id. An instance has left such a reservation, for example when it was
+  replaced. Its volumes are kept, and its old tasks may still run on an unreachable agent;
+- moves, by the name of the moving instance. A move reserves a target on another agent, and runs
+  transfer tasks that copy the volumes there.
+
+A dictionary whose values are None is a set that keeps the order of insertion. The updates run for
+each status update, so they do as little work as possible.
+"""
 
 import itertools
 from collections import Counter, defaultdict
@@ -14,7 +27,7 @@ from holdfast.service.instance_names import type_of
 
 
 class Place(Protocol):
-    """Where something is or could go: an agent on offer, or a reservation held."""
+    """The facts about an agent that placement constraints read. Offers and reservations fit."""
 
     @property
     def hostname(self) -> str: ...
@@ -26,119 +39,145 @@ class Place(Protocol):
     def attributes(self) -> Mapping[str, tuple[str, ...]]: ...
 
 
-def values_at(place: Place, field: str) -> tuple[str, ...]:
-    """Return what `field` (`hostname`, `@zone`, `@region`, or an attribute) is at that place.
+def values_at(location: Place, field: str) -> tuple[str, ...]:
+    """Return the values that the field of a placement constraint has on an agent.
 
-    An agent may have several values of an attribute.
+    `field` is `hostname`, `@zone`, `@region` or the name of an attribute. An agent may have no
+    value, and it may have several values of an attribute.
     """
     match field:
         case "hostname":
-            return (place.hostname,)
+            return (location.hostname,)
         case "@zone":
-            return (place.zone,) if place.zone is not None else ()
+            return (location.zone,) if location.zone is not None else ()
         case "@region":
-            return (place.region,) if place.region is not None else ()
+            return (location.region,) if location.region is not None else ()
         case _:
-            return place.attributes.get(field, ())
+            return location.attributes.get(field, ())
 
 
 class Peers:
-    """The places of instances by their owners, and how many there are of each value of a field.
+    """The locations of the instances of one pod type, counted for placement constraints.
 
-    A field is counted from the first question about it on, and with every change from then on.
+    For example, `count_by_value("@zone")` returns how many instances each zone has. A field is
+    first counted when a caller asks for it. After that, each change updates the counts.
     """
 
-    def __init__(self, places: Mapping[str, Place] | None = None) -> None:
-        self._places = dict(places or {})
+    def __init__(self, locations: Mapping[str, Place] | None = None) -> None:
+        self._locations = dict(locations or {})
+        """The locations by owner: an instance, a retired reservation or the target of a move."""
         self._counts: dict[str, Counter[str]] = {}
+        """For each field that was asked for, the number of locations with each value."""
 
-    def add(self, owner: str, place: Place) -> None:
-        self._places[owner] = place
+    def add(self, owner: str, location: Place) -> None:
+        self._locations[owner] = location
         for field, counts in self._counts.items():
-            for value in values_at(place, field):
+            for value in values_at(location, field):
                 counts[value] = counts.get(value, 0) + 1
 
     def remove(self, owner: str) -> None:
-        place = self._places.pop(owner)
+        location = self._locations.pop(owner)
         for field, counts in self._counts.items():
-            for value in values_at(place, field):
+            for value in values_at(location, field):
                 counts[value] -= 1
                 if not counts[value]:
                     del counts[value]
 
     def counts(self, field: str) -> Counter[str]:
-        """Return how many instances are at each value of the field, of those that have any."""
+        """Return how many locations have each value of the field. Unused values are left out."""
         if field not in self._counts:
-            places = self._places.values()
-            self._counts[field] = Counter(v for place in places for v in values_at(place, field))
+            self._counts[field] = Counter(
+                value
+                for location in self._locations.values()
+                for value in values_at(location, field)
+            )
         return self._counts[field]
 
     def without(self, *owners: str) -> "Peers":
-        """Return the others; itself when none of the owners has a place."""
-        if self._places.keys().isdisjoint(owners):
+        """Return the locations of all other owners. That is `self` if none of `owners` has one."""
+        if self._locations.keys().isdisjoint(owners):
             return self
-        return Peers({owner: at for owner, at in self._places.items() if owner not in owners})
+        return Peers(
+            {owner: location for owner, location in self._locations.items() if owner not in owners}
+        )
 
 
 class Index:
-    """What belongs to whom, kept up to date with every change of a record by the ledger.
+    """The lookup tables of one service.
 
-    A task moves from a pod instance to the reservation that it leaves behind: the last one to name
-    it has it.
+    When an instance leaves its reservation, its tasks and resources pass to the retired
+    reservation. For a moment both records may name them. The record that was added last owns them.
     """
 
     def __init__(self) -> None:
+        # Instances.
         self.snapshot: Map[str, Pod] = Map()
-        """All pod records as they are now. It is replaced, never changed."""
+        """All instances by name. Each change makes a new map, so a reader may keep the old one."""
         self.restoring: dict[str, BackupSource] = {}
-        """By pod instance the backup that it is to get."""
+        """The backup that each instance is being restored from, by instance name."""
         self.owners: dict[str, str] = {}
-        """By task id the name of the pod instance or the id of the retired reservation."""
+        """By task id, the name of the task's instance or the id of its retired reservation."""
         self.holders: dict[str, str] = {}
-        """By resource id the pod instance."""
+        """By resource id, the name of the instance that holds the reservation or the disk."""
         self.volumes: dict[str, str] = {}
-        """By persistence id the pod instance."""
-        self.left: dict[str, str] = {}
-        """By resource id the retired reservation."""
-        self.targets: dict[str, str] = {}
-        """By resource id the pod instance whose move has reserved it."""
-        self.asked_for: Counter[str] = Counter()
-        """By host, how many moves an operator has sent there."""
-        self.transfers: dict[str, str] = {}
-        """By task id the pod instance whose volumes the task copies."""
+        """By persistence id, the name of the instance that uses the local volume."""
         self.reached: dict[str, None] = {}
-        """The pod instances in which a task has reached its goal."""
+        """The instances in which a task has reached its goal: it became available, or finished."""
         self.uncertain: dict[str, None] = {}
-        """Those with a task that may run where the master cannot see it."""
+        """The instances with a task that may run on an agent which the master cannot reach."""
         self.counts: Counter[str] = Counter()
-        """By agent id how many pod instances hold a reservation there."""
-        self.left_roles: Counter[str | None] = Counter()
-        """By pre-reserved role how many retired reservations there are."""
-        self._on_agent: dict[str, dict[str, None]] = {}
-        self._left_on: dict[str, dict[str, None]] = {}
-        self._peers: dict[str, Peers] = defaultdict(Peers)
-        """By pod type where its instances are, and where former ones still may run."""
+        """By agent id, the number of instances that hold a reservation on the agent."""
+        self._instances_by_agent: dict[str, dict[str, None]] = {}
+        """By agent id, the names of these instances."""
         self._stopping: set[str] = set()
-        self._alive: dict[str, int] = {}
-        self.superseded: dict[str, dict[str, None]] = defaultdict(dict)
-        """By pod type those of them whose instances have returned to former data together."""
-        self._left_by: dict[str, dict[str, int]] = {}
-        self._numbers: dict[str, int] = {}
-        self._next_number = itertools.count()
+        """The instances with a live task that is being killed."""
 
-    def add_pod(self, pod: Pod, before: Pod | None = None) -> None:
-        """`before` is the record that it replaces. Most changes leave the reservation as it is."""
-        name, held = pod.name, pod.reservation
+        # Retired reservations.
+        self.left: dict[str, str] = {}
+        """By resource id, the id of the retired reservation that has the resource."""
+        self.left_roles: Counter[str | None] = Counter()
+        """By pre-reserved role, the number of retired reservations."""
+        self.superseded: dict[str, dict[str, None]] = defaultdict(dict)
+        """By pod type, the retired reservations that still have a live task, and that were left
+        when all instances of the type returned to their previous volumes together."""
+        self._retired_by_agent: dict[str, dict[str, None]] = {}
+        """By agent id, the ids of the retired reservations on the agent."""
+        self._retired_by_instance: dict[str, dict[str, int]] = {}
+        """By instance name, the ids of the reservations that it has left, with sequence numbers."""
+        self._live_retired: dict[str, int] = {}
+        """The ids of the retired reservations that have a live task, with sequence numbers."""
+
+        # Moves.
+        self.targets: dict[str, str] = {}
+        """By resource id, the name of the instance whose move has reserved the resource."""
+        self.asked_for: Counter[str] = Counter()
+        """By hostname, the number of moves for which an operator has named that host."""
+        self.transfers: dict[str, str] = {}
+        """By the id of a transfer task, the name of the instance whose volumes the task copies."""
+
+        # All kinds.
+        self._peers: dict[str, Peers] = defaultdict(Peers)
+        """By pod type, the locations of its instances, of the targets of its moves, and of its
+        retired reservations that have a live task."""
+        self._sequence_numbers: dict[str, int] = {}
+        """By instance name or retired id, a number that gives the order of their first addition."""
+        self._next_sequence_number = itertools.count()
+
+    # -- updates ----------------------------------------------------------------------------------
+
+    def add_pod(self, pod: Pod, previous: Pod | None = None) -> None:
+        """Index an instance's record. `previous` is the record that it replaces, if any."""
+        name = pod.name
         self.snapshot = self.snapshot.set(name, pod)
         if pod.source is not None:
             self.restoring[name] = pod.source
         else:
             self.restoring.pop(name, None)
-        former = before.reservation if before is not None else None
-        if before is None:
-            self._numbers[name] = next(self._next_number)
+
+        if previous is None:
+            self._sequence_numbers[name] = next(self._next_sequence_number)
         else:
-            self._remove_tasks(name, before)
+            self._remove_tasks(name, previous)
         for task in pod.tasks:
             self.owners[task.id] = name
             if task.reached:
@@ -147,146 +186,170 @@ class Index:
                 self.uncertain[name] = None
             if task.stopping and task.live:
                 self._stopping.add(name)
-        if former is not None and former is not held:
-            self._remove_place(name, former)
-        if held is not None and former is not held:
-            self._add_place(name, held)
+
+        old_reservation = previous.reservation if previous is not None else None
+        if old_reservation is pod.reservation:  # most changes keep the same object
+            return
+        if old_reservation is not None:
+            self._remove_reservation(name, old_reservation)
+        if pod.reservation is not None:
+            self._add_reservation(name, pod.reservation)
 
     def remove_pod(self, pod: Pod) -> None:
         self._remove_tasks(pod.name, pod)
         if pod.reservation is not None:
-            self._remove_place(pod.name, pod.reservation)
-        del self._numbers[pod.name]
+            self._remove_reservation(pod.name, pod.reservation)
+        del self._sequence_numbers[pod.name]
         self.snapshot = self.snapshot.delete(pod.name)
         self.restoring.pop(pod.name, None)
 
     def _remove_tasks(self, name: str, pod: Pod) -> None:
-        _forget(self.owners, [task.id for task in pod.tasks], name)
+        _remove_if_owned(self.owners, [task.id for task in pod.tasks], name)
         self._stopping.discard(name)
         self.reached.pop(name, None)
         self.uncertain.pop(name, None)
 
-    def _add_place(self, name: str, held: Reservation) -> None:
-        self.holders[held.resource_id] = name
-        for volume in held.volumes:
-            self.holders[volume.resource_id] = self.volumes[volume.id] = name
-        self.counts[held.agent_id] += 1
-        self._on_agent.setdefault(held.agent_id, {})[name] = None
-        self._peers[type_of(name)].add(name, held)
+    def _add_reservation(self, name: str, reservation: Reservation) -> None:
+        self.holders[reservation.resource_id] = name
+        for volume in reservation.volumes:
+            self.holders[volume.resource_id] = name
+            self.volumes[volume.id] = name
+        self.counts[reservation.agent_id] += 1
+        self._instances_by_agent.setdefault(reservation.agent_id, {})[name] = None
+        self._peers[type_of(name)].add(name, reservation)
 
-    def _remove_place(self, name: str, held: Reservation) -> None:
-        _forget(self.holders, held.resource_ids, name)
-        _forget(self.volumes, (volume.id for volume in held.volumes), name)
+    def _remove_reservation(self, name: str, reservation: Reservation) -> None:
+        _remove_if_owned(self.holders, reservation.resource_ids, name)
+        _remove_if_owned(self.volumes, (volume.id for volume in reservation.volumes), name)
         self._peers[type_of(name)].remove(name)
-        _discard(self._on_agent, held.agent_id, name)
-        self.counts[held.agent_id] -= 1
-        if not self.counts[held.agent_id]:
-            del self.counts[held.agent_id]
+        _remove_from_group(self._instances_by_agent, reservation.agent_id, name)
+        self.counts[reservation.agent_id] -= 1
+        if not self.counts[reservation.agent_id]:
+            del self.counts[reservation.agent_id]
 
     def add_retired(self, retired: Retired) -> None:
-        number = self._numbers.setdefault(retired.id, next(self._next_number))
-        self._left_by.setdefault(retired.pod, {})[retired.id] = number
+        """Index a retired reservation. An older record with its id must have been removed."""
+        reservation = retired.reservation
+        number = self._sequence_numbers.setdefault(retired.id, next(self._next_sequence_number))
+        self._retired_by_instance.setdefault(retired.pod, {})[retired.id] = number
         self.owners.update((task.id, retired.id) for task in retired.tasks)
-        self.left.update((id_, retired.id) for id_ in retired.reservation.resource_ids)
-        self.left_roles[retired.reservation.pre_reserved_role] += 1
-        self._left_on.setdefault(retired.reservation.agent_id, {})[retired.id] = None
+        self.left.update((resource_id, retired.id) for resource_id in reservation.resource_ids)
+        self.left_roles[reservation.pre_reserved_role] += 1
+        self._retired_by_agent.setdefault(reservation.agent_id, {})[retired.id] = None
         if any(task.live for task in retired.tasks):
-            self._alive[retired.id] = number
-            former = retired.former
-            self._peers[former.type].add(retired.id, retired.reservation)
+            pod_type = retired.former.type
+            self._live_retired[retired.id] = number
+            self._peers[pod_type].add(retired.id, reservation)
             if retired.reason.code is CauseCode.ALL_RETURNED:
-                self.superseded[former.type][retired.id] = None
+                self.superseded[pod_type][retired.id] = None
 
-    def remove_retired(self, retired: Retired, for_good: bool = False) -> None:
-        _forget(self.owners, (task.id for task in retired.tasks), retired.id)
-        _forget(self.left, retired.reservation.resource_ids, retired.id)
-        if self._alive.pop(retired.id, None) is not None:
+    def remove_retired(self, retired: Retired, permanently: bool = False) -> None:
+        """Remove a retired reservation from the tables.
+
+        Unless it is removed `permanently`, it keeps its sequence number for its next record.
+        """
+        reservation = retired.reservation
+        _remove_if_owned(self.owners, (task.id for task in retired.tasks), retired.id)
+        _remove_if_owned(self.left, reservation.resource_ids, retired.id)
+        if retired.id in self._live_retired:
+            del self._live_retired[retired.id]
             self._peers[retired.former.type].remove(retired.id)
             self.superseded[retired.former.type].pop(retired.id, None)
-        self.left_roles -= Counter((retired.reservation.pre_reserved_role,))
-        _discard(self._left_on, retired.reservation.agent_id, retired.id)
-        _discard(self._left_by, retired.pod, retired.id)
-        if for_good:
-            del self._numbers[retired.id]
+        self.left_roles -= Counter([reservation.pre_reserved_role])  # this drops a count of 0
+        _remove_from_group(self._retired_by_agent, reservation.agent_id, retired.id)
+        _remove_from_group(self._retired_by_instance, retired.pod, retired.id)
+        if permanently:
+            del self._sequence_numbers[retired.id]
 
     def add_move(self, move: Move) -> None:
+        """Index a move. An older record of the instance's move must have been removed."""
         self.asked_for[move.to] += 1
         self.transfers.update((task.id, move.pod) for task in move.tasks)
         if move.target is not None:
-            self.targets.update((id_, move.pod) for id_ in move.target.resource_ids)
-            if move.copies:
-                self._peers[type_of(move.pod)].add(_target_of(move.pod), move.target)
+            self.targets.update((resource_id, move.pod) for resource_id in move.target.resource_ids)
+            if move.copies:  # the move still wants its target
+                self._peers[type_of(move.pod)].add(_move_target_owner(move.pod), move.target)
 
     def remove_move(self, move: Move) -> None:
-        self.asked_for -= Counter([move.to])
-        _forget(self.transfers, (task.id for task in move.tasks), move.pod)
+        self.asked_for -= Counter([move.to])  # this drops a count of 0
+        _remove_if_owned(self.transfers, (task.id for task in move.tasks), move.pod)
         if move.target is not None:
-            _forget(self.targets, move.target.resource_ids, move.pod)
+            _remove_if_owned(self.targets, move.target.resource_ids, move.pod)
             if move.copies:
-                self._peers[type_of(move.pod)].remove(_target_of(move.pod))
+                self._peers[type_of(move.pod)].remove(_move_target_owner(move.pod))
+
+    # -- lookups ----------------------------------------------------------------------------------
 
     def has_resource(self, resource_id: str) -> bool:
-        """Return whether any record has that reservation or disk."""
+        """Return whether an instance, a retired reservation or a move has that resource."""
         return (
             resource_id in self.holders or resource_id in self.left or resource_id in self.targets
         )
 
     def on_agent(self, agent_id: str) -> tuple[str, ...]:
-        """Return the pod instances that hold a reservation there."""
-        return tuple(self._on_agent.get(agent_id, ()))
+        """Return the names of the instances that hold a reservation on the agent."""
+        return tuple(self._instances_by_agent.get(agent_id, ()))
 
     def left_on(self, agent_id: str) -> tuple[str, ...]:
-        """Return the retired reservations there, by id."""
-        return tuple(self._left_on.get(agent_id, ()))
+        """Return the ids of the retired reservations on the agent."""
+        return tuple(self._retired_by_agent.get(agent_id, ()))
 
     def agents(self) -> set[str]:
-        """Return the ids of the agents of which `has_any_on` holds."""
-        return self._on_agent.keys() | self._left_on.keys()
+        """Return the ids of the agents that have an instance's reservation or a retired one."""
+        return self._instances_by_agent.keys() | self._retired_by_agent.keys()
 
     def has_any_on(self, agent_id: str) -> bool:
-        """Return whether a pod instance holds a reservation there, or has left one."""
-        return agent_id in self._on_agent or agent_id in self._left_on
+        """Return whether the agent has an instance's reservation or a retired reservation."""
+        return agent_id in self._instances_by_agent or agent_id in self._retired_by_agent
 
     def left_by(self, name: str) -> tuple[str, ...]:
-        """Return the retired reservations that the pod instance left behind, by id."""
-        return tuple(self._left_by.get(name, ()))
+        """Return the ids of the retired reservations that the instance has left."""
+        return tuple(self._retired_by_instance.get(name, ()))
 
     def peers_of(self, name: str, pod_type: str) -> Peers:
-        """Return where the other instances of the type are or are moving to, and where former ones
-        still may run."""
-        return self._peers[pod_type].without(name, _target_of(name), *self.alive_of(name))
+        """Return the locations that count when an instance of the pod type is placed.
+
+        These are the reservations of the other instances, the targets of their moves, and their
+        retired reservations that have a live task.
+        """
+        return self._peers[pod_type].without(name, _move_target_owner(name), *self.alive_of(name))
 
     def in_order(self, owners: Iterable[str]) -> list[str]:
-        """Return these pod instances or retired reservations in the order they came."""
-        return sorted(owners, key=self._numbers.__getitem__)
+        """Sort names of instances or ids of retired reservations by when they were first added."""
+        return sorted(owners, key=self._sequence_numbers.__getitem__)
 
     def has_to_kill(self, name: str) -> bool:
-        """Return whether a live task of the instance is stopping, or it has left a reservation."""
-        return name in self._stopping or name in self._left_by
+        """Return whether the instance has a live task that is stopping, or has left a reservation.
+
+        The tasks of a retired reservation are killed whenever they turn out to run.
+        """
+        return name in self._stopping or name in self._retired_by_instance
 
     def alive(self) -> list[str]:
-        """Return the retired reservations on which a task is live, in the order they came."""
-        return sorted(self._alive, key=self._alive.__getitem__)
+        """Return the ids of the retired reservations that have a live task, the oldest first."""
+        return sorted(self._live_retired, key=self._live_retired.__getitem__)
 
     def alive_of(self, name: str) -> list[str]:
-        """Those of them that the pod instance left behind."""
-        left = self._left_by.get(name, {})
-        return sorted(left.keys() & self._alive.keys(), key=left.__getitem__)
+        """Return the ids of the instance's retired reservations with a live task, oldest first."""
+        number_by_id = self._retired_by_instance.get(name, {})
+        live_ids = number_by_id.keys() & self._live_retired.keys()
+        return sorted(live_ids, key=number_by_id.__getitem__)
 
 
-def _target_of(name: str) -> str:
+def _move_target_owner(name: str) -> str:
+    """Return the owner under which `PeerLocations` has the target of the instance's move."""
     return f"{name}/target"
 
 
-def _discard(groups: dict[str, dict[str, Any]], group: str, member: str) -> None:
-    """Take the member out of its group, which goes with the last one."""
+def _remove_from_group(groups: dict[str, dict[str, Any]], group: str, member: str) -> None:
+    """Remove the member from its group, and remove the group if it is empty then."""
     del groups[group][member]
     if not groups[group]:
         del groups[group]
 
 
-def _forget(owners: dict[str, str], keys: Iterable[str], owner: str) -> None:
-    """Drop the keys that are the owner's; some may have passed to another."""
+def _remove_if_owned(owner_by_key: dict[str, str], keys: Iterable[str], owner: str) -> None:
+    """Remove those keys that still belong to `owner`. The others have passed to another record."""
     for key in list(keys):
-        if owners.get(key) == owner:
-            del owners[key]
+        if owner_by_key.get(key) == owner:
+            del owner_by_key[key]

@@ -1,7 +1,8 @@
-"""The durable journal of commands: who ordered what, when, and what was answered.
+"""The stored journal of operators' commands: who sent which command when, and what the reply was.
 
-A ring of records: entry `number` is at `journal/<number mod 500>`, so that it never grows. Each is
-stored in one transaction with what the command changed. Values of parameters are never in it.
+The journal is a ring of 500 records in ZooKeeper, so it never grows: entry number 503 overwrites
+entry number 3 at `journal/003`. An entry is stored in the same transaction as the changes that its
+command has made. The values of a command's parameters are never stored.
 """
 
 from collections import deque
@@ -13,8 +14,13 @@ from holdfast.core.effects import Journalled, Reply
 from holdfast.core.errors import Outcome
 
 KEPT = 500
+"""The number of entries in the ring."""
+
 TEXT_LENGTH = 1000
+"""The message of a reply is cut to this number of characters."""
+
 NAME_LENGTH = 200
+"""The operator's name, and each part of a command, are cut to this number of characters."""
 
 STORED_STATUS = {
     Outcome.DONE: 200,
@@ -23,39 +29,50 @@ STORED_STATUS = {
     Outcome.NOT_FOUND: 404,
     Outcome.CONFLICT: 409,
 }
-"""The number that stands for each outcome in a stored entry."""
+"""The HTTP status that stands for each outcome of a command in a stored entry."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One command. `what` names verb, target, phase, step, and parameters without values."""
+    """One command with its reply."""
 
     number: int
+    """The sequence number. It begins at 0, and keeps growing when the ring wraps around."""
     at: float
+    """When the command was answered, in seconds since the epoch."""
     by: str
+    """The operator who sent the command."""
     what: str
+    """The command: its verb, target, phase and step, and the names of its parameters."""
     status: int
+    """The outcome, as a value of `STORED_STATUS`."""
     text: str
+    """The message of the reply."""
 
     def journalled(self, service: str = "") -> Journalled:
+        """Return the effect that passes this entry on to the scheduler's process."""
         return Journalled(self.at, self.by, self.what, self.status, self.text, service)
 
 
 class Journal:
-    """The last commands, the oldest first."""
+    """The journal's entries in memory. The caller of `append` must store the new entry."""
 
     def __init__(self, entries: Iterable[Entry] = ()) -> None:
-        ordered = sorted(entries, key=lambda entry: entry.number)
-        self.entries: deque[Entry] = deque(ordered, maxlen=KEPT)
+        oldest_first = sorted(entries, key=lambda entry: entry.number)
+        self.entries: deque[Entry] = deque(oldest_first, maxlen=KEPT)
+        """The latest entries, the oldest first."""
 
-    def note(self, by: str, words: Sequence[str], reply: Reply, now: float) -> Entry:
-        """Add the command that these words describe, with its answer."""
+    def note(self, by: str, command_parts: Sequence[str], reply: Reply, now: float) -> Entry:
+        """Add an entry for a command and its reply, and return the entry.
+
+        `by` names the operator. `command_parts` are joined with spaces, except the empty ones.
+        """
         number = self.entries[-1].number + 1 if self.entries else 0
         entry = Entry(
             number=number,
             at=now,
             by=by[:NAME_LENGTH],
-            what=" ".join(word[:NAME_LENGTH] for word in words if word),
+            what=" ".join(part[:NAME_LENGTH] for part in command_parts if part),
             status=STORED_STATUS[reply.outcome],
             text=str(reply.body.get("message", ""))[:TEXT_LENGTH],
         )
@@ -64,7 +81,9 @@ class Journal:
 
 
 def journal_path(entry: Entry) -> str:
+    """Return the path in ZooKeeper of the entry's slot in the ring."""
     return f"journal/{entry.number % KEPT:03}"
 
 
 ENTRY = Codec(Entry)
+"""Converts a `JournalEntry` to JSON and back."""

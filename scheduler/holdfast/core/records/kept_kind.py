@@ -1,4 +1,13 @@
-"""Fits a definition to an instance that keeps its kind of volumes until it is converted."""
+"""Adjusts a pod's definition to the kind of volumes that an existing instance really has.
+
+A volume is either local, which is a Mesos persistent volume on one agent, or replicated, which is
+an image in Ceph. A replicated volume has a storage class, which names a Ceph pool. An update of
+svc.yml may ask for another kind or class. An existing instance still keeps its volumes, until an
+operator converts them with a move. So the instance must be launched and compared with a definition
+that describes its present volumes.
+
+`replicas` is always the snapshot of the service's replicated volumes.
+"""
 
 from dataclasses import replace
 
@@ -12,60 +21,84 @@ from holdfast_executor.contract.replicated import replicated_mounts
 
 
 def is_local(pod: Pod | None) -> bool:
-    """Return whether the instance has local volumes."""
+    """Return whether the instance has a record, and has local volumes."""
     return pod is not None and pod.reservation is not None and bool(pod.reservation.volumes)
 
 
-def has_storages(pod: Pod, known: Replicas) -> dict[str, str]:
-    """Return by path the class of each volume of the instance, or LOCAL."""
+def has_storages(pod: Pod, replicas: Replicas) -> dict[str, str]:
+    """Return by path the storage class of each volume of the instance; LOCAL for a local volume."""
     if pod.reservation is not None and pod.reservation.volumes:
         return {volume.path: LOCAL for volume in pod.reservation.volumes}
-    volumes = [known.volumes[id_] for id_ in pod.replicated if id_ in known.volumes]
-    found = {volume.path: volume.storage for volume in volumes}
-    return found if len(volumes) == len(pod.replicated) else {**_mounted_from(pod), **found}
+    recorded = [replicas.volumes[id_] for id_ in pod.replicated if id_ in replicas.volumes]
+    storage_by_path = {volume.path: volume.storage for volume in recorded}
+    if len(recorded) == len(pod.replicated):
+        return storage_by_path
+    # A volume has no record, as just after `--rebuild`. The last launch still shows its class.
+    return {**_storages_of_last_executor(pod), **storage_by_path}
 
 
-def _mounted_from(pod: Pod) -> dict[str, str]:
-    """Without the record of a volume, the last executor tells its class."""
-    return {
-        volume_path(mount["container_path"]): option["value"]
-        for mount in replicated_mounts(pod.executor or {})
-        for option in mount["source"]["docker_volume"]["driver_options"]["parameter"]
-        if option["key"] == "storage"
-    }
+def _storages_of_last_executor(pod: Pod) -> dict[str, str]:
+    """Return by path the storage classes that the volume driver got in the last ExecutorInfo."""
+    storage_by_path = {}
+    for mount in replicated_mounts(pod.executor or {}):
+        for option in mount["source"]["docker_volume"]["driver_options"]["parameter"]:
+            if option["key"] == "storage":
+                storage_by_path[volume_path(mount["container_path"])] = option["value"]
+    return storage_by_path
 
 
-def has_other_kind(spec: PodSpec, pod: Pod, known: Replicas) -> bool:
-    """Return whether a volume of the instance is not in the storage that `spec` asks for."""
+def has_other_kind(spec: PodSpec, pod: Pod, replicas: Replicas) -> bool:
+    """Return whether a volume of the instance has another kind or class than `spec` asks for."""
     if not pod.replicated:
         return bool(spec.replicated_volumes) and is_local(pod)
-    has = has_storages(pod, known)
-    in_another = (has.get(v.path, v.storage) != v.storage for v in spec.replicated_volumes)
-    return bool(spec.volumes) or any(in_another)
+    storage_by_path = has_storages(pod, replicas)
+    if spec.volumes:  # `spec` asks for local volumes
+        return True
+    for wanted in spec.replicated_volumes:
+        if wanted.path in storage_by_path and storage_by_path[wanted.path] != wanted.storage:
+            return True
+    return False
 
 
-def with_kept_kind(spec: PodSpec, pod: Pod | None, known: Replicas) -> PodSpec:
-    """Return the pod with the kind of volumes that the instance has, in the classes that it has."""
-    if pod is None or not has_other_kind(spec, pod, known):
+def with_kept_kind(spec: PodSpec, pod: Pod | None, replicas: Replicas) -> PodSpec:
+    """Return `spec` with the kind of volumes, and the storage classes, that the instance has."""
+    if pod is None or not has_other_kind(spec, pod, replicas):
         return spec
     if not pod.replicated:
-        return _as_it_has(spec, pod)
-    has = has_storages(pod, known)
-    spec = as_replicated(spec, min(has.values(), default=""))
-    volumes = (replace(v, storage=has.get(v.path, v.storage)) for v in spec.replicated_volumes)
-    return replace(spec, replicated_volumes=tuple(volumes))
+        return _with_local_volumes_of(spec, pod)
+    storage_by_path = has_storages(pod, replicas)
+    # Local volumes in `spec` become replicated. A path that the instance lacks gets this class.
+    default_storage = min(storage_by_path.values(), default="")
+    spec = as_replicated(spec, default_storage)
+    volumes = tuple(
+        replace(volume, storage=storage_by_path.get(volume.path, volume.storage))
+        for volume in spec.replicated_volumes
+    )
+    return replace(spec, replicated_volumes=volumes)
 
 
-def _as_it_has(spec: PodSpec, pod: Pod) -> PodSpec:
+def _with_local_volumes_of(spec: PodSpec, pod: Pod) -> PodSpec:
+    """Return `spec` with only local volumes, modelled on those that the instance has."""
     assert pod.reservation is not None
     return as_local(spec, (volume.spec for volume in pod.reservation.volumes))
 
 
 def fitted(ledger: Ledger, spec: PodSpec, name: str) -> PodSpec:
-    """Return the pod as that instance starts: with its kind of volumes, as large as ordered."""
+    """Return the definition with which the instance `name` really starts under `spec`.
+
+    It has the instance's kind of volumes, and the sizes that were requested beyond svc.yml.
+    `ledger` has the service's records.
+    """
     pod = ledger.pods.get(name)
-    if pod is not None and spec.volumes and ledger.replicas.storages and is_local(pod):
-        asked = (each for each in ledger.service.pods if each.type == pod.type)
-        if any(each.replicated_volumes for each in asked):  # so that it compares with the target
-            spec = _as_it_has(spec, pod)
+    if pod is not None and spec.volumes and _awaits_conversion_to_replicated(ledger, pod):
+        # `spec` is an older definition with local volumes. The target definition is modelled on
+        # the instance's volumes, so `spec` must be too. Otherwise the two would seem to differ.
+        spec = _with_local_volumes_of(spec, pod)
     return ledger.sized(with_kept_kind(spec, pod, ledger.replicas), name)
+
+
+def _awaits_conversion_to_replicated(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether the instance has local volumes, while the target asks for replicated ones."""
+    if not ledger.replicas.storages or not is_local(pod):
+        return False
+    return any(spec.type == pod.type and spec.replicated_volumes for spec in ledger.service.pods)

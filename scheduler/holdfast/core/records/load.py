@@ -1,4 +1,12 @@
-"""Loads the ledger from the stored records."""
+"""Builds a service's ledger from the records that were read from ZooKeeper.
+
+The ledger holds all records of one service in memory. A scheduler opens it when it starts to lead.
+If any record cannot be read, `open_ledger` raises `BadRecord` and nothing is written, because a
+start without that record could lose data.
+
+A definition is one version of svc.yml, stored under a config id. The target is the definition that
+the service should run.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
@@ -16,20 +24,14 @@ from holdfast.core.records.leading import (
     UPDATE_ORDER,
     UPDATE_ORDER_PATH,
 )
-from holdfast.core.records.ledger import (
-    DEPLOYED_PATH,
-    GIVEN_UP_PATH,
-    HISTORY_PATH,
-    PAUSED,
-    TARGET_PATH,
-    Ledger,
-)
+from holdfast.core.records.ledger import DEPLOYED_PATH, GIVEN_UP_PATH, TARGET_PATH, Ledger
+from holdfast.core.records.ledger_base import PAUSED
 from holdfast.core.records.maintenance import CORDON, WINDOW
 from holdfast.core.records.moves import EVACUATION, EVACUATIONS, MOVES, move_from_json
 from holdfast.core.records.overrides import OVERRIDES
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.preparation import unless_new
-from holdfast.core.records.replacements import HISTORY
+from holdfast.core.records.replacements import HISTORY, HISTORY_PATH
 from holdfast.core.records.replicated import REPLICATED, VOLUME
 from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
@@ -42,12 +44,16 @@ from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 
 Record = Mapping[str, Any]
+"""The JSON of one stored record."""
+
 Stored = Mapping[str, Record]
+"""Stored records by path, such as `pods/db-0`."""
+
 T = TypeVar("T")
 
 
 class BadRecord(Exception):
-    """A stored record cannot be read. Nothing was changed; starting without it could lose data."""
+    """A stored record cannot be read. Nothing was changed."""
 
     def __init__(self, path: str, error: Exception) -> None:
         super().__init__(
@@ -56,122 +62,167 @@ class BadRecord(Exception):
             " start the version of Holdfast that wrote it"
         )
         self.path = path
+        """The path of the record."""
         self.error = error
+        """The error that the decoder has raised."""
 
 
-class _PodRecord(dict[str, Any]):
-    """The record of a pod instance, with what `pod_from_json` has made from it."""
+class _PredecodedPodRecord(dict[str, Any]):
+    """The JSON of a pod instance, together with the `Pod` that was decoded from it."""
 
     __slots__ = ("pod",)
     pod: Pod
 
 
 def decoded_ahead(path: str, record: dict[str, Any]) -> dict[str, Any]:
-    """Return an equal record that `open_ledger` needs less time for. It must not be changed.
+    """Return an equal record that `open_ledger` can read faster. The result must not be changed.
 
-    `path` is its path in the store that all services share.
+    A standby scheduler calls this while it waits, so that its takeover need not decode thousands of
+    instances. `path` is the record's full path, which begins with the name of its service.
     """
-    if not split_path(path)[1].startswith("pods/"):
+    path_in_service = split_path(path)[1]
+    if not path_in_service.startswith("pods/"):
         return record
-    ahead = _PodRecord(record)
+    predecoded = _PredecodedPodRecord(record)
     try:
-        ahead.pod = pod_from_json(record)
+        predecoded.pod = pod_from_json(record)
     except (AttributeError, LookupError, TypeError, ValueError):
-        # `open_ledger` reports it, if the record is still damaged then.
+        # `open_ledger` reports the error, if the record is still damaged by then.
         return record
-    return ahead
+    return predecoded
 
 
-def _pod(record: Record) -> Pod:
-    return record.pod if isinstance(record, _PodRecord) else pod_from_json(record)
+def _decode_pod(record: Record) -> Pod:
+    return record.pod if isinstance(record, _PredecodedPodRecord) else pod_from_json(record)
 
 
 def open_ledger(
     stored: Stored, definition: ServiceSpec, framework: FrameworkIds = NONE_YET
 ) -> Ledger:
-    """Return the records as they are; `definition` is the target only where they have none.
+    """Return a ledger with the stored records of one service. Raises BadRecord.
 
-    `framework` are the ids of the framework, which the service shares. Raises BadRecord.
+    `definition` becomes the target only if the records have none, as in a first installation.
+    `framework` has the ids of the framework that hosts the service. The ledger may have queued
+    writes, because this function also stores a new target and tidies up the records.
     """
-    configs = read_folder(stored, "configs/", from_json)
-    target = stored.get(TARGET_PATH)
-    target_id = config_id(definition) if target is None else target["id"]
-    service = definition if target is None else configs.get(target_id)
-    if service is None:
-        raise BadRecord(f"configs/{target_id}", KeyError("the target has no record"))
-    deployed = stored.get(DEPLOYED_PATH)
-    ledger = Ledger(service, target_id, {**configs, target_id: service}, framework=framework)
-    ledger.deployed = deployed["config"] if deployed else None
-    ledger.updating = deployed is not None if target is None else target["updating"]
-    _fill(ledger, stored)
-    for pod in [pod for pod in ledger.pods.values() if not pod.tasks]:
-        if (guarded := unless_new(ledger, pod)) != pod:  # releases before 0.17.0 stored those
-            ledger.put_pod(guarded)
-    if target is None:
+    ledger = _ledger_with_definitions(stored, definition, framework)
+    _load_records(ledger, stored)
+    _protect_used_volumes(ledger)
+    if stored.get(TARGET_PATH) is None:
         ledger.store_target()
     ledger.drop_unused_configs(ledger.pods.values())
     ledger.forget_pauses()
     return ledger
 
 
-def _fill(ledger: Ledger, stored: Stored) -> None:
-    def each(prefix: str, read: Callable[[Record], T]) -> Iterable[T]:
-        return read_folder(stored, prefix, read).values()
+def _ledger_with_definitions(
+    stored: Stored, default_target: ServiceSpec, framework: FrameworkIds
+) -> Ledger:
+    """Return a ledger that has only the definitions, the target and the last deployment."""
+    configs = read_folder(stored, "configs/", from_json)
+    target_record = stored.get(TARGET_PATH)
+    if target_record is None:
+        target_id = config_id(default_target)
+        configs = {**configs, target_id: default_target}
+    else:
+        target_id = target_record["id"]
+        if target_id not in configs:
+            raise BadRecord(f"configs/{target_id}", KeyError("the target has no record"))
+    ledger = Ledger(configs[target_id], target_id, configs, framework=framework)
 
-    ledger.load_pods(each("pods/", _pod), each("retired/", retired_from_json))
-    ledger.load_moves(each(MOVES, move_from_json))
-    ledger.replicated.load(each(REPLICATED, VOLUME.from_json))
+    deployed_record = stored.get(DEPLOYED_PATH)
+    ledger.deployed = deployed_record["config"] if deployed_record else None
+    if target_record is None:
+        ledger.updating = deployed_record is not None
+    else:
+        ledger.updating = target_record["updating"]
+    return ledger
+
+
+def _load_records(ledger: Ledger, stored: Stored) -> None:
+    """Put all other records into the ledger, without queueing writes."""
+
+    def read_all(folder: str, decode: Callable[[Record], T]) -> Iterable[T]:
+        return read_folder(stored, folder, decode).values()
+
+    ledger.load_pods(read_all("pods/", _decode_pod), read_all("retired/", retired_from_json))
+    ledger.load_moves(read_all(MOVES, move_from_json))
+    ledger.replicated.load(read_all(REPLICATED, VOLUME.from_json))
     ledger.evacuations = read_folder(stored, EVACUATIONS, EVACUATION.from_json)
     ledger.given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
-    ledger.intents = {i.volume_id: i for i in each("intents/", INTENT.from_json)}
-    ledger.orders = {o.plan: o for o in each("plans/", OVERRIDES.from_json)}
-    ledger.journal = Journal(each("journal/", ENTRY.from_json))
+    ledger.intents = {intent.volume_id: intent for intent in read_all("intents/", INTENT.from_json)}
+    all_overrides = read_all("plans/", OVERRIDES.from_json)
+    ledger.orders = {overrides.plan: overrides for overrides in all_overrides}
+    ledger.journal = Journal(read_all("journal/", ENTRY.from_json))
     ledger.files = read_folder(stored, "files/", lambda data: str(data["content"]))
     ledger.windows = read_folder(stored, "windows/", WINDOW.from_json)
     ledger.cordons = read_folder(stored, "cordons/", CORDON.from_json)
     ledger.adoption = read_record(stored, ADOPTION_PATH, ADOPTION.from_json)
     ledger.uninstalling = read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json)
     ledger.paused = read_folder(stored, PAUSED, lambda data: frozenset(data["tasks"]))
-    ledger.holdings = {h.id: h for h in each(HOLDINGS, HOLDING.from_json)}
+    ledger.holdings = {holding.id: holding for holding in read_all(HOLDINGS, HOLDING.from_json)}
     ledger.history = read_record(stored, HISTORY_PATH, HISTORY.from_json) or ledger.history
-    ledger.starts = {s.scheduler: s for s in each(STARTS, start_from_json)}
+    ledger.starts = {start.scheduler: start for start in read_all(STARTS, start_from_json)}
+
     ledger.backups = read_folder(stored, BACKUPS, backup_from_json)
-    ledger.runs = Map({log.plan: log for log in each(RUNS, RUN_LOG.from_json)})
-    results = each(RESULTS, INSTANCE_RESULTS.from_json)
-    ledger.results = Map({(known.plan, known.instance): known for known in results})
-    if (order := read_record(stored, UPDATE_ORDER_PATH, UPDATE_ORDER.from_json)) is not None:
-        ledger.update_order = order
-    if (log := read_record(stored, SWITCHOVERS_PATH, SWITCHOVER_LOG.from_json)) is not None:
-        ledger.switchovers = log.switchovers
-    ledger.triggers = Map({its.plan: its for its in each(TRIGGERS, TRIGGER_RECORD.from_json)})
+    ledger.runs = Map({log.plan: log for log in read_all(RUNS, RUN_LOG.from_json)})
+    all_results = read_all(RESULTS, INSTANCE_RESULTS.from_json)
+    ledger.results = Map({(results.plan, results.instance): results for results in all_results})
+
+    update_order = read_record(stored, UPDATE_ORDER_PATH, UPDATE_ORDER.from_json)
+    if update_order is not None:
+        ledger.update_order = update_order
+    switchover_log = read_record(stored, SWITCHOVERS_PATH, SWITCHOVER_LOG.from_json)
+    if switchover_log is not None:
+        ledger.switchovers = switchover_log.switchovers
+    trigger_records = read_all(TRIGGERS, TRIGGER_RECORD.from_json)
+    ledger.triggers = Map({record.plan: record for record in trigger_records})
+
     ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
     ledger.configs.compare_with(ledger.sizes)
 
 
+def _protect_used_volumes(ledger: Ledger) -> None:
+    """Keep initialization tasks and hooks from running on volumes that may already hold data.
+
+    Releases before 0.17.0 stored instances that have used volumes but no tasks, and that still owe
+    this first-time work.
+    """
+    pods_without_tasks = [pod for pod in ledger.pods.values() if not pod.tasks]
+    for pod in pods_without_tasks:
+        protected = unless_new(ledger, pod)
+        if protected != pod:
+            ledger.put_pod(protected)
+
+
 def stored_target(stored: Stored) -> ServiceSpec | None:
-    """Return the service that the records say to run, None without one. Raises BadRecord."""
-    target = stored.get(TARGET_PATH, {}).get("id")
-    return read_folder(stored, f"configs/{target}", from_json).get("")
+    """Return the target definition in the records; None if they have none. Raises BadRecord."""
+    target_id = stored.get(TARGET_PATH, {}).get("id")
+    # With the full path as the prefix, the record itself has the empty name.
+    return read_folder(stored, f"configs/{target_id}", from_json).get("")
 
 
 def is_being_uninstalled(stored: Stored) -> bool:
-    """Return whether somebody gave the word, for which there is no way back."""
+    """Return whether an operator has started the uninstall, which cannot be taken back."""
     return UNINSTALLING_PATH in stored
 
 
-def read_record(stored: Stored, path: str, read: Callable[[Record], T]) -> T | None:
-    """Return what `read` makes of the record; None without one. Raises BadRecord."""
-    return _read(stored, path, read) if path in stored else None
+def read_record(stored: Stored, path: str, decode: Callable[[Record], T]) -> T | None:
+    """Return the decoded record at `path`; None if there is none. Raises BadRecord."""
+    return _decode_at(stored, path, decode) if path in stored else None
 
 
-def read_folder(stored: Stored, prefix: str, read: Callable[[Record], T]) -> dict[str, T]:
-    """Return what `read` makes of each record there, by the rest of its path. Raises BadRecord."""
+def read_folder(stored: Stored, prefix: str, decode: Callable[[Record], T]) -> dict[str, T]:
+    """Return the decoded records whose paths begin with `prefix`, by the rest of their paths.
+
+    Raises BadRecord.
+    """
     paths = (path for path in stored if path.startswith(prefix))
-    return {path.removeprefix(prefix): _read(stored, path, read) for path in paths}
+    return {path.removeprefix(prefix): _decode_at(stored, path, decode) for path in paths}
 
 
-def _read(stored: Stored, path: str, read: Callable[[Record], T]) -> T:
+def _decode_at(stored: Stored, path: str, decode: Callable[[Record], T]) -> T:
     try:
-        return read(stored[path])
+        return decode(stored[path])
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise BadRecord(path, error) from error

@@ -1,21 +1,28 @@
-"""Tells which instances ran with another definition than the one that `--rebuild` was given.
+"""Recognizes the placeholder for a definition that was lost together with the records.
 
-Their definition is lost, and the records have a marked copy of svc.yml in its place. That may be
-an older version of the server, so no server starts from it until an operator resumes the plan.
+If the records in ZooKeeper are lost, the option `--rebuild` makes them again from the running tasks
+and from an svc.yml that the operator supplies. An instance may have been launched with another
+version of svc.yml, which is lost. The records then get a marked copy of the supplied svc.yml in
+place of that version.
+
+The supplied file may name an older version of the server than the one that wrote the data. So no
+server starts from the placeholder until an operator resumes the deploy plan.
 """
 
 from holdfast.service.model import PodSpec
 
 UNKNOWN_CONFIG = "HOLDFAST_REBUILT"
-"""A variable of the servers in a configuration that was lost, so that it is not the target."""
+"""The environment variable that marks the servers in a placeholder. It also makes the placeholder
+differ from the supplied svc.yml, so that the deploy plan updates the instance."""
 
 UNCONFIRMED = (
     "the svc.yml of `--rebuild` may not be the one that ran, so restarts and scheduled backups"
     " wait. Check its versions and settings, correct them with `holdfast update start`, and then"
     " type `holdfast plan resume deploy`"
 )
+"""The message for operators while work waits for their confirmation."""
 
 
 def is_lost(spec: PodSpec) -> bool:
-    """Return whether the pod only stands in for a definition that was lost."""
+    """Return whether the pod's definition is only the placeholder for a lost definition."""
     return any(UNKNOWN_CONFIG in task.env for task in spec.tasks)

@@ -1,58 +1,72 @@
-"""The records of machines under maintenance: accepted windows, and hosts an operator closed."""
+"""The records of machines under maintenance: accepted Mesos windows, and cordoned hosts.
+
+Maintenance begins in one of two ways. Mesos announces a window with an inverse offer, and the
+scheduler stores a `MaintenanceWindow` if it accepts. Or an operator closes a host with a command,
+and the scheduler stores a `Cordon`. All times are in seconds since the epoch.
+"""
 
 from dataclasses import dataclass, replace
 
 from holdfast.codec import Codec
 
 LEAD_SECONDS = 300.0
-"""For so long before its window begins an agent counts as going down."""
+"""An agent already counts as going down for this long before its window begins."""
 
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """The master was told that the agent may be taken down from `start` to `end`.
-
-    Seconds since the epoch; no `end` when the operator named no duration.
-    """
+    """A period in which an agent may be taken down."""
 
     agent_id: str
     start: float
     end: float | None
+    """None if the operator has given the window no duration."""
 
     def going(self, now: float) -> bool:
-        """Return whether the agent is down with our consent, or about to be."""
+        """Return whether the agent may be down now, or within the next `LEAD_SECONDS`."""
         return self.start - LEAD_SECONDS <= now and not self.over(now)
 
     def over(self, now: float) -> bool:
+        """Return whether the window has ended."""
         return self.end is not None and self.end <= now
 
     def while_listed(self, now: float) -> "Window":
-        """Return the same without an end once that has passed: the machine may still be taken down,
-        or be away for longer than planned."""
+        """Return the window without an end if its end has passed, and otherwise unchanged.
+
+        Use this while Mesos still lists the maintenance. The machine may then still be taken down,
+        or stay away for longer than planned.
+        """
         return replace(self, end=None) if self.over(now) else self
 
     def overlaps(self, other: "Window") -> bool:
-        before = self.end is not None and self.end <= other.start
-        after = other.end is not None and other.end <= self.start
-        return not before and not after
+        ends_before_other = self.end is not None and self.end <= other.start
+        begins_after_other = other.end is not None and other.end <= self.start
+        return not ends_before_other and not begins_after_other
 
 
 @dataclass(frozen=True, slots=True)
 class Answered:
-    """What the master was told last about an agent; `refusal` is empty when it was yes."""
+    """The scheduler's last answer to an agent's inverse offer. It is not stored."""
 
     window: Window
+    """The window that the inverse offer has asked for."""
     hostname: str
+    """The hostname of the agent."""
     refusal: str
+    """Why the scheduler has declined; "" if it has accepted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cordon:
-    """An operator services the host since `at`: what is there is stopped, nothing starts there."""
+    """A host that an operator has closed. Its instances are stopped, and nothing starts there."""
 
     hostname: str
     at: float
+    """When the operator closed the host."""
 
 
 WINDOW = Codec(Window)
+"""Converts a `MaintenanceWindow` to JSON and back."""
+
 CORDON = Codec(Cordon)
+"""Converts a `Cordon` to JSON and back."""

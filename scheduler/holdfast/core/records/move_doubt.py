@@ -1,26 +1,42 @@
-"""Holds an instance whose move may have switched, although the records do not say so.
+"""Keeps an instance from starting on old data if its move may have finished without a record.
 
-With restored records, the target of a move may have the newest data. Until the doubt ends (see
-`Observed.doubted`), the target is kept and the instance does not start on its source.
+A move copies an instance's volumes from a source agent to a target agent, and then starts the
+instance on the target. Suppose that ZooKeeper is restored from a copy which was made during the
+move. The records then say that the data is on the source, but the target has the newest data.
+
+A new scheduler cannot know whether its records are such a copy. So it doubts each unfinished move
+that has a target, until a status update of a task proves the record current. During the doubt the
+target is kept, and the instance does not start on the source.
 """
 
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import Move
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.unrecorded import WAY_BACK
 
 
-def why_held(ledger: Ledger, name: str) -> str:
-    """Return why the instance must not start on the source of its move; "" if it may."""
+def why_held(ledger: Ledger, name: str) -> str | None:
+    """Return why the instance `name` must not start on the source of its move; None if it may."""
     if name not in ledger.observed.doubted or ledger.uninstalling is not None:
-        return ""
-    move, pod = ledger.moves.get(name), ledger.pods.get(name)
+        return None
+    move = ledger.moves.get(name)
     if move is None or move.target is None or not move.target.volumes:
-        return ""
-    on_source = pod and pod.reservation and pod.reservation.resource_id == move.source
-    if not on_source and not (pod and pod.replicated and move.storage):  # as after a failover
-        return ""
-    volume = move.target.volumes[0].id
+        return None
+    pod = ledger.pods.get(name)
+    if pod is None or not _has_source_volumes(pod, move):
+        return None
+    volume_id = move.target.volumes[0].id
     return (
-        f"volume {volume} on {move.target.hostname} was made for a move of {name}, and has its"
+        f"volume {volume_id} on {move.target.hostname} was made for a move of {name}, and has its"
         f" newest data if the records were restored from a copy. Then {WAY_BACK}. If"
-        f" they were not, it is a half copy: type `holdfast volumes destroy {volume}`"
+        f" they were not, it is a half copy: type `holdfast volumes destroy {volume_id}`"
     )
+
+
+def _has_source_volumes(pod: Pod, move: Move) -> bool:
+    """Return whether the instance would start on the volumes that the move copies from."""
+    if pod.reservation is not None and pod.reservation.resource_id == move.source:
+        return True
+    # The move may convert volumes in Ceph to another storage. Such volumes are still the source
+    # when the instance has another reservation, as after a failover to another agent.
+    return bool(pod.replicated and move.storage)

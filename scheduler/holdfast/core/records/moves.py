@@ -1,4 +1,13 @@
-"""The records of moves: an instance goes to another agent with its data, or a host is emptied."""
+"""The stored records of moves, which take an instance to another agent with its data.
+
+A move reserves a target on the new agent. Two transfer tasks, a receiver on the target and a sender
+on the source, copy the volumes while the instance runs. Then the instance stops for a last pass,
+the tasks prove that both sides are equal, and the instance switches to the target. An instance with
+replicated volumes, which are images in Ceph, needs no copy. An evacuation moves all instances off
+one host. `core/moves/` does this work.
+
+Times are in seconds since the epoch. The names of the fields are stored keys.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -9,7 +18,7 @@ from holdfast.codec import OMIT_EMPTY, Codec
 from holdfast.core.records import encryption
 from holdfast.core.records.encode import (
     LABELS_FEATURE,
-    REQUIRES_MOVES,
+    MOVES_FEATURE,
     reservation_from_json,
     reservation_to_json,
 )
@@ -19,31 +28,41 @@ from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 
 MOVES = "moves/"
+"""The folder of the `Move` records in ZooKeeper. Each record is named after its instance."""
+
 EVACUATIONS = "evacuations/"
+"""The folder of the `Evacuation` records. Each record is named after its host."""
 
 MOVE_LABEL = "move"
-"""The label of a task that copies, with the name of the instance. Such a task has no `pod`."""
+"""The key of a transfer task's label that names the instance. Such a task has no label `pod`."""
 
-TRANSFER_PREFIX, RECEIVER, SENDER = "move.", "receiver", "sender"
-"""Those tasks are named like `move.db-0-sender`, and executors of their own `move.db-0`."""
+TRANSFER_PREFIX = "move."
+"""The beginning of the name of a transfer task, such as `move.db-0-sender`. If the task has its own
+executor, that executor is named like `move.db-0`."""
+
+RECEIVER = "receiver"
+"""The end of the name of the transfer task on the target."""
+
+SENDER = "sender"
+"""The end of the name of the transfer task on the source."""
 
 DEFAULT_MAX_PAUSE = 300.0
-"""Seconds from the stop of an instance until it starts on its source again, unless it has moved."""
+"""The default of `Move.max_pause`, in seconds."""
 
 
 class MovePhase(StrEnum):
-    """How far a move is. Until it has SWITCHED, only the source has the instance's data."""
+    """The phases of a move. Before SWITCHED, only the source has the instance's valid data."""
 
     WAITING = "waiting"
-    """It waits for its turn, or for an agent."""
+    """The move waits for its turn, or for a suitable agent."""
     COPYING = "copying"
-    """The target is reserved, and the instance runs on the source."""
+    """The target is reserved and being filled. The instance runs on the source."""
     RESERVED = "reserved"
-    """The same for an instance with replicated volumes, of which nothing is copied."""
+    """Like COPYING, but the instance has replicated volumes, so nothing is copied."""
     STOPPED = "stopped"
     """The instance is kept down for the last pass, or until its tasks have ended."""
     SWITCHED = "switched"
-    """The instance has the target, and starts there."""
+    """The target has become the instance's reservation, and the instance starts there."""
     DONE = "done"
     FAILED = "failed"
     CANCELLED = "cancelled"
@@ -52,52 +71,56 @@ class MovePhase(StrEnum):
 BEFORE_SWITCH = frozenset(
     {MovePhase.WAITING, MovePhase.COPYING, MovePhase.RESERVED, MovePhase.STOPPED}
 )
+"""The phases of a running move in which the instance still has its source."""
+
 ENDED = frozenset({MovePhase.DONE, MovePhase.FAILED, MovePhase.CANCELLED})
+"""The phases of a move that is over."""
 
 
 @dataclass(frozen=True, slots=True)
 class TransferTask:
-    """The task at one end of a transfer, in its `state` `since` then.
-
-    `digest` is that of its volumes after the last pass. `fault` is the code of its failure, if it
-    gave one, and `message` has the words.
-    """
+    """The Mesos task at one end of a transfer: the receiver or the sender."""
 
     id: str
     agent_id: str
     state: TaskState
     since: float
+    """When the task entered its state."""
     digest: str = ""
+    """The digest of the volumes at this end after the last pass; "" before that."""
     fault: str = ""
+    """The code of the task's failure; "" if the task has given none."""
     message: str = ""
+    """The message of the task's status."""
 
     @property
     def live(self) -> bool:
-        """As far as is known it runs, or is about to."""
+        """Whether the task runs or is about to, as far as the scheduler knows."""
         return self.state not in DEAD and self.state not in UNCERTAIN
 
 
 @dataclass(frozen=True, slots=True)
 class Session:
-    """One try to copy: a receiver that listens at `port`, then a sender. Both end together.
-
-    `executor` is the id of the instance's last executor when the sender was launched: a proof says
-    nothing about what a later one wrote. Once the session is `over`, its tasks are killed.
-    """
+    """One attempt to copy the volumes. The receiver starts first, and both tasks end together."""
 
     id: str
     port: int
+    """The port at which the receiver listens."""
     receiver: TransferTask
     sender: TransferTask | None = None
+    """None until the sender is launched."""
     executor: str | None = None
+    """The id of the instance's last executor when the sender was launched. Equal digests prove
+    nothing about the data that a later executor has written."""
     over: bool = False
+    """Whether the session is finished or abandoned. Its remaining tasks are then killed."""
 
     @property
     def tasks(self) -> tuple[TransferTask, ...]:
         return (self.receiver,) if self.sender is None else (self.receiver, self.sender)
 
     def with_task(self, task: TransferTask) -> "Session":
-        """Return the same with `task` in the place of the one that has its id."""
+        """Return the session with `task` as its receiver if the ids match, or else its sender."""
         if task.id == self.receiver.id:
             return replace(self, receiver=task)
         return replace(self, sender=task)
@@ -105,53 +128,65 @@ class Session:
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """The last move of the instance `pod`, which is in its `phase` `since` then.
-
-    `source` is the `resource_id` of the reservation that it leaves on `source_host`. `to` is the
-    host that the operator named, `target_host` the one that was chosen, and `avoid` has those that
-    were of no use. `limit` is in bytes per second, 0 for none. `evacuates`: it was ordered with all
-    others of its host, and waits for a target for as long as it takes.
-
-    `target` is reserved for the copy. Unless the move `copies` it is given up as
-    soon as the session has ended; its volumes are destroyed only if it is `disposable`. `sent`:
-    a receiver has accepted this target, and data for it. `failures` counts failed sessions, and the
-    next one begins `not_before` then. `witnesses` stores its entry of `Observed.doubted`.
-
-    `offline`: the instance was down already when it was STOPPED. `stopped_at` and `paused` tell
-    when its pause began and how long it took, `size` how many bytes were proven equal. `message`
-    says why it has failed, or what went wrong last.
-
-    With `storage` it converts the volumes to that class, or to local ones. `images` are the ids of
-    the replicated volumes that it copies into.
-    """
+    """The last move of one instance, running or ended."""
 
     id: str
     pod: str
+    """The name of the instance."""
     phase: MovePhase
     ordered: float
+    """When the move was requested."""
     since: float
+    """When the present phase began."""
     source: str
+    """The `resource_id` of the reservation that the instance leaves."""
     source_host: str
+    """The hostname of that reservation."""
     to: str = ""
+    """The host that the operator has named; "" if the scheduler chooses."""
     limit: int = 0
+    """The highest speed of the copy, in bytes per second; 0 for no limit."""
     max_pause: float = DEFAULT_MAX_PAUSE
+    """The seconds after its stop at which the instance starts on the source again, if the move has
+    not switched by then."""
     evacuates: bool = False
+    """Whether the move is part of an evacuation. It then waits for a target without a limit."""
     avoid: tuple[str, ...] = ()
+    """The hosts that were tried as a target, and were of no use."""
     target_host: str = ""
+    """The host that was chosen as the target."""
     target: Reservation | None = None
+    """The reservation for the copy. If the move no longer `wants_target`, the reservation is given
+    up as soon as the session has ended."""
     disposable: bool = False
+    """Whether the target is known to hold only an unfinished copy. Only then are its volumes
+    destroyed when the target is given up."""
     witnesses: tuple[str, ...] | None = None
+    """The stored copy of the move's entry in `Observed.doubted_moves`: the ids of the tasks whose
+    status would prove that this record is current. It is None if the record is not in doubt."""
     sent: bool = False
+    """Whether a receiver has accepted this target, and data for it."""
     session: Session | None = None
+    """The present attempt to copy; None between attempts."""
     failures: int = 0
+    """The number of sessions that have failed."""
     not_before: float = 0.0
+    """The earliest time of the next session."""
     offline: bool = False
+    """Whether the instance was already down when the move entered the phase STOPPED."""
     stopped_at: float | None = None
+    """When the instance's pause began."""
     paused: float | None = None
+    """How many seconds the pause took."""
     size: int | None = None
+    """The number of bytes that were proven equal on both sides."""
     message: str = ""
+    """Why the move has failed, or what went wrong last."""
     storage: Annotated[str, OMIT_EMPTY] = ""
+    """If the move converts the volumes: the storage class that they get, or the name for local
+    volumes. It is "" for a move that keeps their kind."""
     images: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
+    """The ids of the replicated volumes that a conversion copies into."""
 
     def reattaches(self, pod: Pod | None) -> bool:
         """Return whether the instance takes its replicated volumes along, so nothing is copied."""
@@ -159,66 +194,81 @@ class Move:
 
     @property
     def copies(self) -> bool:
-        """Whether it has a target that it still wants."""
+        """Whether the move has reserved a target, and still intends to switch to it."""
         return self.phase in (MovePhase.COPYING, MovePhase.RESERVED, MovePhase.STOPPED)
 
     @property
     def tasks(self) -> tuple[TransferTask, ...]:
+        """The transfer tasks of the present session."""
         return self.session.tasks if self.session is not None else ()
 
     def entering(self, phase: MovePhase, now: float) -> "Move":
-        """Return the same in another phase."""
+        """Return the move in another phase, which begins now."""
         return replace(self, phase=phase, since=now)
 
     def without_session(self) -> "Move":
-        """Return the same with its session over, so that the tasks of that are killed."""
-        return replace(self, session=self.session and replace(self.session, over=True))
+        """Return the move with its session marked as over, so that its tasks are killed."""
+        ended_session = None if self.session is None else replace(self.session, over=True)
+        return replace(self, session=ended_session)
 
 
 @dataclass(frozen=True, slots=True)
 class MoveWait:
-    """What a move waits for, and by host why agents do not fit. It is not stored.
-
-    `blocked`: it may last until somebody acts. It has waited, blocked or not, `since` then.
-    """
+    """The explanation for operators of why a move does not advance. It is not stored."""
 
     text: str
+    """What the move waits for."""
     refusals: Mapping[str, str] = field(default_factory=dict)
+    """By hostname, why the agent is no suitable target."""
     blocked: bool = False
+    """Whether the wait may last until an operator acts."""
     since: float = 0.0
+    """Since when the move has waited, blocked or not."""
 
 
 @dataclass(frozen=True, slots=True)
 class Evacuation:
-    """An operator empties the host since `at`: its instances move away, and no new one comes."""
+    """A host that an operator empties. Its instances move away, and no new one is placed there."""
 
     hostname: str
     at: float
+    """When the operator started the evacuation."""
 
 
-_MOVE = Codec(Move)
+_MOVE_CODEC = Codec(Move)
+"""Converts a `Move`, except its target. Reservations have their own stored form, in `encode.py`."""
+
 EVACUATION = Codec(Evacuation)
+"""Converts an `Evacuation` to JSON and back."""
 
 
 def move_to_json(move: Move) -> dict[str, Any]:
-    """Return the record of a move; `move_from_json` is its inverse."""
-    target = reservation_to_json(move.target) if move.target else None
-    record = {**_MOVE.to_json(replace(move, target=None)), "target": target, **REQUIRES_MOVES}
+    """Return the JSON to store. `move_from_json` reads it."""
+    data = _MOVE_CODEC.to_json(replace(move, target=None))
+    data["target"] = reservation_to_json(move.target) if move.target else None
+    data[REQUIRES] = _required_features(move)
+    return data
+
+
+def _required_features(move: Move) -> list[str]:
+    """Return the features that a release of Holdfast must know to open records with this move."""
+    features = [MOVES_FEATURE]
     if move.storage or move.phase is MovePhase.RESERVED:
-        record[REQUIRES] = [*record[REQUIRES], FEATURE]
+        features.append(FEATURE)
     if move.target is not None and move.target.is_encrypted:
-        record[REQUIRES] = [*record[REQUIRES], encryption.FEATURE]
+        features.append(encryption.FEATURE)
     if move.target is not None and move.target.may_have_new_key:
-        record[REQUIRES] = [*record[REQUIRES], LABELS_FEATURE]
-    return record
+        features.append(LABELS_FEATURE)
+    return features
 
 
 def move_from_json(data: Mapping[str, Any]) -> Move:
-    """Raises KeyError, TypeError or ValueError when `data` is not such a record."""
+    """Read a stored move. Raises KeyError, TypeError or ValueError if the record is damaged."""
     target = reservation_from_json(data["target"]) if data["target"] else None
-    return replace(_MOVE.from_json({**data, "target": None}), target=target)
+    move = _MOVE_CODEC.from_json({**data, "target": None})
+    return replace(move, target=target)
 
 
 def evacuation_to_json(evacuation: Evacuation) -> dict[str, Any]:
-    """Return the record of an evacuation, which `EVACUATION` reads."""
-    return {**EVACUATION.to_json(evacuation), **REQUIRES_MOVES}
+    """Return the JSON to store: the fields, and the feature that a reader must know."""
+    return {**EVACUATION.to_json(evacuation), REQUIRES: [MOVES_FEATURE]}

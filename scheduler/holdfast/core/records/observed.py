@@ -1,4 +1,13 @@
-"""What this scheduler has observed of a service. An update keeps it, and a takeover loses it."""
+"""The facts about a service that only this scheduler process knows, because they are not stored.
+
+The ledger, which holds the service's stored records in memory, has them in `Ledger.observed`. They
+survive an update of the service's definition. A takeover by another scheduler loses them, and that
+scheduler learns them again from Mesos and from the executors' reports, which come once a minute.
+
+A stamp is an id and a counter that the executor keeps on a volume's directory. It reveals a
+directory that belongs to another volume, or that was set back to an older state. A generation is
+the position of a stamp in the volume's history.
+"""
 
 from immutables import Map
 
@@ -13,39 +22,54 @@ from holdfast_executor.contract.volume_use import VolumeUse
 
 
 class Observed:
+    """The unstored state of one service. Other parts of the core change the attributes directly."""
+
     def __init__(self, has_subscribed: bool) -> None:
+        """`has_subscribed` says whether the framework existed in Mesos before this process."""
         self.unrecorded = Unrecorded(has_subscribed)
+        """The search for running tasks and for volumes that the records lack."""
         self.doubted: dict[str, frozenset[str]] = {}
-        """The moves whose target may have more than a half copy: with restored records, the move
-        may have switched long ago. News of one of these tasks ends the doubt."""
+        """The moves to another agent whose records may be outdated, by instance name. If the
+        records are an old copy, such a move may have finished long ago, and its target has the
+        newest data. Each value has the ids of the tasks whose status would end the doubt."""
         self.evidence = Evidence()
+        """The executors' reports about volumes and checks."""
         self.used: Map[str, VolumeUse] = Map()
-        """The use of volumes by id, as last measured."""
+        """How full each volume was when it was last measured, by volume id."""
         self.generations: dict[str, Generation] = {}
-        """The newest stamps of volumes by id. The records get them with their next write."""
+        """The newest generation of each volume, by volume id. It changes every minute, so it is
+        only stored with the next write of the volume's instance."""
         self.generations_of_reports: dict[str, Generation] = {}
-        """The newest stamps in the reports of executors, which are never repeated."""
+        """The newest generation in an executor's report, by volume id. Unlike a status update, a
+        report is never repeated. So if later reports stay older, the volume was set back."""
         self.reports_behind: dict[str, float] = {}
-        """Since when the reports of a volume have had older stamps than that."""
+        """Since when the reports have had such an older generation, by volume id."""
         self.restores = Restores()
+        """The backups that restores need, and the results of restores."""
         self.elsewhere: dict[BackupOf, float] = {}
-        """When the last good backups began that only a former `to` has."""
+        """The last good backups that are only in a repository which svc.yml no longer names. Each
+        value is the time when the backup began."""
         self.named_hosts: dict[str, Place] = {}
-        """Where the hosts are that moves have named, by their last offers."""
+        """By hostname, the zone and attributes of each host that an operator has named as the
+        target of a move, from the host's last offer."""
         self.cannot_encrypt: dict[tuple[str, str], tuple[float, str]] = {}
-        """By agent id and pod type, until when the agent is left out, and why."""
+        """The agents whose disks cannot encrypt volumes. The keys are agent id and pod type. The
+        values say until when placement skips the agent, and why."""
         self.master_version: Version = ()
-        """The version of the master that the scheduler has last subscribed to."""
+        """The Mesos version of the master that the scheduler has last subscribed to."""
         self.policy_changed = 0.0
+        """When the site's policy last changed, in seconds since the epoch; 0 if it has not."""
         self.has_own_times = False
-        """Whether the times in the records fit the clock of this process."""
+        """Whether the times in the records were checked against this process's clock, and fixed."""
 
-    def forget_volume(self, id_: str) -> None:
-        if id_ in self.used:
-            self.used = self.used.delete(id_)
-        self.evidence = self.evidence.without_volume(id_)
+    def forget_volume(self, volume_id: str) -> None:
+        """Drop the measurements and reports of a volume."""
+        if volume_id in self.used:
+            self.used = self.used.delete(volume_id)
+        self.evidence = self.evidence.without_volume(volume_id)
 
-    def forget_stamp(self, id_: str) -> None:
-        self.generations.pop(id_, None)
-        self.generations_of_reports.pop(id_, None)
-        self.reports_behind.pop(id_, None)
+    def forget_stamp(self, volume_id: str) -> None:
+        """Drop the generations that were received for a volume."""
+        self.generations.pop(volume_id, None)
+        self.generations_of_reports.pop(volume_id, None)
+        self.reports_behind.pop(volume_id, None)

@@ -1,7 +1,12 @@
-"""Operators' overrides of plans, the only part of a plan that is stored.
+"""The stored overrides that operators have set on a plan, and the commands that change them.
 
-Pure functions from one set of overrides to the next. The outcome is UNCHANGED in the same cases
-as in dcos-commons (PlansQueries).
+A plan, such as `deploy`, has phases, and each phase has steps that start the tasks of one instance.
+The scheduler derives plans anew from its records. Only the operators' overrides are stored: pauses,
+steps that were declared complete, released canaries, and the current run of a custom plan.
+
+Each command is a pure function from the present overrides to the next ones. A `phase` or `step` of
+None means that the command names none, and so applies to the entire plan or phase. The outcome is
+UNCHANGED in the same cases as in dcos-commons (PlansQueries).
 """
 
 from collections.abc import Mapping
@@ -14,49 +19,60 @@ from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.releases import REQUIRES
 
 AFTER_REBUILD = "the records were rebuilt, and nobody has typed `holdfast plan resume recovery` yet"
+"""The message for work that waits because of `PlanOverrides.rebuilt`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Canary:
-    """The canaries of a phase: its first steps not yet done, and how many were let go."""
+    """The canaries of a phase: its first unfinished steps, each of which waits for an operator."""
 
     steps: tuple[str, ...]
+    """The names of the canary steps, in order."""
     released: int = 0
+    """How many of these steps an operator has released."""
 
     @property
     def held(self) -> tuple[str, ...]:
+        """The names of the canary steps that still wait."""
         return self.steps[self.released :]
 
 
 @dataclass(frozen=True, slots=True)
 class PlanOverrides:
-    """The operators' word on one plan.
-
-    `interrupted` stops the plan, `phases` single phases of it. `forced` are (phase, step) declared
-    complete, `canaries` those of each canary phase. Both are about one configuration or run,
-    named by `about`: with another they are void. `run` counts the runs of a custom plan, which
-    has `parameters` and was `started` then, in seconds since the epoch; `done` are the steps
-    it has completed: other plans may launch their tasks again, which must not set it back.
-    """
+    """The operators' overrides of one plan."""
 
     plan: str
+    """The name of the plan."""
     interrupted: bool = False
+    """Whether the entire plan is paused."""
     phases: SortedSet[str] = frozenset()
+    """The names of the phases that are paused."""
     forced: SortedSet[tuple[str, str]] = frozenset()
+    """The steps that an operator has declared complete, as pairs of phase name and step name."""
     canaries: Mapping[str, Canary] = field(default_factory=dict)
+    """The canaries of each phase that has a canary strategy, by phase name."""
     about: str = ""
+    """The definition or the run to which `forced` and `canaries` belong. For any other definition
+    or run they are void."""
     run: int = 0
+    """The number of the current run of a custom plan; 0 before its first run."""
     parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """The parameters that the operator has given to the run, by name."""
     done: SortedSet[tuple[str, str]] = frozenset()
+    """The steps that the run has completed, as pairs of phase name and step name. They are stored
+    because another plan may launch the same tasks again, which must not set this run back."""
     started: float = 0.0
+    """When the run was started, in seconds since the epoch."""
     rebuilt: Annotated[bool, OMIT_EMPTY] = False
-    """The operators' pauses were lost. A rebuild sets this for the plan `recovery`."""
+    """Whether lost records were rebuilt, so that the operators' pauses are lost too. The option
+    `--rebuild` sets this for the plan `recovery`, and `plan resume` clears it."""
     rebuilt_counts: Annotated[Mapping[str, int], OMIT_EMPTY] = field(default_factory=dict)
-    """The counts of pods at that rebuild, until the storages have listed their volumes."""
+    """The number of instances of each pod type at that rebuild. The counts are kept until the
+    storages of replicated volumes have listed their volumes."""
 
     @property
     def run_id(self) -> str:
-        """What marks the tasks launched by this run of a custom plan."""
+        """The value of `Task.run` in the tasks that the current run of a custom plan launches."""
         return f"{self.plan}/{self.run}"
 
     @property
@@ -67,106 +83,111 @@ class PlanOverrides:
         return any(canary.held for canary in self.canaries.values())
 
 
-def awaits_operator(orders: Mapping[str, PlanOverrides]) -> bool:
-    """Return whether a rebuild holds back the automatic work that can cost data."""
-    return any(each.rebuilt for each in orders.values())
+def awaits_operator(overrides_by_plan: Mapping[str, PlanOverrides]) -> bool:
+    """Return whether automatic work that can cost data must wait, because records were rebuilt."""
+    return any(overrides.rebuilt for overrides in overrides_by_plan.values())
 
 
-def proceed(orders: PlanOverrides, phase: Phase | None) -> tuple[PlanOverrides, Outcome]:
-    """`plan continue`: let the plan, or the phase, go on; a canary phase takes one step more.
+def proceed(overrides: PlanOverrides, phase: Phase | None) -> tuple[PlanOverrides, Outcome]:
+    """Apply `plan continue`: resume the plan or the phase, or release the phase's next canary.
 
-    For a whole plan it does not let canaries go: those are named by their phase.
+    Without a phase the command releases no canary, because canaries belong to their phase.
     """
     if phase is None:
-        if not (orders.interrupted or orders.rebuilt):
-            return orders, Outcome.UNCHANGED
-        return replace(orders, interrupted=False, rebuilt=False), Outcome.DONE
-    if phase.name in orders.phases:
-        return replace(orders, phases=orders.phases - {phase.name}), Outcome.DONE
-    canary = orders.canaries.get(phase.name)
-    if canary is not None and canary.held and phase.status is not Status.COMPLETE:
-        released = replace(canary, released=canary.released + 1)
-        return replace(orders, canaries={**orders.canaries, phase.name: released}), Outcome.DONE
-    return orders, Outcome.UNCHANGED
+        if not (overrides.interrupted or overrides.rebuilt):
+            return overrides, Outcome.UNCHANGED
+        return replace(overrides, interrupted=False, rebuilt=False), Outcome.DONE
+    if phase.name in overrides.phases:
+        return replace(overrides, phases=overrides.phases - {phase.name}), Outcome.DONE
+    canary = overrides.canaries.get(phase.name)
+    if canary is None or not canary.held or phase.status is Status.COMPLETE:
+        return overrides, Outcome.UNCHANGED
+    canaries = {**overrides.canaries, phase.name: replace(canary, released=canary.released + 1)}
+    return replace(overrides, canaries=canaries), Outcome.DONE
 
 
 def interrupt(
-    orders: PlanOverrides, plan: Plan, phase: Phase | None
+    overrides: PlanOverrides, plan: Plan, phase: Phase | None
 ) -> tuple[PlanOverrides, Outcome]:
-    """`plan interrupt`: take up no more steps. What runs, or is starting, goes on.
+    """Apply `plan interrupt`: start no new steps. Steps that are running or starting continue.
 
-    A plan that is complete may have new steps at any time: it takes up none of these either.
+    A complete plan can be paused too, because it may get new steps at any time.
     """
     if phase is None:
-        if orders.interrupted:
-            return orders, Outcome.UNCHANGED
-        return replace(orders, interrupted=True), Outcome.DONE
-    if phase.name in orders.phases:
-        return orders, Outcome.UNCHANGED
-    return replace(orders, phases=orders.phases | {phase.name}), Outcome.DONE
+        if overrides.interrupted:
+            return overrides, Outcome.UNCHANGED
+        return replace(overrides, interrupted=True), Outcome.DONE
+    if phase.name in overrides.phases:
+        return overrides, Outcome.UNCHANGED
+    return replace(overrides, phases=overrides.phases | {phase.name}), Outcome.DONE
 
 
 def force_complete(
-    orders: PlanOverrides, plan: Plan, phase: Phase | None, step: Step | None
+    overrides: PlanOverrides, plan: Plan, phase: Phase | None, step: Step | None
 ) -> tuple[PlanOverrides, Outcome]:
-    """`plan force-complete`: count steps as done, whatever they are."""
-    chosen = {
-        (a_phase.name, a_step.name)
-        for a_phase in plan.phases
-        if phase is None or a_phase.name == phase.name
-        for a_step in a_phase.steps
-        if (step is None or a_step.name == step.name) and a_step.status is not Status.COMPLETE
-    }
-    if not chosen:
-        return orders, Outcome.UNCHANGED
-    return replace(orders, forced=orders.forced | chosen), Outcome.DONE
+    """Apply `plan force-complete`: count the named steps as complete, whatever their status."""
+    newly_forced = set()
+    for plan_phase in plan.phases:
+        for plan_step in plan_phase.steps:
+            step_key = (plan_phase.name, plan_step.name)
+            if _is_named(step_key, phase, step) and plan_step.status is not Status.COMPLETE:
+                newly_forced.add(step_key)
+    if not newly_forced:
+        return overrides, Outcome.UNCHANGED
+    return replace(overrides, forced=overrides.forced | newly_forced), Outcome.DONE
 
 
 def start(
-    orders: PlanOverrides, plan: Plan, parameters: Mapping[str, str], now: float
+    overrides: PlanOverrides, plan: Plan, parameters: Mapping[str, str], now: float
 ) -> PlanOverrides:
-    """`plan start` of a custom plan: from the beginning when it is over, else go on."""
-    again = plan.status is Status.COMPLETE or orders.run == 0
+    """Apply `plan start` to a custom plan: begin a new run, or resume a run that is unfinished."""
+    resumed = replace(overrides, interrupted=False, parameters=dict(parameters))
+    begins_new_run = plan.status is Status.COMPLETE or overrides.run == 0
+    if begins_new_run:
+        return replace(
+            resumed, run=overrides.run + 1, forced=frozenset(), done=frozenset(), started=now
+        )
+    # A run that has not completed any step counts as started now.
+    return resumed if overrides.done else replace(resumed, started=now)
+
+
+def stop(overrides: PlanOverrides) -> PlanOverrides:
+    """Apply `plan stop` to a custom plan: pause it at the beginning of a new run."""
     return replace(
-        orders,
-        interrupted=False,
-        parameters=dict(parameters),
-        run=orders.run + 1 if again else orders.run,
-        forced=frozenset() if again else orders.forced,
-        done=frozenset() if again else orders.done,
-        started=orders.started if orders.done and not again else now,
+        overrides, interrupted=True, run=overrides.run + 1, forced=frozenset(), done=frozenset()
     )
 
 
-def stop(orders: PlanOverrides) -> PlanOverrides:
-    """`plan stop` of a custom plan: interrupted, and back at its beginning."""
-    nothing: frozenset[tuple[str, str]] = frozenset()
-    return replace(orders, interrupted=True, run=orders.run + 1, forced=nothing, done=nothing)
+def restart(overrides: PlanOverrides, phase: Phase | None, step: Step | None) -> PlanOverrides:
+    """Apply `plan restart`: the named steps no longer count as done or as declared complete.
 
-
-def restart(orders: PlanOverrides, phase: Phase | None, step: Step | None) -> PlanOverrides:
-    """`plan restart`: what was done or forced of the plan, phase or step is to be done again.
-
-    What is restarted also goes on, if it was interrupted (dcos-commons).
+    As in dcos-commons, a restart of an entire plan or phase also ends its pause.
     """
-
-    def others(steps: frozenset[tuple[str, str]]) -> frozenset[tuple[str, str]]:
-        return frozenset(
-            (a_phase, a_step)
-            for a_phase, a_step in steps
-            if (phase is not None and a_phase != phase.name)
-            or (step is not None and a_step != step.name)
-        )
-
-    new = replace(orders, forced=others(orders.forced), done=others(orders.done))
+    forced = frozenset(key for key in overrides.forced if not _is_named(key, phase, step))
+    done = frozenset(key for key in overrides.done if not _is_named(key, phase, step))
+    restarted = replace(overrides, forced=forced, done=done)
     if phase is None:
-        return replace(new, interrupted=False)
-    return new if step else replace(new, phases=new.phases - {phase.name})
+        return replace(restarted, interrupted=False)
+    if step is None:
+        return replace(restarted, phases=restarted.phases - {phase.name})
+    return restarted
+
+
+def _is_named(step_key: tuple[str, str], phase: Phase | None, step: Step | None) -> bool:
+    """Return whether a command for `phase` and `step` covers a pair of phase and step names."""
+    phase_name, step_name = step_key
+    if phase is not None and phase_name != phase.name:
+        return False
+    return step is None or step_name == step.name
 
 
 OVERRIDES = Codec(PlanOverrides, optional={"started"})
+"""Converts `PlanOverrides` to JSON and back. Earlier releases did not write `started`."""
 
 
-def overrides_to_json(orders: PlanOverrides) -> dict[str, Any]:
-    required = {REQUIRES: ["rebuild-holds"]} if orders.rebuilt or orders.rebuilt_counts else {}
-    return {**OVERRIDES.to_json(orders), **required}
+def overrides_to_json(overrides: PlanOverrides) -> dict[str, Any]:
+    """Return the JSON to store. After a rebuild it names a feature that a reader must know."""
+    data = OVERRIDES.to_json(overrides)
+    if overrides.rebuilt or overrides.rebuilt_counts:
+        data[REQUIRES] = ["rebuild-holds"]
+    return data

@@ -1,4 +1,9 @@
-"""Groups pod instances that are alike, so that a command can look at one of each group."""
+"""Groups the pod instances that are alike, so that a command can check one instance of each group.
+
+For example, an update must check its new definition against the existing instances. A service may
+have 10,000 instances, but usually only a few kinds of them. The ledger, which holds the service's
+records in memory, keeps these groups. They are not stored.
+"""
 
 from collections.abc import Hashable, Iterable, Mapping
 
@@ -6,70 +11,109 @@ from holdfast.core.records.pods import NEVER_STARTED, Pod
 
 
 class PodKinds:
-    """Instances of one kind have the same definitions, runs, volumes and progress.
+    """The instances of a service, grouped by kind.
 
-    A change only marks the instance. It is filed by `catch_up`, or else before the next answer.
+    Instances of one kind have the same definitions, plan runs, volumes and progress. A change of an
+    instance only marks the instance, which is cheap. The instance is put into its new group later,
+    by `regroup` or by `one_of_each_kind`.
     """
 
     def __init__(self, pods: Mapping[str, Pod]) -> None:
         self._pods = pods
+        """The instances by name. The ledger owns and changes this mapping."""
         self._changed = dict.fromkeys(pods)
-        self._groups: dict[Hashable, _Group] = {}
-        self._group_of: dict[str, _Group] = {}
+        """The names of the instances whose group may be out of date."""
+        self._group_by_kind: dict[Hashable, _Group] = {}
+        """The groups, by the result of `_kind_of`."""
+        self._group_by_name: dict[str, _Group] = {}
+        """The group of each instance, by instance name."""
 
     def changed(self, name: str) -> None:
-        """Note that the instance has a new record, or none any more."""
+        """Register that the instance has a new record, or that its record was deleted."""
         self._changed[name] = None
 
     def catch_up(self, names: Iterable[str]) -> None:
-        """File those of the instances that have changed."""
+        """Put each of these instances into its right group, if the instance has changed."""
         for name in names:
             if name in self._changed:
                 del self._changed[name]
-                self._file(name)
+                self._remove_from_group(name)
+                self._add_to_group(name)
 
     def samples(self) -> list[Pod]:
-        """Return the instance with the highest index of each kind, by type and lowest index."""
+        """Return the instance with the highest index from each group.
+
+        The result is sorted by pod type, and then by the lowest index in the group.
+        """
         self.catch_up(list(self._changed))
-        groups = sorted(self._groups.values(), key=lambda g: (g.pod_type, min(g.indexes.values())))
-        return [self._pods[f"{g.pod_type}-{max(g.indexes.values())}"] for g in groups]
+        groups = sorted(
+            self._group_by_kind.values(),
+            key=lambda group: (group.pod_type, min(group.index_by_name.values())),
+        )
+        samples = []
+        for group in groups:
+            highest_index = max(group.index_by_name.values())
+            samples.append(self._pods[f"{group.pod_type}-{highest_index}"])
+        return samples
 
     def like(self, sample: Pod) -> list[Pod]:
-        """Return all instances of the kind of one of the `samples`, by index."""
-        indexes = self._group_of[sample.name].indexes
-        return [self._pods[name] for name in sorted(indexes, key=indexes.__getitem__)]
+        """Return all instances of the same kind as a result of `one_of_each_kind`, by index."""
+        index_by_name = self._group_by_name[sample.name].index_by_name
+        names = sorted(index_by_name, key=index_by_name.__getitem__)
+        return [self._pods[name] for name in names]
 
-    def _file(self, name: str) -> None:
-        if (former := self._group_of.pop(name, None)) is not None:
-            del former.indexes[name]
-            if not former.indexes:
-                del self._groups[former.kind]
-        if (pod := self._pods.get(name)) is not None:
-            kind = _kind(pod)
-            if (group := self._groups.get(kind)) is None:
-                group = self._groups[kind] = _Group(kind, pod.type)
-            group.indexes[name] = pod.index
-            self._group_of[name] = group
+    def _remove_from_group(self, name: str) -> None:
+        group = self._group_by_name.pop(name, None)
+        if group is None:
+            return
+        del group.index_by_name[name]
+        if not group.index_by_name:
+            del self._group_by_kind[group.kind]
+
+    def _add_to_group(self, name: str) -> None:
+        pod = self._pods.get(name)
+        if pod is None:  # its record was deleted
+            return
+        kind = _kind_of(pod)
+        group = self._group_by_kind.get(kind)
+        if group is None:
+            group = _Group(kind, pod.type)
+            self._group_by_kind[kind] = group
+        group.index_by_name[name] = pod.index
+        self._group_by_name[name] = group
 
 
 class _Group:
-    """The instances of one kind, with their indexes."""
+    """The instances of one kind."""
 
-    __slots__ = ("indexes", "kind", "pod_type")
+    __slots__ = ("index_by_name", "kind", "pod_type")
 
     def __init__(self, kind: Hashable, pod_type: str) -> None:
-        self.kind, self.pod_type = kind, pod_type
-        self.indexes: dict[str, int] = {}
+        self.kind = kind
+        """The result of `_kind_of` for all members."""
+        self.pod_type = pod_type
+        self.index_by_name: dict[str, int] = {}
+        """The members. For example, `db-3` has the index 3."""
 
 
-def _kind(pod: Pod) -> Hashable:
-    held = pod.reservation
+def _kind_of(pod: Pod) -> Hashable:
+    """Return a tuple of all facts in which the instances of one kind must be equal."""
+    task_facts = [
+        (task.name, task.config_id, task.reached, task.run, task.state in NEVER_STARTED)
+        for task in pod.tasks
+    ]
+    volume_facts = [
+        (volume.path, volume.size_mb, volume.kind, volume.profile, volume.encryption)
+        for volume in pod.local_volumes
+    ]
     return (
-        *(pod.type, pod.replicated, pod.may_hold_data, pod.tasks and pod.launched_with),
-        *(pod.deployed, frozenset(pod.spared.values()) if pod.spared else None, held is None),
-        *[(t.name, t.config_id, t.reached, t.run, t.state in NEVER_STARTED) for t in pod.tasks],
-        *[
-            (v.path, v.size_mb, v.kind, v.profile, v.encryption)
-            for v in (held.volumes if held else ())
-        ],
+        pod.type,
+        pod.replicated,
+        pod.may_hold_data,
+        pod.launched_with if pod.tasks else None,
+        pod.deployed,
+        frozenset(pod.spared.values()) if pod.spared else None,  # more config ids
+        pod.reservation is None,
+        *task_facts,
+        *volume_facts,
     )

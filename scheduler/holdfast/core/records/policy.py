@@ -1,4 +1,9 @@
-"""The operator's policy as a scheduler has it, and the record that outlasts its file."""
+"""The site's policy as the scheduler has loaded it, and the stored copy of the policy's file.
+
+An operator gives the scheduler a policy file with `--policy`. Its rules, the guardrails, limit what
+services may do. The scheduler stores the text of the last valid file in ZooKeeper, so that the
+rules stay in force if the file is later missing or invalid.
+"""
 
 from dataclasses import dataclass, replace
 from typing import Any
@@ -8,39 +13,54 @@ from holdfast.releases import REQUIRES
 from holdfast.service.policy.model import NO_POLICY, SitePolicy
 
 POLICY_PATH = "policy"
+"""The path of the stored copy in ZooKeeper."""
+
 FEATURE = "guardrails"
+"""The feature that the stored copy requires. A release of Holdfast without guardrails therefore
+refuses to open the records, instead of ignoring the policy."""
 
 
 @dataclass(frozen=True, slots=True)
 class PolicyText:
-    """The `text` of the last valid file, and the absolute path that it was read from."""
+    """The stored copy of the last valid policy file."""
 
     source: str
+    """The absolute path that the file was read from."""
     text: str
+    """The contents of the file."""
 
 
 POLICY_TEXT = Codec(PolicyText)
+"""Converts a `PolicyText` to JSON and back."""
 
 
-def policy_to_json(kept: PolicyText) -> dict[str, Any]:
-    """Return the record. No release without guardrails opens records that have it."""
-    return {**POLICY_TEXT.to_json(kept), REQUIRES: [FEATURE]}
+def policy_to_json(policy_file: PolicyText) -> dict[str, Any]:
+    """Return the JSON to store: the fields, and the feature that a reader must know."""
+    return {**POLICY_TEXT.to_json(policy_file), REQUIRES: [FEATURE]}
 
 
 @dataclass(frozen=True, slots=True)
 class PolicyInForce:
-    """`site` was read from the `file`. `trouble` says why the file of `--policy` is not in force
-    as it is now, `since` that time; "" if it is."""
+    """The policy that the scheduler applies now."""
 
     site: SitePolicy = NO_POLICY
+    """The parsed rules."""
     file: PolicyText | None = None
+    """The file that the rules were read from; None without a policy."""
     trouble: str = ""
+    """Why the present contents of the file of `--policy` are not in force; "" if they are."""
     since: float = 0.0
+    """When that problem began, in seconds since the epoch."""
 
     @property
     def kept(self) -> PolicyText | None:
-        """What is stored. A file without any rule ends the use of a policy."""
-        return None if replace(self.site, sha256="") == NO_POLICY else self.file
+        """The copy that belongs in ZooKeeper; None if there should be none.
+
+        A file without any rule is not stored. That is how an operator ends the use of a policy.
+        """
+        has_no_rules = replace(self.site, sha256="") == NO_POLICY  # apart from the file's digest
+        return None if has_no_rules else self.file
 
 
 WITHOUT_POLICY = PolicyInForce()
+"""The state of a scheduler that has no policy."""

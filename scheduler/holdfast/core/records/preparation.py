@@ -1,8 +1,16 @@
-"""Keeps first-time work off volumes that may hold data.
+"""Keeps first-time work from running on volumes that may already hold data.
 
-First-time work is the tasks that end by themselves, the hooks `create` and `replace`, and a
-restore. It needs proof that the volumes are new: a record that has followed every launch on them.
-Without that proof, the work counts as done.
+First-time work prepares new volumes, and could destroy existing data. It consists of the tasks that
+end by themselves (the goals ONCE and FINISH, such as a task that formats the volume), the hooks
+`create` and `replace` of svc.yml, and a restore from a backup.
+
+Such work needs proof that the volumes are new: a record that has followed every launch on them.
+Without that proof the work counts as done. The proof is missing, for example, when an instance
+returns to old volumes, or when the records were restored from an old copy.
+
+The functions change these fields of an instance's record. `hook` is the hook that must still run.
+`replaced` describes a replacement or restore that is under way. `spared` has the tasks that count
+as done without a launch, each with the id of the definition under which it counts as done.
 """
 
 from collections.abc import Mapping
@@ -15,60 +23,92 @@ from holdfast.core.records.replicated import Left
 from holdfast.core.records.step_status import planned_tasks
 
 
-def on_data(ledger: Ledger, pod: Pod, left: Left | None = None) -> Pod:
-    """Return the instance as it starts on volumes with data. Only `left` can show open work."""
-    done = _one_offs(ledger, pod) if left is None or left.done is None else left.done
-    pod = replace(_with_done(pod, done), hook=left.hook if left is not None else None)
-    owed = _one_offs(ledger, pod).keys() - pod.spared.keys()
-    steps = ledger.service.steps_in(ledger.service.deploy.name, pod.type, pod.index) if owed else ()
-    # Only the deploy plan prepares the volumes before it starts the server.
-    return replace(pod, deployed=None) if steps and owed.issuperset(steps[0]) else pod
+def on_data(ledger: Ledger, pod: Pod, retirement: Left | None = None) -> Pod:
+    """Return the record with which an instance starts on volumes that have data.
+
+    All first-time work counts as done, unless `retirement` proves otherwise. That is the record
+    from the time when the instance left these volumes, and it may show work that was still open.
+    """
+    if retirement is not None and retirement.done is not None:
+        done = retirement.done
+    else:
+        done = _one_offs(ledger, pod)
+    open_hook = retirement.hook if retirement is not None else None
+    pod = replace(_with_done(pod, done), hook=open_hook)
+
+    open_tasks = _one_offs(ledger, pod).keys() - pod.spared.keys()
+    if not open_tasks:
+        return pod
+    deploy_steps = ledger.service.steps_in(ledger.service.deploy.name, pod.type, pod.index)
+    if deploy_steps and open_tasks.issuperset(deploy_steps[0]):
+        # The first step is still open. Only the deploy plan prepares the volumes before it starts
+        # the server, so the instance must count as not deployed.
+        return replace(pod, deployed=None)
+    return pod
 
 
 def unless_new(ledger: Ledger, pod: Pod) -> Pod:
-    """Return the record without first-time work, if it knows of no launch on its used volumes."""
-    held = pod.reservation
-    if pod.tasks or pod.source or held is None or not (held.used and held.volumes):
+    """Return the record without first-time work, if its local volumes are used but it has no tasks.
+
+    Such a record has not followed the launches on its volumes. Any other record, and a record that
+    is being restored from a backup, is returned unchanged.
+    """
+    if pod.tasks or pod.source:
+        return pod
+    reservation = pod.reservation
+    if reservation is None or not reservation.used or not reservation.volumes:
         return pod
     return _with_done(pod, pod.spared or _one_offs(ledger, pod))
 
 
 def spared_by_restore(ledger: Ledger, pod: Pod) -> dict[str, str]:
-    """Return the tasks that must not run on a backup's data, also if the instance still owes them.
+    """Return the value of `Pod.spared` for an instance that is about to be restored from a backup.
 
-    A task that an update has added since the instance was deployed still runs.
+    These tasks must not run on the backup's data, even if the instance has not run them yet. Only a
+    task that an update has added since the instance was deployed still runs.
     """
-    is_first = pod.deployed is None or (pod.replaced is not None and pod.source is None)
-    return {
-        **(_one_offs(ledger, pod) if is_first else {}),
-        **pod.spared,
-        **ledger.configs.finished(pod),
-    }
+    is_being_replaced = pod.replaced is not None and pod.source is None
+    awaits_first_start = pod.deployed is None or is_being_replaced
+    not_yet_run = _one_offs(ledger, pod) if awaits_first_start else {}
+    return {**not_yet_run, **pod.spared, **ledger.configs.finished(pod)}
 
 
 def outdated(ledger: Ledger, pod: Pod) -> Pod:
-    """Return the record without first-time work, because it may have missed later launches."""
+    """Return the record without first-time work, for a record that may have missed later launches.
+
+    The result equals `pod` if no such work is open, or if the instance keeps no data.
+    """
     keeps_data = any(spec.type == pod.type and spec.keeps_data for spec in ledger.service.pods)
     if not keeps_data or not pod.holds_anything:
         return pod
     done = {**pod.spared, **ledger.configs.finished(pod)}
-    is_first = pod.deployed is None or pod.replaced is not None
-    owed = {
-        name: config
-        for name, config in _one_offs(ledger, pod).items()
-        if name not in done and (is_first or pod.task(name))
-    }
-    return _with_done(pod, owed) if owed or is_half_restored(pod) else replace(pod, hook=None)
+    awaits_first_start = pod.deployed is None or pod.replaced is not None
+    open_tasks = {}
+    for name, config_id in _one_offs(ledger, pod).items():
+        # In a deployed instance, only a task that was already launched is counted as done.
+        if name not in done and (awaits_first_start or pod.task(name)):
+            open_tasks[name] = config_id
+    if open_tasks or is_half_restored(pod):
+        return _with_done(pod, open_tasks)
+    return replace(pod, hook=None)
 
 
 def note_outdated(ledger: Ledger, name: str) -> str:
-    """Store that record for the instance. Return what an operator should know; "" if nothing."""
+    """Store that the instance's first-time work counts as done, because its record is outdated.
+
+    Return a message for the operator, or "" if the record needed no change.
+    """
     pod = ledger.pods.get(name)
-    if pod is None or (guarded := outdated(ledger, pod)) == pod:
+    if pod is None:
         return ""
-    if (held := pod.reservation) is not None and held.volumes:  # they must not be created again
-        guarded = replace(guarded, reservation=replace(held.proven(), used=True))
-    ledger.put_pod(guarded)
+    protected = outdated(ledger, pod)
+    if protected == pod:
+        return ""
+    if pod.reservation is not None and pod.reservation.volumes:
+        # The volumes count as existing and as used, so that they are never created again.
+        reservation = replace(pod.reservation.proven(), used=True)
+        protected = replace(protected, reservation=reservation)
+    ledger.put_pod(protected)
     return (
         f"the records of {name} are from the time when its volumes were prepared, and it may have"
         " data by now. Its hook, its ONCE and FINISH tasks and its restore count as done. If they"
@@ -77,22 +117,34 @@ def note_outdated(ledger: Ledger, name: str) -> str:
 
 
 def _one_offs(ledger: Ledger, pod: Pod) -> dict[str, str]:
-    """Return the tasks that prepare the instance's volumes, each with the target's id."""
+    """Return the tasks that prepare the instance's volumes, in the form of `Pod.spared`.
+
+    These are the ONCE and FINISH tasks of the deploy plan, and during a replacement also those of
+    the plan `replace`. Each name maps to the id of the service's present definition.
+    """
     service = ledger.service
-    spec = next((each for each in service.pods if each.type == pod.type), None)
+    spec = next((spec for spec in service.pods if spec.type == pod.type), None)
     if spec is None:
         return {}
-    steps = service.steps_in("replace", pod.type, pod.index) if pod.replaced else ()
-    names = (*planned_tasks(service, pod.type, pod.index), *(n for step in steps for n in step))
-    return {name: ledger.target_id for name in names if spec.ends(name)}
+    task_names = list(planned_tasks(service, pod.type, pod.index))
+    if pod.replaced:
+        for step in service.steps_in("replace", pod.type, pod.index):
+            task_names.extend(step)
+    return {name: ledger.target_id for name in task_names if spec.ends(name)}
 
 
 def _with_done(pod: Pod, done: Mapping[str, str]) -> Pod:
-    """A task that may still run keeps its record, and is not repeated however it ends."""
-    unfinished = {task.name for task in pod.tasks if task.name in done and not task.reached}
-    tasks = tuple(
-        replace(task, reached=task.config_id) if task.name in unfinished else task
-        for task in pod.tasks
-        if task.name not in unfinished or not task.dead
-    )
-    return replace(pod, tasks=tasks, hook=None, replaced=None, spared={**done, **pod.spared})
+    """Return the record with the `done` tasks counted as done, and no hook or replacement open.
+
+    A task that may still run keeps its record, and is not repeated, however it ends.
+    """
+    tasks = []
+    for task in pod.tasks:
+        is_unfinished = task.name in done and not task.reached
+        if not is_unfinished:
+            tasks.append(task)
+        elif not task.dead:
+            tasks.append(replace(task, reached=task.config_id))
+        # An unfinished task that has ended loses its record, and `spared` stands for it.
+    spared = {**done, **pod.spared}
+    return replace(pod, tasks=tuple(tasks), hook=None, replaced=None, spared=spared)

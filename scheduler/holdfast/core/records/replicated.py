@@ -1,4 +1,14 @@
-"""The records of replicated volumes, and what was last seen of their storage."""
+"""The stored records of replicated volumes, and the last observed state of their storage.
+
+A replicated volume is an image in Ceph that any agent can attach, so its data outlives the agent.
+Its storage class names a Ceph pool. Each image carries a claim, which is metadata that says which
+service and instance own the image and have attached it. If the records in ZooKeeper are lost or
+outdated, the claims correct them.
+
+A volume that its instance has left is retired, and is kept until an operator destroys it.
+`core/replicated/` compares the records with Ceph, and sends the requests that make both agree.
+Times are in seconds since the epoch.
+"""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -22,68 +32,86 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 REPLICATED = "replicated/"
+"""The folder of the `ReplicatedVolume` records in ZooKeeper. Each is named by the volume's id."""
+
 FEATURE = "replicated-volumes"
+"""The feature that a release of Holdfast must know to open records with replicated volumes."""
 
 REPLICATED_LABEL = "holdfast_replicated"
-"""On the tasks of an instance with replicated volumes. Mesos shows it while the agent is away."""
+"""The key of a label on the tasks of an instance with replicated volumes. The master still shows a
+task's labels while its agent is unreachable."""
 
 FOUND = Cause(CauseCode.REBUILT, "the storage knows of a later use than the records")
+"""The reason for which a volume counts as retired when its claim is newer than the records."""
 
 
 @dataclass(frozen=True, slots=True)
 class Left:
-    """Why and when a volume lost its instance, and what that needs in order to return to it.
-
-    `done` are the tasks whose work is on it, with their configurations; None if that is not known.
-    `hook` was still owed. `together` are all volumes that the instance had. A `partial` one was
-    being filled from a backup. An `interim` one was made for a restore that never came to its end.
-    """
+    """The stored facts about how an instance has left a volume, and what a return to it needs."""
 
     reason: Cause
     at: float
+    """When the instance left. It is 0 until `core/replicated/` adds the time, in the same step."""
     done: Mapping[str, str] | None = None
+    """The ONCE and FINISH tasks whose work is on the volume: by task name, the id of the definition
+    under which the task was done. None means that this is not known."""
     hook: str | None = None
+    """The hook of svc.yml that had yet to run on the volume, if any."""
     together: tuple[str, ...] = ()
+    """The ids of all replicated volumes that the instance had at that time."""
     partial: bool = False
+    """Whether the volume was still being filled, for example from a backup."""
     interim: bool = False
+    """Whether the volume was made for a restore that never came to its end."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicatedVolume:
-    """A volume of the instance `pod` in the class `storage`, ordered `at` that time.
+    """The stored record of one replicated volume.
 
-    It is in use until it is `left`. `epoch` is that of its last launch. Once it is `created`, a
-    missing image is an error; once it is `used`, it is never formatted. `size_mb` is the size that
-    it has, or gets at its creation. It begins with the data of `source`, if any.
-
-    `destroy` is the operator's order. A `foreign` one is of another installation, and is ignored;
-    if an instance was given it, it is foreign until its claim names this framework.
-    `take` and `drop` are the snapshots that are still to be taken and removed, and `scheduled` is
-    when the schedule last ordered one. `encryption` is decided when it is ordered, whatever svc.yml
-    says later.
+    This class and the local `Volume` answer the same questions, so most code need not know the kind
+    of a volume. `instances/volumes.py` lists these questions.
     """
 
     id: str
     pod: str
+    """The name of the instance that uses the volume, or that has left it."""
     path: str
+    """The path of the volume in the sandbox."""
     storage: str
+    """The name of the storage class."""
     size_mb: int
+    """The size in MB that the image has, or that it gets at its creation."""
     at: float
+    """When the volume was requested."""
     epoch: int = 0
+    """The number of the last launch with this volume. See `ReplicatedRecords.next_epoch`."""
     source: Source | None = None
+    """The snapshot whose data the volume begins with; None for a volume that begins empty."""
     created: bool = False
+    """Whether the image was created. From then on, a missing image is an error."""
     used: bool = False
+    """Whether a task may have written to the volume. From then on, it is never formatted."""
     left: Left | None = None
+    """The facts about the volume's retirement; None while its instance uses it."""
     destroy: bool = False
+    """Whether an operator has asked to destroy the volume."""
     foreign: bool = False
+    """Whether the volume belongs to another installation, and is therefore ignored. If an operator
+    gives it to an instance, it stays foreign until its claim names this framework."""
     take: tuple[str, ...] = ()
+    """The names of the snapshots that must still be taken."""
     drop: tuple[str, ...] = ()
+    """The names of the snapshots that must still be removed."""
     scheduled: float = 0.0
+    """When the schedule last requested a snapshot."""
     encryption: Annotated[Encryption | None, OMIT_NONE] = None
+    """How the volume is encrypted. The first request decides, whatever svc.yml says later."""
 
-    # `instances/volumes.py` lists what both kinds of volume answer.
-    vanished: ClassVar[None] = None  # a missing image is seen in the storage, and is not stored
-    fault: ClassVar[None] = None  # a fault ends with its mount, so it is not stored either
+    vanished: ClassVar[None] = None
+    """A missing image is not stored here, because the listing of the storage shows it."""
+    fault: ClassVar[None] = None
+    """A fault of the file system is not stored either, because it ends with the mount."""
     outlives_agent: ClassVar[bool] = True
     has_own_file_system: ClassVar[bool] = True
     can_grow: ClassVar[bool] = True
@@ -91,7 +119,7 @@ class ReplicatedVolume:
     can_shrink: ClassVar[bool] = False
 
     def is_mounted_in(self, pod: Pod) -> bool:
-        """Return whether the last executor of the instance was launched with this volume."""
+        """Return whether the instance's last executor was launched with this volume."""
         return self.id in pod.mounted
 
     def is_mounted_under(self, spec: PodSpec) -> bool:
@@ -100,222 +128,281 @@ class ReplicatedVolume:
 
     @property
     def is_found(self) -> bool:
-        """Whether it was used later than the records knew, and has not been judged yet."""
+        """Whether the claim shows a later use than the records, and no decision has followed."""
         return self.left is not None and self.left.reason.code is FOUND.code
 
     @property
     def is_ignored(self) -> bool:
-        """Whether it was forgotten, and is neither being taken over nor destroyed."""
+        """Whether the volume is foreign, and is neither being taken over nor being destroyed."""
         return self.foreign and self.left is not None and not self.destroy
 
     @property
     def group(self) -> Group | None:
-        left = self.left
-        return group_of(type_of(self.pod), left.reason, left.at) if left else None
+        """A value that is equal for volumes which their instances have left together, as in a
+        restore. It is None for a volume in use, and for any other retirement."""
+        if self.left is None:
+            return None
+        return group_of(type_of(self.pod), self.left.reason, self.left.at)
 
 
 @dataclass(frozen=True, slots=True)
 class Trouble:
-    """A request has failed `since` then, the last time in this way."""
+    """The failure of requests to a storage. It is not stored."""
 
     fault: Fault
+    """The kind of the last failure."""
     text: str
+    """The message of the last failure."""
     since: float
+    """When the requests began to fail."""
 
 
 @dataclass(frozen=True, slots=True)
 class StorageSeen:
-    """What this scheduler knows of one class. It is not stored.
-
-    `pool` is as of `at`. `images` are by volume id; None until the pool has answered once.
-    `trouble` is why it cannot be used now, and without that it can be `since` then. `began` tells
-    since when the pool is "degraded", "unfit", "full" or "filling", and `unusable` since when an
-    image is, by the id of its volume.
-    """
+    """The state of one storage class, as this scheduler has last observed it. It is not stored."""
 
     pool: PoolState | None = None
+    """The health and usage of the Ceph pool; None until the pool has answered."""
     images: Map[str, ImageState] | None = None
+    """The images by volume id; None until the pool has listed them once."""
     at: float = 0.0
+    """When `pool` was observed."""
     trouble: Trouble | None = None
+    """Why the storage cannot be used now; None if no failure is known."""
     since: float = 0.0
+    """Since when the storage can be used, if it has no `failure`."""
     began: Map[str, float] = field(default_factory=Map)
+    """Since when the pool has been in each bad state: "degraded", "unfit", "full" or "filling"."""
     unusable: Map[str, float] = field(default_factory=Map)
+    """Since when each unusable image has been unusable, by volume id."""
 
 
 @dataclass(frozen=True)
 class Replicas:
-    """All that is known of a service's replicated volumes at one moment.
-
-    `volumes` and their `troubles` are by id, `storages` by class.
-    """
+    """An immutable snapshot of a service's replicated volumes and of their storages."""
 
     volumes: Map[str, ReplicatedVolume] = field(default_factory=Map)
+    """The records by volume id."""
     storages: Map[str, StorageSeen] = field(default_factory=Map)
+    """The observed state of each storage class, by its name."""
     troubles: Map[str, Trouble] = field(default_factory=Map)
+    """The failing requests about single volumes, by volume id."""
 
     @cached_property
     def classes(self) -> frozenset[str]:
-        """The storage classes that have volumes of the service."""
-        return frozenset(each.storage for each in self.volumes.values() if not each.is_ignored)
+        """The names of the storage classes that have volumes of the service."""
+        volumes = self.volumes.values()
+        return frozenset(volume.storage for volume in volumes if not volume.is_ignored)
 
     @cached_property
     def found(self) -> Mapping[str, Collection[str]]:
-        """By instance, the ids of the volumes that a storage has for it, and the records lacked."""
-        found: dict[str, set[str]] = {}
+        """By instance name, the ids of the volumes that a storage has and the records lacked."""
+        ids_by_instance: dict[str, set[str]] = {}
         for volume in self.volumes.values():
             if volume.is_found and not volume.foreign:
-                found.setdefault(volume.pod, set()).add(volume.id)
-        for id_, (_, image) in self.foreign().items():
+                ids_by_instance.setdefault(volume.pod, set()).add(volume.id)
+        for volume_id, (_, image) in self.foreign().items():
             assert image.claim is not None
-            found.setdefault(image.claim.owner.pod, set()).add(id_)
-        return found
+            ids_by_instance.setdefault(image.claim.owner.pod, set()).add(volume_id)
+        return ids_by_instance
+
+    def foreign(self) -> dict[str, tuple[str, ImageState]]:
+        """Return the images that are claimed under the service's name, but have no record.
+
+        The keys are volume ids. Each value has the name of the storage class, and the image.
+        """
+        unrecorded = {}
+        for storage, state in self.storages.items():
+            for volume_id, image in (state.images or {}).items():
+                is_claimed = image.claim is not None and not image.claim.removed
+                if is_claimed and volume_id not in self.volumes:
+                    unrecorded[volume_id] = storage, image
+        return unrecorded
 
     def image_of(self, volume: ReplicatedVolume) -> ImageState | None:
-        """Return None if that is not known."""
-        images = self.storages.get(volume.storage, StorageSeen()).images
+        """Return the last observed state of the volume's image; None if it is not known."""
+        images = self._state_of(volume.storage).images
         return images.get(volume.id) if images is not None else None
 
     def encrypted(self, ids: Iterable[str]) -> Iterator[tuple[ReplicatedVolume, Encryption]]:
-        """Yield those that are on record, and encrypted."""
-        for volume in filter(None, map(self.volumes.get, ids)):
+        """Yield each of these volumes that has a record and is encrypted, with its encryption."""
+        for volume in self._recorded(ids):
             if volume.encryption is not None:
                 yield volume, volume.encryption
 
     def lacking(self, ids: Iterable[str]) -> list[str]:
-        """Return those that were never created, or whose image is known to be missing."""
-
-        def lacks(volume: ReplicatedVolume) -> bool:
+        """Return those ids whose image was never created, or is known to be missing."""
+        missing_ids = []
+        for volume in self._recorded(ids):
             image = self.image_of(volume)
+            # An image without a size does not exist. A displaced one was renamed or exchanged.
             is_gone = image is not None and (image.size_mb is None or bool(image.displaced))
-            return is_gone or not volume.created
-
-        return [id_ for id_ in ids if id_ in self.volumes and lacks(self.volumes[id_])]
+            if is_gone or not volume.created:
+                missing_ids.append(volume.id)
+        return missing_ids
 
     def refused(self, ids: Iterable[str]) -> list[str]:
-        """Return those whose storage refuses the scheduler, as it does without their pool."""
-        known = (self.volumes[id_] for id_ in ids if id_ in self.volumes)
-        troubles = ((v.id, self.storages.get(v.storage, StorageSeen()).trouble) for v in known)
-        return [id_ for id_, each in troubles if each is not None and each.fault is Fault.REFUSED]
+        """Return the ids whose storage refuses the scheduler, as Ceph does if the pool is gone."""
+        refused_ids = []
+        for volume in self._recorded(ids):
+            failure = self._state_of(volume.storage).trouble
+            if failure is not None and failure.fault is Fault.REFUSED:
+                refused_ids.append(volume.id)
+        return refused_ids
 
     def left_with(self, volume: ReplicatedVolume) -> dict[str, ReplicatedVolume]:
-        """Return by instance one volume of each that left its data together with this one."""
+        """Return by instance name one volume of each instance that has left its data with `volume`.
+
+        The instances are in the order of their indexes. `volume` stands for its own instance.
+        """
         group = volume.group
-        others = (v for v in self.volumes.values() if group is not None and v.group == group)
-        ordered = sorted(others, key=lambda each: (len(each.pod), each.pod, each.path))
-        return {each.pod: each for each in (*ordered, volume)}
+        members = []
+        if group is not None:
+            members = [other for other in self.volumes.values() if other.group == group]
+        members.sort(key=lambda member: (len(member.pod), member.pod, member.path))
+        return {member.pod: member for member in (*members, volume)}
 
     def why_away(self, storage: str) -> str:
-        """Return why nothing can be attached in that class now; "" if it can."""
-        seen = self.storages.get(storage, StorageSeen())
-        if seen.trouble is not None:
-            return f"storage {storage} cannot be used: {seen.trouble.text}"
-        return "" if seen.images is not None else f"storage {storage} has not answered yet"
+        """Return why no volume of that storage class can be attached now; "" if one can."""
+        state = self._state_of(storage)
+        if state.trouble is not None:
+            return f"storage {storage} cannot be used: {state.trouble.text}"
+        if state.images is None:
+            return f"storage {storage} has not answered yet"
+        return ""
 
-    def foreign(self) -> dict[str, tuple[str, ImageState]]:
-        """Return by id the class and the image of what has the service's name, and no record."""
-        return {
-            id_: (storage, image)
-            for storage, seen in self.storages.items()
-            for id_, image in (seen.images or {}).items()
-            if id_ not in self.volumes and image.claim is not None and not image.claim.removed
-        }
+    def _state_of(self, storage: str) -> StorageSeen:
+        return self.storages.get(storage, StorageSeen())
+
+    def _recorded(self, ids: Iterable[str]) -> Iterator[ReplicatedVolume]:
+        """Yield the records of these volumes. Ids without a record are skipped."""
+        for volume_id in ids:
+            if volume_id in self.volumes:
+                yield self.volumes[volume_id]
 
 
 NO_REPLICAS = Replicas()
+"""The snapshot of a service that has no replicated volumes."""
 
 
 class ReplicatedRecords:
-    """The part of the ledger for replicated volumes. `now` is what it has, and never changes."""
+    """The part of the ledger, the service's records in memory, that has the replicated volumes."""
 
     def __init__(
-        self, write: Callable[[str, dict[str, Any] | None], None], changed: Callable[[str], None]
+        self,
+        write: Callable[[str, dict[str, Any] | None], None],
+        mark_changed: Callable[[str], None],
     ) -> None:
-        """`changed` is told the instances whose volumes change."""
-        self._write, self._changed = write, changed
+        self._write = write
+        """Queues the write of a record to a path. None deletes the record."""
+        self._mark_changed = mark_changed
+        """Is called with the name of each instance whose volumes have changed."""
         self.now = Replicas()
+        """The present state. Each change makes a new snapshot, so a reader may keep the old one."""
         self.unfit: dict[str, tuple[float, str]] = {}
-        """By agent id, when and why it was last found unable to hold one. It is not stored."""
-        self._of_pod: dict[str, dict[str, None]] = {}
+        """By agent id, when and why the agent last failed to attach a volume. It is not stored."""
+        self._ids_by_instance: dict[str, dict[str, None]] = {}
+        """By instance name, the ids of its used and its retired volumes, as an ordered set."""
+
+    # -- stored records ---------------------------------------------------------------------------
 
     @property
     def volumes(self) -> Mapping[str, ReplicatedVolume]:
+        """The records by volume id."""
         return self.now.volumes
 
     def load(self, stored: Iterable[ReplicatedVolume]) -> None:
+        """Put records into memory, without queueing writes."""
         for volume in stored:
             self.now = replace(self.now, volumes=self.now.volumes.set(volume.id, volume))
-            self._of_pod.setdefault(volume.pod, {})[volume.id] = None
+            self._ids_by_instance.setdefault(volume.pod, {})[volume.id] = None
 
     def put(self, volume: ReplicatedVolume) -> None:
+        """Store the record, unless it is unchanged."""
         if volume != self.volumes.get(volume.id):
             self.load([volume])
             self._write(REPLICATED + volume.id, volume_to_json(volume))
-            self._changed(volume.pod)
+            self._mark_changed(volume.pod)
 
-    def drop(self, id_: str) -> None:
-        pod = self.volumes[id_].pod
-        self.now = replace(self.now, volumes=self.now.volumes.delete(id_))
-        self.note_trouble(id_, None)
-        del self._of_pod[pod][id_]
-        self._write(REPLICATED + id_, None)
-        self._changed(pod)
+    def drop(self, volume_id: str) -> None:
+        """Delete the record."""
+        instance = self.volumes[volume_id].pod
+        self.now = replace(self.now, volumes=self.now.volumes.delete(volume_id))
+        self.note_trouble(volume_id, None)
+        del self._ids_by_instance[instance][volume_id]
+        self._write(REPLICATED + volume_id, None)
+        self._mark_changed(instance)
 
-    def retire(self, pod: Pod, kept: Collection[str], why: Cause, done: Mapping[str, str]) -> None:
-        """Note that the instance leaves its volumes, except those `kept`. The runner adds when."""
-        left = Left(
-            why,
-            0.0,
-            {**pod.spared, **done},
-            pod.hook,
-            pod.replicated,
+    def retire(
+        self, pod: Pod, kept_ids: Collection[str], reason: Cause, finished: Mapping[str, str]
+    ) -> None:
+        """Store that an instance leaves its replicated volumes, except those in `kept_ids`.
+
+        `pod` is the instance's record before the change. `finished` has its finished ONCE and
+        FINISH tasks, in the form of `VolumeRetirement.done`.
+        """
+        retirement = Left(
+            reason=reason,
+            at=0.0,
+            done={**pod.spared, **finished},
+            hook=pod.hook,
+            together=pod.replicated,
             partial=is_half_restored(pod),
             interim=pod.source is not None or pod.home is not None,
         )
-        for id_ in pod.replicated:
-            if id_ not in kept and id_ in self.volumes:
-                self.put(replace(self.volumes[id_], left=left))
+        for volume_id in pod.replicated:
+            if volume_id not in kept_ids and volume_id in self.volumes:
+                self.put(replace(self.volumes[volume_id], left=retirement))
 
     def configs(self) -> Iterator[str]:
-        """Yield the ids of the configurations under which work was done on retired volumes."""
+        """Yield the ids of the definitions under which tasks have worked on retired volumes."""
         for volume in self.volumes.values():
-            yield from (volume.left.done or {}).values() if volume.left else ()
+            if volume.left is not None and volume.left.done is not None:
+                yield from volume.left.done.values()
 
     def of_pod(self, name: str) -> list[ReplicatedVolume]:
-        """Return the volumes that the instance uses, and those that it has left."""
-        return [self.volumes[id_] for id_ in self._of_pod.get(name, ())]
+        """Return the volumes that the instance uses, and the volumes that it has left."""
+        return [self.volumes[volume_id] for volume_id in self._ids_by_instance.get(name, ())]
 
     def next_epoch(self, name: str) -> int:
-        """Epochs count across the volumes of an instance, so they tell which was used last.
+        """Return the epoch for the instance's next launch.
 
-        Also across forgotten ones: only the records know that, and they may be lost.
+        The epochs count across all volumes of the instance, so they show which volume was used
+        last. They also count across volumes that an operator has asked to forget, because only the
+        records know of that request, and the records may be lost.
         """
-        return 1 + max((each.epoch for each in self.of_pod(name)), default=0)
+        return 1 + max((volume.epoch for volume in self.of_pod(name)), default=0)
 
-    def note_storage(self, storage: str, seen: StorageSeen) -> None:
-        self.now = replace(self.now, storages=self.now.storages.set(storage, seen))
+    # -- observations, which are not stored -------------------------------------------------------
+
+    def note_storage(self, storage: str, state: StorageSeen) -> None:
+        """Remember the observed state of a storage class."""
+        self.now = replace(self.now, storages=self.now.storages.set(storage, state))
 
     def keep_storages(self, inspected: set[str]) -> None:
-        """Forget what was seen of all other classes, because it would become outdated."""
+        """Forget the state of each class that is not inspected, because it would grow stale."""
         for storage in set(self.now.storages) - inspected:
             self.now = replace(self.now, storages=self.now.storages.delete(storage))
 
-    def unlist(self, id_: str) -> None:
-        """Take a destroyed volume out of the listing of each class. Several may share its pool."""
-        for storage, seen in self.now.storages.items():
-            if seen.images and id_ in seen.images:
-                self.note_storage(storage, replace(seen, images=seen.images.delete(id_)))
+    def unlist(self, volume_id: str) -> None:
+        """Remove a destroyed volume from the images of all classes. Several may share its pool."""
+        for storage, state in self.now.storages.items():
+            if state.images and volume_id in state.images:
+                self.note_storage(storage, replace(state, images=state.images.delete(volume_id)))
 
-    def note_trouble(self, id_: str, trouble: Trouble | None) -> None:
-        if trouble is not None:
-            self.now = replace(self.now, troubles=self.now.troubles.set(id_, trouble))
-        elif id_ in self.now.troubles:
-            self.now = replace(self.now, troubles=self.now.troubles.delete(id_))
+    def note_trouble(self, volume_id: str, failure: Trouble | None) -> None:
+        """Remember that requests about a volume fail. None clears the failure."""
+        if failure is not None:
+            self.now = replace(self.now, troubles=self.now.troubles.set(volume_id, failure))
+        elif volume_id in self.now.troubles:
+            self.now = replace(self.now, troubles=self.now.troubles.delete(volume_id))
 
 
 VOLUME = Codec(ReplicatedVolume)
+"""Converts a `ReplicatedVolume` to JSON and back."""
 
 
 def volume_to_json(volume: ReplicatedVolume) -> dict[str, Any]:
-    """Return the record, which `VOLUME` reads."""
+    """Return the JSON to store: the fields, and the features that a reader must know."""
     features = [FEATURE, encryption.FEATURE] if volume.encryption else [FEATURE]
     return {**VOLUME.to_json(volume), REQUIRES: features}

@@ -1,6 +1,7 @@
-"""The record of one numbered change of a service's definition.
+"""The stored record of a revision, which is one numbered change of a service's svc.yml.
 
-It requires no feature: an earlier release ignores it, and nothing that runs depends on it.
+Operators list the revisions, and roll back to one. `updates/history.py` writes them. No running
+task depends on a revision, so an earlier release of Holdfast may safely ignore these records.
 """
 
 from dataclasses import dataclass
@@ -8,18 +9,27 @@ from dataclasses import dataclass
 from holdfast.codec import Codec
 
 REVISIONS = "revisions/"
+"""The folder of the `Revision` records in ZooKeeper."""
 
 
 @dataclass(frozen=True, slots=True)
 class Revision:
-    """`config` is the id of the definition. `recipe` is packed, and empty if it was too large."""
+    """One change of a service's definition."""
 
     number: int
+    """The sequence number, from 1."""
     at: float | None
+    """When the change was stored, in seconds since the epoch; None if the time is not known."""
     by: str
+    """Who made the change; "" if that is not known."""
     cause: str
+    """The kind of change, such as "install", "update" or "scheduler start"."""
     config: str
+    """The config id of the definition that the change has led to."""
     recipe: str
+    """The inputs from which that definition was made, such as svc.yml and its variables, as packed
+    by `service/recipe.py`. It is "" if they were too large to store."""
 
 
 REVISION = Codec(Revision)
+"""Converts a `Revision` to JSON and back."""

@@ -1,4 +1,10 @@
-"""The sizes that were ordered for volumes, beyond what svc.yml asks for."""
+"""The stored requests for volume sizes that go beyond svc.yml.
+
+A volume can be resized without an update of svc.yml, by an operator's command or by automatic
+growth. The request is stored, and acts as a minimum size from then on. It is either for one
+instance, under a key like `db-0/data`, or for all instances of a pod type, under `db/data`. The
+request for an instance takes precedence. One record has all requests of a service.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,74 +14,83 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 SIZES_PATH = "sizes"
+"""The path of the record among the service's records in ZooKeeper."""
 
 
 @dataclass(frozen=True, slots=True)
 class OrderedSize:
-    """The least size of a volume, in MB, as ordered at that time (seconds since the epoch).
-
-    While it `shrinks` the volume is to be made as small as that, if its data fits.
-    """
+    """A request for the minimum size of a volume."""
 
     size_mb: int
     at: float
+    """When the size was requested, in seconds since the epoch."""
     shrinks: bool = False
+    """Whether a larger volume must still be shrunk to this size, provided that its data fits."""
 
 
 def size_key(owner: str, path: str) -> str:
-    """Return the key of a volume in the record. `owner` is a pod instance, or a pod type for all of
-    its instances.
-    """
+    """Return the key of a request. `owner` is the name of an instance, or of a pod type."""
     return f"{owner}/{path}"
 
 
 def order_of(sizes: Mapping[str, OrderedSize], name: str, path: str) -> OrderedSize | None:
-    """Return the order for the volume of an instance, or else that for all of its type."""
+    """Return the request that applies to a volume of the instance `name`; None if there is none."""
     return sizes.get(size_key(name, path)) or sizes.get(size_key(type_of(name), path))
 
 
 def ordered_size(sizes: Mapping[str, OrderedSize], name: str, path: str) -> int:
-    """Return the size of that order in MB, or 0 without an order."""
-    order = order_of(sizes, name, path)
-    return order.size_mb if order else 0
+    """Return the size in MB that was requested for a volume of the instance; 0 if none was."""
+    request = order_of(sizes, name, path)
+    return request.size_mb if request else 0
 
 
 def as_ordered(spec: PodSpec, sizes: Mapping[str, OrderedSize], name: str) -> PodSpec:
-    """Return the pod as that instance is to be: with volumes at least as large as ordered."""
-    return spec.at_least({v.path: ordered_size(sizes, name, v.path) for v in spec.volumes})
+    """Return `spec` with local volumes at least as large as was requested for the instance."""
+    return spec.at_least(
+        {volume.path: ordered_size(sizes, name, volume.path) for volume in spec.volumes}
+    )
 
 
 def as_all_are(spec: PodSpec, sizes: Mapping[str, OrderedSize]) -> PodSpec:
-    """Return the pod with the least sizes that were ordered for all of its instances.
+    """Return `spec` with the volume sizes that were requested for every instance of its type.
 
-    They have such volumes already: none restarts when svc.yml catches up with an order.
+    Definitions are compared in this form. The instances already have volumes of these sizes, so no
+    instance restarts when svc.yml only catches up with a request.
     """
-    least = {}
-    for volume in spec.volumes if sizes else ():
-        order = sizes.get(size_key(spec.type, volume.path))
-        own = (each for key, each in sizes.items() if _is_key_of(key, spec.type, volume.path))
-        if order is not None:
-            least[volume.path] = min(each.size_mb for each in (order, *own))
-    return spec.at_least(least)
+    minimum_by_path = {}
+    for volume in spec.volumes:
+        type_request = sizes.get(size_key(spec.type, volume.path))
+        if type_request is None:
+            continue
+        # A request for a single instance takes precedence, and may be smaller.
+        instance_sizes = [
+            request.size_mb
+            for key, request in sizes.items()
+            if _is_instance_key(key, spec.type, volume.path)
+        ]
+        minimum_by_path[volume.path] = min([type_request.size_mb, *instance_sizes])
+    return spec.at_least(minimum_by_path)
 
 
-def _is_key_of(key: str, pod_type: str, path: str) -> bool:
-    """Return whether it is the key of a single instance of the type."""
-    owner, _, of = key.partition("/")
-    return of == path and owner != pod_type and type_of(owner) == pod_type
+def _is_instance_key(key: str, pod_type: str, path: str) -> bool:
+    """Return whether the key is for the volume at `path` of a single instance of the pod type."""
+    owner, _, key_path = key.partition("/")
+    return key_path == path and owner != pod_type and type_of(owner) == pod_type
 
 
 def sizes_to_json(sizes: Mapping[str, OrderedSize]) -> dict[str, Any]:
-    """Return the record; `sizes_from_json` is its inverse."""
-    return {
-        key: [each.size_mb, each.at, *([True] if each.shrinks else [])]
-        for key, each in sizes.items()
-    }
+    """Return the JSON to store. A request is `[size, time]`, or `[size, time, true]` to shrink."""
+    data = {}
+    for key, request in sizes.items():
+        data[key] = [request.size_mb, request.at]
+        if request.shrinks:
+            data[key].append(True)
+    return data
 
 
 def sizes_from_json(data: Mapping[str, Any]) -> dict[str, OrderedSize]:
-    """Raises TypeError or ValueError when `data` is not such a record."""
+    """Read the stored record. Raises TypeError or ValueError if the record is damaged."""
     return {
-        key: OrderedSize(int(size), float(at), bool(shrinks))
-        for key, (size, at, *shrinks) in data.items()
+        key: OrderedSize(int(size_mb), float(at), shrinks=bool(shrink_flag))
+        for key, (size_mb, at, *shrink_flag) in data.items()
     }

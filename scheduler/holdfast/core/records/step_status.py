@@ -1,4 +1,14 @@
-"""Computes the status of a pod instance's tasks on the way to their goals."""
+"""Computes the status of plan steps from the records of an instance's tasks.
+
+A step of a plan brings some tasks of one instance to their goal. Its status is never stored, but is
+derived by these pure functions. The goal RUNNING is reached when the task is *available*: it runs,
+and has been ready for long enough. The goals ONCE and FINISH are reached when it has finished.
+
+The functions read these fields of a task. `config_id` is the definition (version of svc.yml) that
+it was launched with. `reached` is the definition under which it last reached its goal, or None.
+`run` names the run of a custom plan or backup that launched it, and is "" for other launches.
+`stopping` is the reason for which the scheduler kills it.
+"""
 
 from collections.abc import Collection, Container, Iterable
 from dataclasses import dataclass
@@ -11,86 +21,12 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, TaskSpec
 
 RESTART = "restart"
-"""The run of a task that an operator wants launched anew when its step's turn comes."""
+"""The value of `Task.run` in a task that an operator wants launched again when its step is due."""
 
+_LOST_STATES = frozenset({TaskState.DROPPED, TaskState.GONE, TaskState.GONE_BY_OPERATOR})
+"""The states of a task that has ended through no fault of its own."""
 
-class SameConfig(Protocol):
-    """Compares another configuration with the one looked at, for one pod type.
-
-    Without `task`: whether it asks the same of the whole pod. With `task`: whether a task that
-    reached its goal under it need not do so again.
-    """
-
-    def __call__(self, config_id: str, task: str | None = None, /) -> bool: ...
-
-
-@dataclass(frozen=True, slots=True)
-class Aim:
-    """What counts as done: `same_config` under which configuration, `run` in which run.
-
-    The deploy plan has no run. In the first run of a custom plan a task that runs already is done.
-    """
-
-    same_config: SameConfig
-    run: str = ""
-    first_run: bool = True
-
-
-def at_goal(spec: TaskSpec, task: Task) -> bool:
-    """Return whether the task is, at this moment, where its goal wants it."""
-    if spec.goal is Goal.RUNNING:
-        return task.available
-    return task.state is TaskState.FINISHED
-
-
-def is_done(spec: TaskSpec, task: Task | None, aim: Aim) -> bool:
-    """Return whether the task has reached its goal as aimed at; what became of it since does not
-    count."""
-    if task is None or task.reached is None:
-        return False
-    if aim.run and task.run == aim.run:
-        return True  # whatever its configuration: a run takes the instances as it finds them
-    # It may have been launched with another configuration since it was done under this one.
-    as_asked = all(aim.same_config(id_, spec.name) for id_ in (task.reached, task.config_id))
-    if aim.run:
-        return spec.goal is Goal.RUNNING and aim.first_run and as_asked
-    return as_asked
-
-
-def is_spared(spec: TaskSpec, pod: Pod, aim: Aim) -> bool:
-    """Return whether it counts as done although the instance has no record of its launch."""
-    done = pod.spared.get(spec.name)
-    return done is not None and not aim.run and aim.same_config(done, spec.name)
-
-
-def is_under_way(task: Task, aim: Aim) -> bool:
-    """Return whether the task was launched as aimed at and may still get there."""
-    of_run = task.run == aim.run if aim.run else task.run != RESTART
-    as_aimed = of_run and (bool(aim.run) or aim.same_config(task.config_id, task.name))
-    return task.live and task.stopping is None and as_aimed
-
-
-def is_delayed(task: Task, aim: Aim, now: float) -> bool:
-    """Return whether it pauses after failures; with another configuration it is tried at once."""
-    return task.not_before > now and aim.same_config(task.config_id)
-
-
-def task_status(spec: TaskSpec, task: Task | None, aim: Aim, now: float) -> Status:
-    """Return the status of one task of a step."""
-    if task is not None and is_done(spec, task, aim):
-        return Status.COMPLETE
-    if task is None:
-        return Status.PENDING
-    if task.dead:
-        return Status.DELAYED if is_delayed(task, aim, now) else Status.PENDING
-    if not is_under_way(task, aim):
-        return Status.PREPARED if task.live and task.stopping else Status.PENDING
-    if task.state in (TaskState.STAGING, TaskState.STARTING):
-        return Status.STARTING
-    return Status.STARTED
-
-
-_LEAST_FIRST = (
+_LEAST_ADVANCED_FIRST = (
     Status.ERROR,
     Status.DELAYED,
     Status.PENDING,
@@ -101,145 +37,218 @@ _LEAST_FIRST = (
 )
 
 
+class SameConfig(Protocol):
+    """A function that compares a definition with the wanted definition, for one pod type.
+
+    Without `task`, it returns whether both ask for the same of the entire pod. With the name of a
+    task, it returns whether that task need not run again if it reached its goal under `config_id`.
+    """
+
+    def __call__(self, config_id: str, task: str | None = None, /) -> bool: ...
+
+
+@dataclass(frozen=True, slots=True)
+class Aim:
+    """The definition and the run under which a step's tasks must reach their goals."""
+
+    same_config: SameConfig
+    """Compares another definition with the wanted one."""
+    run: str = ""
+    """The run of a custom plan; "" for the deploy plan, which has no runs."""
+    first_run: bool = True
+    """Whether this is the custom plan's first run. Then a task that already runs counts as done."""
+
+
+# -- steps of the deploy plan and of custom plans -------------------------------------------------
+
+
+def planned_tasks(service: ServiceSpec, pod_type: str, index: int) -> tuple[str, ...]:
+    """Return the names of the tasks that the deploy plan launches in an instance, each once."""
+    return service.launched_in(pod_type, index).by_deploy
+
+
+def any_plan_tasks(service: ServiceSpec, pod_type: str, index: int) -> frozenset[str]:
+    """Return the names of the tasks that any plan launches in an instance."""
+    return service.launched_in(pod_type, index).by_any_plan
+
+
+def at_goal(spec: TaskSpec, task: Task) -> bool:
+    """Return whether the task is at its goal at this moment."""
+    if spec.goal is Goal.RUNNING:
+        return task.available
+    return task.state is TaskState.FINISHED
+
+
+def is_done(spec: TaskSpec, task: Task | None, aim: Aim) -> bool:
+    """Return whether the task has reached its goal as `aim` asks, even if it has failed since."""
+    if task is None or task.reached is None:
+        return False
+    if aim.run and task.run == aim.run:
+        return True  # the definition does not matter, because a run does not update instances
+    # The task may have been launched with another definition since it reached its goal.
+    config_ids = (task.reached, task.config_id)
+    has_wanted_definition = all(aim.same_config(id_, spec.name) for id_ in config_ids)
+    if aim.run:  # another plan or run has launched the task
+        return spec.goal is Goal.RUNNING and aim.first_run and has_wanted_definition
+    return has_wanted_definition
+
+
+def is_spared(spec: TaskSpec, pod: Pod, aim: Aim) -> bool:
+    """Return whether the task counts as done for the deploy plan, without a record of its launch.
+
+    For example, a task that initializes a volume counts as done on a volume that already has data.
+    """
+    done_under = pod.spared.get(spec.name)
+    return done_under is not None and not aim.run and aim.same_config(done_under, spec.name)
+
+
+def is_under_way(task: Task, aim: Aim) -> bool:
+    """Return whether the task was launched as `aim` asks, and may still reach its goal."""
+    if aim.run:
+        is_wanted_launch = task.run == aim.run
+    else:
+        is_wanted_launch = task.run != RESTART and aim.same_config(task.config_id, task.name)
+    return task.live and task.stopping is None and is_wanted_launch
+
+
+def is_delayed(task: Task, aim: Aim, now: float) -> bool:
+    """Return whether the task is in its backoff. With a changed definition it need not wait."""
+    return task.not_before > now and aim.same_config(task.config_id)
+
+
+def task_status(spec: TaskSpec, task: Task | None, aim: Aim, now: float) -> Status:
+    """Return the status of one task of a step. `task` is None if it was never launched."""
+    if task is None:
+        return Status.PENDING
+    if is_done(spec, task, aim):
+        return Status.COMPLETE
+    if task.dead:
+        return Status.DELAYED if is_delayed(task, aim, now) else Status.PENDING
+    if not is_under_way(task, aim):
+        return Status.PREPARED if task.live and task.stopping else Status.PENDING
+    if task.state in (TaskState.STAGING, TaskState.STARTING):
+        return Status.STARTING
+    return Status.STARTED
+
+
 def least(statuses: Iterable[Status]) -> Status:
-    """Return the status of a step from those of its tasks."""
-    return min(statuses, key=_LEAST_FIRST.index, default=Status.COMPLETE)
+    """Return the least advanced of the tasks' statuses, which is the status of their step."""
+    return min(statuses, key=_LEAST_ADVANCED_FIRST.index, default=Status.COMPLETE)
 
 
 def step_status(
     spec: PodSpec,
     pod: Pod | None,
-    tasks: Collection[str],
+    task_names: Collection[str],
     aim: Aim,
     deployed: Collection[str],
     now: float,
 ) -> Status:
     """Return the status of a step of the deploy plan or of a custom plan.
 
-    Once complete a step stays so: what fails later, or is replaced, is the recovery plan's
-    business. `deployed` are the tasks whose deployment was done under what the pod asks for now.
+    `pod` is None if the instance has no record yet. `deployed` names the tasks that were already
+    deployed under the wanted definition. A deploy step with only such tasks stays complete: if a
+    task fails later, or the instance is replaced, the recovery plan takes care of that.
     """
-    if (
-        pod is not None
-        and not aim.run
-        and set(tasks).issubset(deployed)
-        and all(_stays_deployed(pod, task, aim) for task in pod.tasks if task.name in tasks)
-    ):
-        return Status.COMPLETE
-    return least(
-        Status.COMPLETE
-        if pod is not None and is_spared(spec.task(name), pod, aim)
-        else task_status(spec.task(name), pod.task(name) if pod else None, aim, now)
-        for name in tasks
-    )
+    if pod is not None and not aim.run and set(task_names).issubset(deployed):
+        step_tasks = (task for task in pod.tasks if task.name in task_names)
+        if all(_stays_deployed(pod, task, aim) for task in step_tasks):
+            return Status.COMPLETE
+    statuses = []
+    for name in task_names:
+        task_spec = spec.task(name)
+        if pod is not None and is_spared(task_spec, pod, aim):
+            statuses.append(Status.COMPLETE)
+        else:
+            statuses.append(task_status(task_spec, pod.task(name) if pod else None, aim, now))
+    return least(statuses)
 
 
 def _stays_deployed(pod: Pod, task: Task, aim: Aim) -> bool:
-    """Return whether the last launch was with the configuration aimed at.
+    """Return whether a deployed task still counts as deployed under the wanted definition.
 
-    If an update has taken the task back to that configuration, the task has yet to stay ready.
-    What an operator's own plan launches is no update.
+    Its last launch must have that definition. If an update has just taken the task back to that
+    definition, the task must first stay ready again. A launch by a custom plan or for a replacement
+    is no update.
     """
-    if task.reached is None and task.proving is not None and not task.run and pod.replaced is None:
+    must_still_stay_ready = task.reached is None and task.proving is not None
+    if must_still_stay_ready and not task.run and pod.replaced is None:
         return False
     return aim.same_config(task.config_id, task.name)
 
 
-def planned_tasks(service: ServiceSpec, pod_type: str, index: int) -> tuple[str, ...]:
-    """Return the tasks the deploy plan launches in that pod instance, each once."""
-    return service.launched_in(pod_type, index).by_deploy
+# -- the health of an instance, and steps of the recovery plan ------------------------------------
 
 
-def any_plan_tasks(service: ServiceSpec, pod_type: str, index: int) -> frozenset[str]:
-    """Return the tasks that some plan launches in that pod instance."""
-    return service.launched_in(pod_type, index).by_any_plan
+def is_down(task: Task) -> bool:
+    """Return whether the task has ended, is being killed, or is on an unreachable agent."""
+    return task.dead or task.uncertain or task.stopping is not None
+
+
+def keeps_failing(spec: TaskSpec, task: Task) -> bool:
+    """Return whether the task has failed recently, and is not back at its goal.
+
+    A task that was stopped on purpose, or was lost with its agent, has not failed.
+    """
+    if not task.failures or task.stopping or task.uncertain or task.state in _LOST_STATES:
+        return False
+    return not at_goal(spec, task)
+
+
+def serves(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
+    """Return whether a launched instance serves: all its essential servers run and are ready.
+
+    If it has no essential server, all its servers count. `planned` names the tasks that any plan
+    launches.
+    """
+    servers = _launched_servers(spec, pod, planned)
+    essential = [task for task_spec, task in servers if task_spec.essential]
+    required = essential or [task for _, task in servers]
+    return all(task.running for task in required)
 
 
 def unwell(
     spec: PodSpec, pod: Pod, planned: Container[str], forced: Container[str] = ()
 ) -> tuple[str, ...]:
-    """Return the tasks that must be recovered, or are being: RUNNING ones that ran and do not now,
-    or not for long enough.
+    """Return the names of the tasks that must be recovered, or are being recovered.
 
-    An essential one takes all others that ran with it. Only what some plan launches (`planned`)
-    is recovered; what was launched in a step that was `forced` counts as if it had run.
+    These are the servers that have run before, and are not available now. If an essential server
+    is down, all servers that have run restart with it.
+
+    `planned` names the tasks that any plan launches, and only these are recovered. `forced` names
+    the tasks in steps that an operator has declared complete. They count as if they had run.
     """
-    ran = [
+    have_run = [
         (task_spec, task)
-        for task_spec, task in _launched_to_run(spec, pod, planned)
+        for task_spec, task in _launched_servers(spec, pod, planned)
         if task.reached is not None or task.run == RESTART or task.name in forced
     ]
-    ill = [(task_spec, task) for task_spec, task in ran if not task.available]
-    if any(task_spec.essential and is_down(task) for task_spec, task in ill):
-        return tuple(task.name for _, task in ran)
-    return tuple(task.name for _, task in ill)
+    unavailable = [(task_spec, task) for task_spec, task in have_run if not task.available]
+    if any(task_spec.essential and is_down(task) for task_spec, task in unavailable):
+        return tuple(task.name for _, task in have_run)
+    return tuple(task.name for _, task in unavailable)
 
 
-def is_stopped_for_backup(pod: Pod | None) -> bool:
-    """Return whether an instance is stopped until its volumes are backed up."""
-    tasks = pod.tasks if pod is not None else ()
-    stopped = [task for task in tasks if has_code(task.stopping, CauseCode.FOR_BACKUP)]
-    if not stopped or not all(task.dead for task in stopped):
-        return bool(stopped)
-    # A task that ends by itself is not launched again, and keeps the reason.
-    last = max(task.since for task in stopped)
-    return not any(task.launched > last and not task.run for task in tasks)
-
-
-def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:
-    """Return the status of a backup's task that has its turn, as of that `run`."""
-    task = pod.task(task_name)
-    if task is not None and task.run == run and not task.dead:
-        starting = task.state in (TaskState.STAGING, TaskState.STARTING)
-        return Status.STARTING if starting else Status.STARTED
-    stopped = spec.stops_for(run.rpartition("/")[0]) and is_stopped_for_backup(pod)
-    return Status.PREPARED if stopped else Status.PENDING
-
-
-def serves(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
-    """Return whether an instance that was launched does what it is for: its essential tasks run."""
-    of_it = _launched_to_run(spec, pod, planned)
-    essential = [task for task_spec, task in of_it if task_spec.essential]
-    return all(task.running for task in essential or [task for _, task in of_it])
-
-
-def _launched_to_run(
+def _launched_servers(
     spec: PodSpec, pod: Pod, planned: Container[str]
 ) -> list[tuple[TaskSpec, Task]]:
-    return [
-        (task_spec, task)
-        for task_spec in spec.tasks
-        if task_spec.goal is Goal.RUNNING
-        and task_spec.name in planned
-        and (task := pod.task(task_spec.name)) is not None
-    ]
+    """Return the planned tasks with the goal RUNNING that have a record, with their definitions."""
+    servers = []
+    for task_spec in spec.tasks:
+        if task_spec.goal is Goal.RUNNING and task_spec.name in planned:
+            task = pod.task(task_spec.name)
+            if task is not None:
+                servers.append((task_spec, task))
+    return servers
 
 
-def is_down(task: Task) -> bool:
-    """It does not run, or is being ended, or nobody knows."""
-    return task.dead or task.uncertain or task.stopping is not None
-
-
-def keeps_failing(spec: TaskSpec, task: Task) -> bool:
-    """Return whether it has failed lately, and has not shown since that it is well.
-
-    What was stopped on purpose, or lost with its agent, has not failed.
-    """
-    if not task.failures or task.stopping or task.uncertain or task.state in _LOST:
-        return False
-    return not (task.available if spec.goal is Goal.RUNNING else task.state is TaskState.FINISHED)
-
-
-_LOST = frozenset({TaskState.DROPPED, TaskState.GONE, TaskState.GONE_BY_OPERATOR})
-
-
-def recovery_status(pod: Pod, tasks: Iterable[str], now: float) -> Status:
-    """Return the status of the recovery of those tasks."""
-    return least(recovery_of(pod.task(name), now) for name in tasks)
+def recovery_status(pod: Pod, task_names: Iterable[str], now: float) -> Status:
+    """Return the status of the step that recovers these tasks."""
+    return least(recovery_of(pod.task(name), now) for name in task_names)
 
 
 def recovery_of(task: Task | None, now: float) -> Status:
-    """Return the status of the recovery of one task."""
+    """Return the status of the recovery of one task. `task` is None if it has no record."""
     if task is None or task.uncertain:
         return Status.PENDING
     if task.dead:
@@ -249,3 +258,33 @@ def recovery_of(task: Task | None, now: float) -> Status:
     if task.state is TaskState.RUNNING:
         return Status.COMPLETE if task.available else Status.STARTED
     return Status.STARTING
+
+
+# -- steps of backup plans ------------------------------------------------------------------------
+
+
+def is_stopped_for_backup(pod: Pod | None) -> bool:
+    """Return whether the instance is stopped, or is stopping, until its volumes are backed up."""
+    if pod is None:
+        return False
+    stopped = [task for task in pod.tasks if has_code(task.stopping, CauseCode.FOR_BACKUP)]
+    if not stopped:
+        return False
+    if not all(task.dead for task in stopped):
+        return True
+    # A ONCE or FINISH task is not launched again, so it keeps the reason after the backup. The stop
+    # is over as soon as any task was launched later, other than by a run such as the backup itself.
+    last_end = max(task.since for task in stopped)
+    return not any(task.launched > last_end and not task.run for task in pod.tasks)
+
+
+def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:
+    """Return the status of a backup task whose instance has its turn in `run`, like `PLAN/3`."""
+    task = pod.task(task_name)
+    if task is not None and task.run == run and not task.dead:
+        is_starting = task.state in (TaskState.STAGING, TaskState.STARTING)
+        return Status.STARTING if is_starting else Status.STARTED
+    plan = run.rpartition("/")[0]
+    if spec.stops_for(plan) and is_stopped_for_backup(pod):
+        return Status.PREPARED
+    return Status.PENDING

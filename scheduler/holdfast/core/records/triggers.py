@@ -1,4 +1,12 @@
-"""The record of a plan that starts by itself: what it still has to do, and its latest run."""
+"""The stored record of a custom plan that starts automatically: why it is due, and its latest run.
+
+A custom plan in svc.yml may have triggers. The plan then runs on a schedule, after a pod type has
+got more instances (for example to rebalance data), or after an input of its tasks has changed.
+`core/triggers/` compares this record with the service, and starts the runs.
+
+Times are in seconds since the epoch, and are 0 if their event has not happened. The names of the
+fields are stored keys.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -10,81 +18,97 @@ from holdfast.core.records.runs import Suspension
 from holdfast.releases import REQUIRES
 
 TRIGGERS = "triggers/"
+"""The folder of the `TriggerRecord`s in ZooKeeper. Each record is named after its plan."""
 
 
 class Trigger(StrEnum):
-    """What has started a run."""
+    """The event that has started a run."""
 
     SCHEDULE = "schedule"
+    """The plan's schedule was due."""
     GROWTH = "growth"
+    """A pod type has got more instances."""
     CHANGE = "change"
+    """An input of the plan's tasks has changed."""
     OPERATOR = "operator"
+    """An operator has started the plan."""
 
 
 class RunState(StrEnum):
-    """Whether a run is under way, or how it ended."""
+    """The state of a run."""
 
     OPEN = "open"
+    """The run is under way, or is paused."""
     COMPLETE = "complete"
+    """Every step has done its work."""
     FORCED = "forced"
+    """The run has ended, but an operator has declared some steps complete."""
     STOPPED = "stopped"
+    """The run was stopped before its end."""
 
 
 @dataclass(frozen=True, slots=True)
 class PlanRun:
-    """One run. Its `number` is that in the overrides of the plan, which have its progress.
-
-    One that is not `whole` had parameters or only some steps, or lost an instance, and proves
-    nothing. `counts` are the counts of pods that it takes care of. It is `current` while nothing
-    has changed that its tasks get. `timed_out` names the last task that was stopped for its
-    `timeout`, at `timed_out_at`.
-    """
+    """One run of a plan with triggers."""
 
     number: int
+    """The same number as in `PlanOverrides.run`. That record has the progress of the steps."""
     trigger: Trigger
     began: float
     whole: bool = True
+    """Whether the run counts for the triggers. It does not if it had parameters, ran only some
+    steps, or lost an instance."""
     counts: Mapping[str, int] = field(default_factory=dict)
+    """By pod type, the number of instances that the run takes care of."""
     current: bool = False
+    """Whether the run has the present inputs, so that its end settles a pending change."""
     state: RunState = RunState.OPEN
     ended: float = 0.0
     timed_out: str = ""
+    """The last task that was stopped for exceeding the plan's `timeout`, with its instance."""
     timed_out_at: float = 0.0
+    """When a task of this run was first stopped for that reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class TriggerRecord:
-    """Times are seconds since the epoch, and 0 for what is not so.
-
-    The plan has a schedule since `scheduled_at`; its next time is the first after `due_from`.
-    `proven` is when the last run began of which every step has done its work.
-
-    `counts` are those of pods that need no run; one has more instances since `grown_at`. `inputs`
-    has a mark for each thing that its tasks get, as last seen. One has changed at `changed_at`, and
-    no run has ended with it yet; `change` says which.
-    """
+    """The state of one plan's triggers."""
 
     plan: str
+    """The name of the plan."""
     run: PlanRun | None = None
+    """The latest run; None if no run is on record."""
     proven: float = 0.0
+    """When the last run began in which every step has done its work."""
     suspended: Suspension | None = None
+    """The operator's command that has suspended the triggers; None if they are active."""
     suspended_at: float = 0.0
+    """When the triggers were suspended."""
     scheduled_at: float = 0.0
+    """Since when the plan has had a schedule."""
     due_from: float = 0.0
+    """The next scheduled run is due at the schedule's first time after this time."""
     counts: Mapping[str, int] = field(default_factory=dict)
+    """By pod type, the number of instances for which no further run is needed."""
     grown_at: float = 0.0
+    """Since when a pod type has had more instances than `counts` says."""
     inputs: Mapping[str, str] = field(default_factory=dict)
+    """By the name of each input of the plan's tasks, a mark of its value when it was last seen."""
     change: str = ""
+    """A description of the input that has changed, for as long as no run has ended with it."""
     changed_at: float = 0.0
+    """When that change was first seen."""
 
     @property
     def open(self) -> PlanRun | None:
-        """The run that is under way, also if it is paused."""
+        """The run that is under way or paused; None if there is none."""
         return self.run if self.run is not None and self.run.state is RunState.OPEN else None
 
 
 TRIGGER_RECORD = Codec(TriggerRecord)
+"""Converts a `TriggerRecord` to JSON and back."""
 
 
 def triggers_to_json(record: TriggerRecord) -> dict[str, Any]:
+    """Return the JSON to store. A release without the feature `plan-triggers` refuses it."""
     return {**TRIGGER_RECORD.to_json(record), REQUIRES: ["plan-triggers"]}

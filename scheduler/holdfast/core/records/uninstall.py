@@ -1,7 +1,11 @@
-"""Record of an uninstall in progress.
+"""The stored records of an uninstall that is in progress.
 
-`uninstalling` is written first and deleted last: while it is there, nothing but the uninstall goes
-on. What was held when it began has a record each, so that the plan can be told again after a crash.
+An uninstall kills a service's tasks, destroys its volumes, releases its reservations, and finally
+wipes its records from ZooKeeper. `Uninstalling` is written first and deleted last. While it exists,
+the scheduler does nothing for the service but uninstall it.
+
+Each reservation also gets a `HeldReservation`, which outlasts the reservation. So a scheduler can
+still show the complete uninstall plan after a crash. Times are in seconds since the epoch.
 """
 
 from dataclasses import dataclass
@@ -13,58 +17,77 @@ from holdfast.codec import Codec
 from holdfast.state.store import LAST_RECORD
 
 UNINSTALLING_PATH = LAST_RECORD
+"""The path of the `Uninstalling` record. The store deletes this path last when it wipes records."""
+
 HOLDINGS = "uninstall/"
+"""The folder of the `HeldReservation` records."""
 
 
 class Forgotten(NamedTuple):
-    """A reservation given up on an operator's word: its machine still has it, data included.
+    """A reservation that an operator has let the uninstall skip. It is stored as a list.
 
-    `at` is seconds since the epoch. It is stored as a list, like `Left`.
+    Its machine still has the reservation, including the data.
     """
 
     pod: str
+    """The name of the instance that had the reservation."""
     hostname: str
     volumes: tuple[str, ...]
+    """The ids of the volumes that remain."""
     at: float
+    """When the operator gave the reservation up."""
 
 
 class Left(NamedTuple):
-    """Something reserved for the service that no record explained, and so was not touched.
+    """A resource that the uninstall has not touched. It is stored as a list.
 
-    `owner` is whose it is by its labels, if it is foreign.
+    The resource is reserved for the service, but no record explained it.
     """
 
     id: str
     kind: str
+    """The kind of resource, such as "volume"."""
     size: float
+    """The amount of the resource. For a volume it is in MB."""
     hostname: str
+    """The host that has the resource, or the storage for a volume in Ceph."""
     owner: str | None
+    """The other owner that the resource's labels name; None if they name no other owner."""
 
 
 @dataclass(frozen=True, slots=True)
 class Uninstalling:
-    """How far it is: `deregistering` once nothing is held any more, `done` when all is wiped.
-
-    `done` is never stored, since nothing is stored then. `at` is when it was ordered.
-    """
+    """The progress of an uninstall."""
 
     at: float
+    """When the operator started the uninstall."""
     deregistering: bool = False
+    """Whether the service holds nothing any more, so that only its removal remains."""
     done: Annotated[bool, Field(exclude=True)] = False
+    """Whether the records are wiped. This field is never stored, because no record remains."""
     forgotten: tuple[Forgotten, ...] = ()
+    """The reservations that an operator has let the uninstall skip."""
     left: tuple[Left, ...] = ()
+    """The unexplained resources that remain in the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class HeldReservation:
-    """What one reservation held when the uninstall came to it; `id` is that of its `Retired`."""
+    """The contents of one reservation at the time when the uninstall began to release it."""
 
     id: str
+    """The id of the `Retired` record, which stands for the reservation until it is released."""
     pod: str
+    """The name of the instance that had the reservation."""
     hostname: str
     tasks: tuple[str, ...]
+    """The ids of its tasks."""
     resource_ids: Annotated[tuple[str, ...], Field(alias="resources")]
+    """The ids of its resources."""
 
 
 UNINSTALLING = Codec(Uninstalling)
+"""Converts an `Uninstalling` to JSON and back."""
+
 HOLDING = Codec(HeldReservation)
+"""Converts a `HeldReservation` to JSON and back."""

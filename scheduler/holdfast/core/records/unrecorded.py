@@ -1,171 +1,276 @@
-"""Finds tasks and volumes of the framework that no record knows.
+"""Searches Mesos for tasks and volumes that the records lack, before a new leader starts instances.
 
-Whatever is made is stored first, and what is given up on purpose is remembered. So anything else
-tells that the records are older than what runs, as after a restore from a backup. It is left alone,
-and no second instance of its name is started beside it.
+The scheduler stores each task and reservation before it creates them, and it remembers the ids that
+it has dropped on purpose. So any other task or volume of the framework shows that the records are
+outdated, for example because ZooKeeper was restored from a backup. The scheduler leaves such a task
+or volume alone, and starts no second instance of the same name beside it.
+
+A new leading scheduler searches once. Reconciliation shows the tasks, and the first offers show the
+volumes. To find the end of the reconciliation, the scheduler also asks for a *sentinel*, which is a
+made-up task. The master answers in order, so its answer about the sentinel comes last.
+
+Confirmed records
+-----------------
+A new leader waits one second for offers before it starts an instance. A standby skips this wait
+only if all the following conditions hold. The previous leader confirms its records under the
+conditions 1 and 2. `handover.py` checks that confirmation, and the conditions 3 to 5.
+
+1. The previous leader, of release 0.16.0 or later, was subscribed and had finished this search.
+   This rules out records that no scheduler has checked.
+2. The previous leader has never seen a running task or a reservation that its records lack.
+   This rules out findings that only the previous leader knew.
+3. The records have the digest that the previous leader stored with its last transaction, in a node
+   that has not been rewritten since. This rules out a copy, and a change by hand.
+4. That transaction came after the standby last connected to ZooKeeper. This rules out a start of
+   ZooKeeper from a snapshot, even one that keeps the sessions.
+5. The standby has seen no later transaction. This rules out the command `restore` of ZooKeeper 3.9,
+   which keeps the connections.
+6. The standby subscribes within 10 seconds. This rules out that a scheduler with other records has
+   run in the meantime.
+
+The standby then knows as much as the previous leader did. Like that leader, it finds a volume on an
+agent that was away only when the agent offers the volume. The leader confirms its records again
+whenever a standby connects.
 """
 
 from collections.abc import Iterable, Iterator
 from math import inf
+from typing import NamedTuple
 
 from holdfast.core.effects import Log
 from holdfast.core.records.pods import DEAD, UNCERTAIN
 from holdfast.mesos.messages import TaskStatus
 
 ROLL_CALL = "roll-call"
+"""The end of the sentinel's task id. The id begins with the service's prefix and `__`."""
+
 NOWHERE = "nowhere"
-"""A task and an agent that never were. The master answers questions in their order: once it has
-said that it does not know this task, it has told of all tasks that it knows."""
+"""The made-up agent id that the scheduler gives when it asks for a made-up task."""
 
 OFFERS_SECONDS = 1.0
-"""How long agents may take to offer what they have, once a new process has subscribed."""
+"""How long the scheduler waits after a subscription for the agents' first offers."""
 
 PROOF_SECONDS = 10.0
-"""A proof that the records are current counts for a subscription within that time. After a longer
-time without the master, a scheduler with other records may have run the framework."""
+"""A proof that the records are current only counts for a subscription within this time."""
 
 RELEASE_SECONDS = 15.0
-"""How long after the end of a task its agent may take to offer the volumes that it held."""
+"""How long an agent may take, after the end of a task, to offer the volumes that the task used."""
 
-MOST_GIVEN_UP = 2000
+MOST_REMEMBERED_IDS = 2000
+"""The largest number of ids that `latest_ids` keeps."""
 
 WAY_BACK = (
     "restore newer records, or rebuild them from Mesos: start the scheduler with `--rebuild"
     " SERVICE` and an unused path in `--zookeeper`"
 )
-"""What brings back the tasks and volumes that outdated records lack."""
+"""The advice in messages on how to get back the tasks and volumes that outdated records lack."""
+
+
+class _EndedTask(NamedTuple):
+    """An unrecorded task that has ended."""
+
+    agent_id: str
+    received_at: float
+    """When the scheduler received the terminal status."""
 
 
 class Unrecorded:
-    """Remembers the tasks; offers show the volumes.
+    """The state of one service's search, and the unrecorded tasks that were found.
 
-    A process that finds a framework in its records starts nothing before all that may be there has
-    been told, once. With proof that the records are current, it waits for the tasks only.
+    It is not stored. Unrecorded volumes are not kept here, because each offer shows them again.
+    All times are in seconds since the epoch.
     """
 
     def __init__(self, begun: bool) -> None:
-        """`begun` when the framework was there before this process."""
+        """Begin the search. The argument says whether the framework existed before this process.
+
+        A new framework can have no unrecorded tasks or volumes, so its launches need not wait.
+        """
         self.tasks: dict[str, str] = {}
-        """By id the agent, or its id, of each."""
-        self._ended: dict[str, tuple[str, float]] = {}
-        """By id the agent of each that has ended, and when that was heard."""
-        self._told = not begun
-        self._attempt = 0
-        self._offered_at = 0.0
-        self._awaits_offers = False
-        self._proven_until = -inf
-        self._is_proven = False
-        self._checked_at = inf
-        self._has_checked = False
-        """Whether the first offers of the last subscription were seen."""
+        """The agent id of each running task that no record has, by task id."""
+        self._ended_tasks: dict[str, _EndedTask] = {}
+        """The unrecorded tasks that have ended recently, by task id."""
         self._has_found = False
         """Whether this process has ever seen a task or a reservation that no record has."""
 
+        self._told = not begun
+        """Whether the master has answered about the sentinel, and so has reported all tasks."""
+        self._reconciliation_attempt = 0
+        """The number of times that the reconciliation was restarted."""
+
+        # The wait that delays launches. It only begins while the reconciliation is incomplete.
+        self._offered_at = 0.0
+        """When the agents have had the time to make their first offers."""
+        self._awaiting_first_offers = False
+        """Whether that time is still to come, or offers from before it may still be unread."""
+        self._proven_until = -inf
+        """The latest time of a subscription for which the previous leader's proof counts."""
+        self._records_proven_current = False
+        """Whether this process has subscribed in time for that proof."""
+
+        # The same wait after every subscription. It only decides `can_confirm_records`.
+        self._subscription_offers_due = inf
+        """When the agents have had the time to make offers after the last subscription."""
+        self._has_checked = False
+        """Whether the first offers after the last subscription were processed."""
+
+    # -- events -----------------------------------------------------------------------------------
+
     def proven_current(self, now: float) -> None:
-        """The process begins with records that `handover.py` does not doubt."""
+        """Register that `handover.py` has found the records current at this process's takeover."""
         self._proven_until = now + PROOF_SECONDS
+
+    def subscribed(self, now: float) -> None:
+        """Begin to wait for the first offers of a new subscription."""
+        self._subscription_offers_due = now + OFFERS_SECONDS
+        self._has_checked = False
+        if not self._told:
+            self._offered_at = self._subscription_offers_due
+            self._awaiting_first_offers = True
+            self._records_proven_current = now < self._proven_until
+
+    def ask_anew(self) -> None:
+        """Choose a new sentinel, because the reconciliation call or its answers may be lost.
+
+        An answer about the previous sentinel then proves nothing.
+        """
+        self._reconciliation_attempt += 1
+
+    def read_all(self, now: float) -> None:
+        """Register that no event of the master is unread, so all offers until `now` were seen."""
+        if now >= self._offered_at:
+            self._awaiting_first_offers = False
+        if now >= self._subscription_offers_due:
+            self._has_checked = True
+
+    def found_reservation(self) -> None:
+        """Register that an offer has a volume, or another reservation, that no record has."""
+        self._has_found = True
+
+    def heard(self, status: TaskStatus, now: float) -> Iterator[Log]:
+        """Process the status of a task that no record has, and yield the lines to log.
+
+        This is a generator, so the state only changes when the caller consumes it. The caller kills
+        running tasks that were dropped from the records on purpose, and does not pass them here.
+        """
+        task_id = status.task_id
+        if task_id.endswith(f"__{ROLL_CALL}"):
+            is_current_sentinel = task_id.endswith(f"__{self.roll_call}")
+            if is_current_sentinel:
+                self._told = True
+        elif runs(status):
+            if task_id not in self.tasks:
+                text = (
+                    f"{task_id} runs on agent {status.agent_id}, but no record knows it: the"
+                    " records are older than the task. It keeps running"
+                )
+                yield Log(text, warning=True)
+            self.tasks[task_id] = status.agent_id or ""
+            self._has_found = True
+        elif status.state in DEAD and task_id in self.tasks:
+            self._ended_tasks[task_id] = _EndedTask(self.tasks.pop(task_id), now)
+            yield Log(f"{task_id}, which no record knew, has ended")
+
+    # -- the progress of the search ---------------------------------------------------------------
 
     @property
     def asks(self) -> bool:
-        """Whether the master has yet to tell of all tasks."""
+        """Whether the master has yet to report all tasks."""
         return not self._told
 
     @property
     def roll_call(self) -> str:
-        """The end of the id of the task that never was."""
-        return f"{self._attempt}__{ROLL_CALL}" if self._attempt else ROLL_CALL
-
-    def ask_anew(self) -> None:
-        """The question for all tasks, or its answers, may be lost: that roll call proves
-        nothing."""
-        self._attempt += 1
-
-    def subscribed(self, now: float) -> None:
-        """Agents begin to offer what they have."""
-        self._checked_at, self._has_checked = now + OFFERS_SECONDS, False
-        if not self._told:
-            self._offered_at, self._awaits_offers = self._checked_at, True
-            self._is_proven = now < self._proven_until
-
-    def read_all(self, now: float) -> None:
-        """No event of the master waits: the offers of that time, if it is over, have been seen."""
-        self._awaits_offers = self._awaits_offers and now < self._offered_at
-        self._has_checked = self._has_checked or now >= self._checked_at
-
-    def found_reservation(self) -> None:
-        """An offer has a volume, or another reservation, that no record has."""
-        self._has_found = True
-
-    def heard(self, status: TaskStatus, now: float) -> Iterator[Log]:
-        """Take what the master says of a task that no record knows, and that nobody gave up."""
-        id_ = status.task_id
-        if id_.endswith(f"__{ROLL_CALL}"):
-            self._told |= id_.endswith(f"__{self.roll_call}")
-        elif runs(status):
-            if id_ not in self.tasks:
-                text = f"{id_} runs on agent {status.agent_id}, but no record knows it: the records"
-                yield Log(f"{text} are older than the task. It keeps running", warning=True)
-            self.tasks[id_], self._has_found = status.agent_id or "", True
-        elif status.state in DEAD and id_ in self.tasks:
-            self._ended[id_] = self.tasks.pop(id_), now
-            yield Log(f"{id_}, which no record knew, has ended")
-
-    def releasing(self, name: str, prefix: str, now: float) -> str | None:
-        """Return the agent that may yet offer the volumes of an ended task of the instance."""
-        for id_, (agent, at) in list(self._ended.items()):
-            if abs(now - at) >= RELEASE_SECONDS:
-                del self._ended[id_]
-            elif id_.startswith(f"{prefix}{name}-"):
-                return agent
-        return None
+        """The id of the present sentinel, without the service's prefix."""
+        if self._reconciliation_attempt:
+            return f"{self._reconciliation_attempt}__{ROLL_CALL}"
+        return ROLL_CALL
 
     def settled(self, now: float) -> bool:
-        """Return whether all that may be there was told."""
-        has_waited = now >= self._offered_at and not self._awaits_offers
-        return self._told and (has_waited or (self._is_proven and not self._has_found))
+        """Return whether Mesos has had the chance to show all unrecorded tasks and volumes.
 
-    def may_start(self, joins: Iterable[bool], now: float) -> bool:
-        """Return whether all of these launches may begin. A launch that `joins` a running executor
-        waits until Mesos has told of all tasks, but not for offers."""
-        return self.settled(now) or all(each and not self.asks for each in joins)
+        A standby with proof that its records are current need not wait for the offers, unless it
+        has found an unrecorded task or reservation.
+        """
+        if not self._told:
+            return False
+        if now >= self._offered_at and not self._awaiting_first_offers:
+            return True
+        return self._records_proven_current and not self._has_found
+
+    def may_start(self, joins_executor: Iterable[bool], now: float) -> bool:
+        """Return whether all the pending launches may begin.
+
+        `joins_executor` says for each launch whether it only adds tasks to a running executor. Such
+        a launch waits for the reconciliation, but not for the first offers.
+        """
+        if self.settled(now):
+            return True
+        return all(joins and self._told for joins in joins_executor)
 
     @property
     def wakes_at(self) -> float:
-        """When the wait for offers ends, of which no event tells; `inf` if nothing waits."""
-        return self._offered_at if self._awaits_offers else inf
+        """When the wait for the first offers ends; `inf` if there is no such wait.
+
+        No event marks that moment, so the caller must schedule a step for it.
+        """
+        return self._offered_at if self._awaiting_first_offers else inf
 
     @property
     def confirms(self) -> bool:
-        """Whether this process has checked the records itself, and has never seen what they lack.
+        """Whether this process has finished the search itself, and has found nothing unrecorded.
 
-        The next leader would not know what this one has seen, so it must look for itself.
+        Only then may it confirm its records to a standby. Findings are not stored, so after a
+        finding the next leader must search for itself.
         """
         return self._told and self._has_checked and not self._has_found
 
+    # -- findings ---------------------------------------------------------------------------------
+
+    def instance(self, name: str, task_prefix: str) -> str | None:
+        """Return the id of a running, unrecorded task of the instance `name`; None if it has none.
+
+        `task_prefix` is the beginning of all task ids of the service.
+        """
+        instance_prefix = f"{task_prefix}{name}-"
+        return next((id_ for id_ in self.tasks if id_.startswith(instance_prefix)), None)
+
+    def releasing(self, name: str, task_prefix: str, now: float) -> str | None:
+        """Return the id of an agent on which an unrecorded task of the instance has just ended.
+
+        That agent may yet offer the task's volumes. Return None if there is no such agent. This
+        method also forgets tasks that ended longer ago than `RELEASE_SECONDS`.
+        """
+        for task_id, ended in list(self._ended_tasks.items()):
+            if abs(now - ended.received_at) >= RELEASE_SECONDS:  # the clock may have been set back
+                del self._ended_tasks[task_id]
+            elif task_id.startswith(f"{task_prefix}{name}-"):
+                return ended.agent_id
+        return None
+
     @property
     def notes(self) -> tuple[str, ...]:
-        """What operators should know."""
+        """The warning for operators about running, unrecorded tasks; empty if there are none."""
         return (outdated_words(self.tasks),) if self.tasks else ()
 
-    def instance(self, name: str, prefix: str) -> str | None:
-        """Return which task of the pod instance runs, if any does; ids begin with the `prefix`."""
-        begin = f"{prefix}{name}-"
-        return next((id_ for id_ in self.tasks if id_.startswith(begin)), None)
 
-
-def outdated_words(tasks: Iterable[str]) -> str:
-    """Say that no record knows these tasks."""
+def outdated_words(task_ids: Iterable[str]) -> str:
+    """Return the message for operators that no record has these running tasks."""
     return (
-        f"the records are older than these running tasks: {', '.join(sorted(tasks))}. They"
+        f"the records are older than these running tasks: {', '.join(sorted(task_ids))}. They"
         f" keep running, and `holdfast orphans` lists them. To keep their data, {WAY_BACK}"
     )
 
 
 def newest(ids: Iterable[str]) -> dict[str, None]:
-    """As many of the ids, each once, as are remembered: the last ones."""
-    return dict.fromkeys([*dict.fromkeys(ids)][-MOST_GIVEN_UP:])
+    """Return the last `MOST_REMEMBERED_IDS` distinct ids, as a set that keeps their order.
+
+    This limits lists that would otherwise grow forever, such as the ids that were dropped from the
+    records on purpose.
+    """
+    distinct_ids = list(dict.fromkeys(ids))
+    return dict.fromkeys(distinct_ids[-MOST_REMEMBERED_IDS:])
 
 
 def runs(status: TaskStatus) -> bool:
-    """Return whether the status says that the task runs or is about to."""
+    """Return whether the status says that the task runs, or is about to."""
     return status.state not in DEAD and status.state not in UNCERTAIN
