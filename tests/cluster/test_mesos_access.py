@@ -29,7 +29,7 @@ pods:
         cmd: exec sleep 100000
         cpus: 0.1
         memory: 32
-        resource-limits: {{memory: 64}}
+        ipc-mode: PRIVATE  # makes the scheduler ask the agent
 """
 
 

@@ -26,7 +26,7 @@ pods:
         cmd: echo here >> data/starts && exec sleep 100000
         cpus: 0.1
         memory: 32
-        resource-limits: {memory: 64}
+        ipc-mode: PRIVATE  # makes the scheduler ask the agent
 """
 
 

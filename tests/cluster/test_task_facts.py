@@ -8,6 +8,7 @@ import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
+from tests.cluster.limits import obstacle_to_limits
 from tests.cluster.running_service import Scheduler
 
 HEAD = "name: demo\nscheduler:\n  zookeeper: '{{{FRAMEWORK_ZOOKEEPER}}}'\n"
@@ -59,6 +60,7 @@ pods:
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(obstacle_to_limits() is not None, reason=str(obstacle_to_limits()))
 def test_labels_limits_and_discovery(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
     cluster = cluster_factory(ClusterSpec(agents=1, zones=("a",)))
     with start(cluster, tmp_path, FACTS) as service:

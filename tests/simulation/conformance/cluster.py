@@ -22,7 +22,7 @@ EVERYTHING = AgentFeatures(
         {
             *("filesystem/linux", "network/cni", "volume/host_path", "docker/volume"),
             *("linux/seccomp", "namespaces/ipc", "namespaces/pid", "docker/runtime"),
-            *("volume/sandbox_path", "posix/rlimits"),
+            *("volume/sandbox_path", "posix/rlimits", "cgroups/cpu", "cgroups/mem"),
         }
     ),
     frozenset({"docker"}),

@@ -141,6 +141,19 @@ _SECCOMP = _isolator_need("seccomp", "linux/seccomp")
 _IPC = _isolator_need("ipc-mode and shm-size", "filesystem/linux", "namespaces/ipc")
 
 
+def _limit_need(resource: str, isolator: str) -> AgentNeed:
+    """Return the need of a resource limit. An agent without the isolator drops the task."""
+    return AgentNeed(
+        f"resource-limits of {resource}",
+        f"start it with --isolation=...,{isolator}, which Apache Mesos has only with cgroups v1",
+        lambda agent: _has_isolators(agent, isolator) or _has_isolators(agent, "cgroups/all"),
+    )
+
+
+_CPU_LIMITS = _limit_need("cpus", "cgroups/cpu")
+_MEMORY_LIMITS = _limit_need("memory", "cgroups/mem")
+
+
 def needs(pod: PodSpec) -> tuple[AgentNeed, ...]:
     """Return the features for which an agent must be set up in order to run the pod."""
     return tuple(_iterate_needs(pod))
@@ -165,6 +178,11 @@ def _iterate_needs(pod: PodSpec) -> Iterator[AgentNeed]:
         yield _SECCOMP
     if pod.ipc != (None, None) or any(task.has_own_ipc for task in pod.tasks):
         yield _IPC
+    limits = [pod.resources(task).limits for task in pod.tasks]
+    if any(limit.cpus is not None for limit in limits):
+        yield _CPU_LIMITS
+    if any(limit.memory_mb is not None for limit in limits):
+        yield _MEMORY_LIMITS
 
 
 def cannot(
@@ -251,7 +269,7 @@ class Inspections:
         if not self._cached_needs and not self._cached_keys:
             return None
         inspection = self._by_agent.get(pool.agent_id)
-        if inspection is None:
+        if inspection is None or self._is_outdated(inspection, pod, now):
             self._ask(pool, now)
             return _ANSWER_PENDING
         if inspection.features is None:
@@ -269,6 +287,21 @@ class Inspections:
         if refusal and now - inspection.at > AGAIN_SECONDS:
             self._ask(pool, now)
         return refusal
+
+    def _is_outdated(self, inspection: _Inspection, pod: Pod | None, now: float) -> bool:
+        """Return whether the agent must confirm its version before it gets the cached pod.
+
+        An agent can restart with an older Mesos and keep its id. It would then ignore some keys
+        without an error. So for such keys an answer counts only while it is recent, and only until
+        a task of the instance ends, which a reboot of the agent causes.
+        """
+        if inspection.features is None:
+            return False
+        if not any(Component.AGENT in key.feature.ignored_by for key in self._cached_keys):
+            return False
+        tasks = pod.tasks if pod is not None else ()
+        has_ended_since = any(task.dead and inspection.at < task.since <= now for task in tasks)
+        return has_ended_since or now - inspection.at > AGAIN_SECONDS
 
     def _refusal_without_answer(
         self, inspection: _Inspection, pool: AgentPool, now: float

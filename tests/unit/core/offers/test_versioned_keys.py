@@ -25,7 +25,9 @@ from tests.unit.core.framework.test_scheduler import YAML, MultiWorld
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 
-ISOLATORS = frozenset({"filesystem/linux", "namespaces/ipc", "linux/seccomp", "docker/volume"})
+ISOLATORS = frozenset(
+    {"filesystem/linux", "namespaces/ipc", "linux/seccomp", "docker/volume", "cgroups/all"}
+)
 NEW = "1.11.0"
 SHM = {"shm_size_mb": 16}
 LOGS = HostVolumeSpec("logs", "/var/log", "logs", AccessMode.RO)
@@ -42,6 +44,7 @@ class WithVersions:
     """Gives the master and the agents of a world their versions. Agents answer at once."""
 
     master = agent = NEW
+    isolators = ISOLATORS
 
     def step(self, *events, after=0.0):
         events = [
@@ -51,7 +54,8 @@ class WithVersions:
             for each in events
         ]
         effects = super().step(*events, after=after)
-        features = AgentFeatures("linux", ISOLATORS, frozenset(), False, parse_version(self.agent))
+        version = parse_version(self.agent)
+        features = AgentFeatures("linux", self.isolators, frozenset(), False, version)
         for each in effects:
             if isinstance(each, ef.InspectAgent):
                 self.step(ev.AgentInspected(each.agent_id, features))
@@ -152,6 +156,38 @@ def test_a_running_instance_keeps_running_and_restarts_with_a_warning(keys, mast
     world.end("db-0-node")
     world.until(world.running)
     assert [each.id for each in world.pod("db-0").local_volumes] == volumes
+
+
+def test_an_agent_that_reboots_with_an_older_mesos_is_noticed_before_the_restart():
+    world = upgraded(READ_ONLY, NEW, NEW)
+    assert world.too_old() == []
+    world.agent = "1.6.2"
+    world.step(after=1.0)
+    world.end("db-0-node")
+    world.until(world.running)
+    (warning,) = world.too_old()
+    assert "the agent host-1 has 1.6.2" in warning
+
+
+def test_an_old_answer_does_not_count_for_a_replaced_instance():
+    world = upgraded(READ_ONLY, NEW, NEW)
+    world.agent = "1.6.2"
+    world.step(after=AGAIN_SECONDS + 1)
+    world.step(od.ReplacePod("db-0", force=True, empty=("db-0",)))
+    assert world.settle(6, after=1.0).too_old()
+
+
+@pytest.mark.parametrize(
+    ("limits", "isolator"),
+    [(LimitsSpec(memory_mb=4096), "cgroups/mem"), (LimitsSpec(cpus="unlimited"), "cgroups/cpu")],
+)
+def test_an_update_stops_no_instance_for_limits_that_its_agent_would_refuse(limits, isolator):
+    world = upgraded({}, NEW, NEW)
+    world.isolators = frozenset({"filesystem/linux"})
+    (pod,) = having().pods
+    world.update(having(tasks=tuple(replace(task, limits=limits) for task in pod.tasks)))
+    assert (world.settle(6, after=1.0).killed, world.running()) == ([], {"db-0-node"})
+    assert f"--isolation=...,{isolator}" in str(world.why())
 
 
 def test_the_warning_ends_when_the_agent_is_upgraded():

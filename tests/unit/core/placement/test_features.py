@@ -25,7 +25,7 @@ POD = PodSpec("db", 1, (TASK,))
 ALL = frozenset(
     {
         *("filesystem/linux", "docker/runtime", "network/cni", "volume/host_path"),
-        *("docker/volume", "linux/seccomp", "namespaces/ipc"),
+        *("docker/volume", "linux/seccomp", "cgroups/cpu", "namespaces/ipc"),
         *("volume/sandbox_path", "posix/rlimits"),
     }
 )
