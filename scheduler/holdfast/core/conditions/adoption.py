@@ -1,67 +1,134 @@
-"""Conditions of an adoption, and of the instances that Holdfast does not run yet."""
+"""Reports the progress of an adoption, and the instances that Holdfast does not run yet.
 
-from collections.abc import Iterator
+In an adoption, Holdfast takes over the pod instances of an "old scheduler" (dcos-commons or
+Marathon) one by one, on their agents and with their volumes. An instance belongs to the old
+scheduler, is being handed over, or is adopted. An operator can also give an instance back.
 
-from holdfast.core.adoption.status import progress, stage_summary
+`of_adoption` yields conditions: the faults, and the work under way, that operators are shown.
+`summary.py` calls it with the view, a snapshot of the service. `instances.py` skips the instances
+that are not adopted, so this module reports when such an instance is down.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from holdfast.core.adoption.status import Progress, progress, stage_summary
 from holdfast.core.adoption.twins import way_out
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, Condition, instance
 from holdfast.core.conditions.data import affecting
-from holdfast.core.records.adoption import OldScheduler
+from holdfast.core.conditions.instance_state import is_down_and_not_serving
+from holdfast.core.records.adoption import Adoption, OldScheduler
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import STALLED_SECONDS, View
 
-SHOW = "holdfast adopt status"
+STATUS_COMMAND = "holdfast adopt status"
+"""The command that shows the details of an adoption."""
 
 
 def of_adoption(view: View) -> Iterator[Condition]:
-    """An adoption that waits for an operator, or makes no progress, is a warning."""
-    if (record := view.adoption) is None:
+    """Yield the conditions of the adoption itself, of twins, and of unadopted instances."""
+    adoption = view.adoption
+    if adoption is None:
         return
-    found, (text, command) = list(progress(view)), stage_summary(view)
-    command = SHOW if command and view.twins else command
-    changed = max((record.since, *(e.pod.adoption.since for e in found if e.pod.adoption)))
-    changed = changed or view.begun
-    severity = WARNING if command or view.at - changed >= STALLED_SECONDS else INFO
+    instance_states = list(progress(view))
+    unadopted = _names_left_to_adopt(view)
+    why_lost_by_name = {name: why for name, why in view.adoption_lost.items() if name in unadopted}
+    yield _progress_condition(view, adoption, instance_states, unadopted, why_lost_by_name)
+    yield from _of_twins(view, adoption)
+    for pod, _is_done, state_text in instance_states:
+        if pod.is_foreign and is_down_and_not_serving(view, pod.name):
+            yield from _of_down_instance(view, adoption, pod, state_text, why_lost_by_name)
+
+
+def _names_left_to_adopt(view: View) -> list[str]:
+    """Return the instances that svc.yml asks for, and that Holdfast does not run yet."""
     names = (f"{spec.type}-{index}" for spec, index in view.service.instances())
-    waiting = [name for name in names if name not in view.pods or view.pods[name].is_foreign]
-    lost = {name: why for name, why in view.adoption_lost.items() if name in waiting}
-    data = f"The data of {', '.join(lost)} is unreachable or lost." if lost else ""
-    yield affecting(
-        view, Code.ADOPTING, SERVICE, changed, text, command or SHOW, severity, waiting, data
+    return [name for name in names if name not in view.pods or view.pods[name].is_foreign]
+
+
+def _progress_condition(
+    view: View,
+    adoption: Adoption,
+    instance_states: Sequence[Progress],
+    unadopted: Sequence[str],
+    why_lost_by_name: Mapping[str, str],
+) -> Condition:
+    """Return the condition that shows how far the adoption is.
+
+    The condition is a warning if the adoption waits for an operator, or has stopped advancing.
+    """
+    text, awaited_command = stage_summary(view)  # The command is "" if no operator is needed.
+    change_times = [state.pod.adoption.since for state in instance_states if state.pod.adoption]
+    last_change = max([adoption.since, *change_times]) or view.begun
+    is_stalled = view.at - last_change >= STALLED_SECONDS
+    severity = WARNING if awaited_command or is_stalled else INFO
+    # If there are twins, the operator should read about them before taking the next step.
+    command = awaited_command if awaited_command and not view.twins else STATUS_COMMAND
+    data = _lost_data_sentence(why_lost_by_name)
+    return affecting(
+        view, Code.ADOPTING, SERVICE, last_change, text, command, severity, unadopted, data
     )
+
+
+def _lost_data_sentence(why_lost_by_name: Mapping[str, str]) -> str:
+    """Return a sentence on the unadopted instances whose data is lost, or "" if there are none."""
+    if not why_lost_by_name:
+        return ""
+    return f"The data of {', '.join(why_lost_by_name)} is unreachable or lost."
+
+
+def _of_twins(view: View, adoption: Adoption) -> Iterator[Condition]:
+    """Yield a condition for each twin.
+
+    A twin is a second copy of an adopted instance, which the old scheduler has on other volumes.
+    """
     for twin in view.twins:
         subject = instance(twin.pod) if twin.pod else SERVICE
-        text = f"{twin.description}. {way_out(record, view)}"
-        yield affecting(view, Code.ADOPTION_TWIN, subject, twin.since, text, SHOW)
-    for pod, _, words in found:
-        its, subject = pod.adoption, instance(pod.name)
-        if its is None or not pod.is_foreign or view.upkeep.down.get(pod.name) is not False:
-            continue
-        is_planned = its.owed or not its.tasks
-        since = its.since if is_planned else its.tasks[0].since
-        if pod.name in lost:
-            text = f"{pod.name}: {lost[pod.name]}"
-            yield affecting(view, Code.INSTANCE_DOWN, subject, since, text, SHOW, data=data)
-        elif is_planned and view.at - since < STALLED_SECONDS:
-            text = f"{pod.name} {words}"
-            yield affecting(view, Code.INSTANCE_RESTARTING, subject, since, text, "")
-        elif record.was_running or not pod.is_old:
-            text = f"{pod.name} {words}, and {_trouble(view, pod, record.scheduler)}"
-            yield affecting(view, Code.INSTANCE_DOWN, subject, since, text, SHOW)
+        text = f"{twin.description}. {way_out(adoption, view)}"
+        yield affecting(view, Code.ADOPTION_TWIN, subject, twin.since, text, STATUS_COMMAND)
 
 
-def _trouble(view: View, pod: Pod, old: OldScheduler) -> str:
-    """Return why an instance that is not adopted does not serve, and the remedy."""
+def _of_down_instance(
+    view: View, adoption: Adoption, pod: Pod, state_text: str, why_lost_by_name: Mapping[str, str]
+) -> Iterator[Condition]:
+    """Yield at most one condition for an instance that is not adopted, and does not serve.
+
+    `state_text` follows the name of the instance, for example "belongs to Marathon".
+    """
+    handover = pod.adoption
+    assert handover is not None
+    subject = instance(pod.name)
+    # The stop is planned if the old scheduler must start the instance after getting it back, or if
+    # the instance has no old task that could have failed.
+    is_planned = handover.owed or not handover.tasks
+    since = handover.since if is_planned else handover.tasks[0].since
+    if pod.name in why_lost_by_name:
+        text = f"{pod.name}: {why_lost_by_name[pod.name]}"
+        data = _lost_data_sentence(why_lost_by_name)
+        yield affecting(view, Code.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND, data=data)
+        return
+    if is_planned and view.at - since < STALLED_SECONDS:
+        text = f"{pod.name} {state_text}"
+        yield affecting(view, Code.INSTANCE_RESTARTING, subject, since, text, "")
+        return
+    if pod.is_old and not adoption.was_running:
+        return  # The instance belongs to a suspended app, so it is not expected to run.
+    text = f"{pod.name} {state_text}, and {_describe_outage(view, pod, adoption.scheduler)}"
+    yield affecting(view, Code.INSTANCE_DOWN, subject, since, text, STATUS_COMMAND)
+
+
+def _describe_outage(view: View, pod: Pod, old_scheduler: OldScheduler) -> str:
+    """Return why an instance that is not adopted does not serve, and what an operator can do."""
     if_lost = (
         f"If the machine is lost for good, turn it off. Then `holdfast pod replace {pod.name}"
         f" --force --confirm {pod.name}:empty` starts the instance with an EMPTY volume"
     )
-    if not pod.is_old:
+    is_being_handed_over = not pod.is_old
+    if is_being_handed_over:
         return f"is not ready. {view.adoption_waits}. {if_lost}"
     if pod.reservation and any(task.uncertain for task in pod.old_tasks):
         return f"its agent {pod.reservation.hostname} cannot be reached. Bring it back. {if_lost}"
-    if old is OldScheduler.DCOS_COMMONS:
+    if old_scheduler is OldScheduler.DCOS_COMMONS:
         return "is not ready. Only its old scheduler restarts it, or Holdfast once it is adopted"
     return (
         "is not ready. If somebody has updated or restarted the app, Marathon waits for an adopted"

@@ -1,50 +1,75 @@
-"""Decides whether the clients of a service are served, and what the next failure would do.
+"""Estimates whether the clients of a service are served, and what one more failure would do.
 
-The scheduler sends no requests as a client. It concludes from readiness checks, leaders and
-conditions, and says "may" wherever the definition does not tell how the instances share their work.
+`holdfast status` shows the result in one line, for example "Degraded: serving with 2 of 3; one more
+failure loses the quorum". The scheduler sends no requests as a client. It draws its conclusion
+from the view (a snapshot of the service): from readiness checks, from leaders, and from the
+conditions, which are the faults that operators are shown.
+
+Each pod type is assessed by itself, and the worst pod type decides. These keys of svc.yml say how
+the instances of a pod type share their work:
+
+- `min-serving-copies`: the instances replicate their data, and an empty instance can be refilled
+  while this many other instances serve.
+- `lost-majority`: the instances form a quorum, and need a majority.
+- An endpoint with a `role`: one instance, the leader, accepts the writes.
+
+Where svc.yml does not say enough, the result says "may".
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from holdfast.core.conditions.checks import waits_for_health_check
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import About, Condition
-from holdfast.core.conditions.naming import some
+from holdfast.core.conditions.instance_state import is_down_and_not_serving, recorded_instances
+from holdfast.core.conditions.name_lists import join_shortened
 from holdfast.core.disruption.outage import Loss, is_needed, loss_with, members
 from holdfast.core.instances.ownership import awaits_adoption, is_deployed_by_adoption
 from holdfast.core.progress.replicated import is_fenced
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 
 
 class State(StrEnum):
-    """The worst is first. DEGRADED serves all clients, while with IMPAIRED requests may fail."""
+    """How well the clients are served now. The members are sorted from worst to best."""
 
     OUTAGE = "outage"
+    """No instance is ready, or the quorum or the leader is missing."""
     UNKNOWN = "unknown"
+    """The scheduler lacks the information to decide."""
     IMPAIRED = "impaired"
+    """Some instances serve, but requests may fail."""
     STARTING = "starting"
+    """The first deployment has not yet brought up enough instances."""
     DEGRADED = "degraded"
+    """All clients are served, but not by all instances."""
     SERVING = "serving"
+    """All instances serve."""
 
 
 class Next(StrEnum):
-    """What the failure of the machine with the most instances does. The worst is first."""
+    """The effect if the machine with the most instances fails. Sorted from worst to best."""
 
     STOPS_SERVICE = "stops-service"
+    """No instance would remain."""
     STOPS_WRITES = "stops-writes"
+    """The majority that the leader needs would be lost."""
     LOSES_QUORUM = "loses-quorum"
+    """The majority would be lost, in a pod type without a leader."""
     MAY_STOP_WRITES = "may-stop-writes"
+    """The majority would be lost, but svc.yml does not say that the service needs a majority."""
     UNKNOWN = "unknown"
+    """svc.yml does not say whether the remaining instances would be enough."""
     TOLERATED = "tolerated"
+    """The remaining instances would serve all clients."""
 
 
-_OUTLOOK = {
+_FORECAST_FORMATS = {
     Next.STOPS_SERVICE: "; {failure} stops the service",
     Next.STOPS_WRITES: "; {failure} stops writes",
     Next.LOSES_QUORUM: "; {failure} loses the quorum",
@@ -52,181 +77,280 @@ _OUTLOOK = {
     Next.UNKNOWN: "; {failure} may affect clients",
     Next.TOLERATED: "; tolerates {failure}",
 }
+"""The end of the line for operators, by the effect of the next failure."""
 
 
 @dataclass(frozen=True, slots=True)
 class Availability:
-    """`next_failure` is None unless clients are served. With `assumes_replicas`, the result is
-    false for data with one replica, and for writes that need all replicas."""
+    """The availability of a pod type or of a service. `str()` returns the line for operators."""
 
     state: State
+    """How well the clients are served now."""
     reason: str
+    """The facts that lead to the state, such as "3 of 3 ready"."""
     next_failure: Next | None = None
+    """The effect of the next failure. It is None unless the state is SERVING or DEGRADED."""
     assumes_replicas: bool = False
+    """Whether the result is only true if all data has spare replicas. Such a result is false for
+    data that has one replica, and for writes that need all replicas."""
 
     def __str__(self) -> str:
-        now = f"{self.state.capitalize()}: {self.reason}"
-        outlook = _OUTLOOK[self.next_failure] if self.next_failure else ""
+        present = f"{self.state.capitalize()}: {self.reason}"
+        forecast = _FORECAST_FORMATS[self.next_failure] if self.next_failure else ""
         assumption = " if all data has spare replicas" if self.assumes_replicas else ""
         if self.state is State.DEGRADED:
-            return now + assumption + outlook.format(failure="one more failure")
-        return now + outlook.format(failure="one failure") + assumption
+            return present + assumption + forecast.format(failure="one more failure")
+        return present + forecast.format(failure="one failure") + assumption
 
 
-_STALE = (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST, Code.SCHEDULER_STALLED)
+_VIEW_OUTDATED_CODES = (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST, Code.SCHEDULER_STALLED)
+"""With one of these conditions, the scheduler does not know the present state of the tasks."""
 
-_DOUBTS = frozenset(
+_DOUBT_CODES = frozenset(
     {
-        *(Code.CHECKS_UNREPORTED, Code.HEALTH_CHECK_FAILING, Code.ROLE_UNANSWERED),
-        *(Code.VOLUME_FULL, Code.VOLUME_READ_ONLY, Code.VOLUME_IO_ERROR, Code.VOLUME_VANISHED),
+        Code.CHECKS_UNREPORTED,
+        Code.HEALTH_CHECK_FAILING,
+        Code.ROLE_UNANSWERED,
+        Code.VOLUME_FULL,
+        Code.VOLUME_READ_ONLY,
+        Code.VOLUME_IO_ERROR,
+        Code.VOLUME_VANISHED,
         Code.VOLUME_MISMATCH,
-        *(Code.VOLUME_HANGS, Code.VOLUME_MISSING, Code.CLAIM_MISMATCH),
-        *(Code.STORAGE_UNREACHABLE, Code.STORAGE_REFUSES, Code.STORAGE_INACTIVE, Code.STORAGE_FULL),
+        Code.VOLUME_HANGS,
+        Code.VOLUME_MISSING,
+        Code.CLAIM_MISMATCH,
+        Code.STORAGE_UNREACHABLE,
+        Code.STORAGE_REFUSES,
+        Code.STORAGE_INACTIVE,
+        Code.STORAGE_FULL,
     }
 )
-"""With one of these, an instance may fail its clients although it counts as ready."""
+"""With one of these conditions, an instance is "doubted": it may fail its clients although it
+counts as ready."""
 
 
-def availability(view: View, found: Collection[Condition]) -> Availability | None:
-    """Return the availability of the worst pod type; None if no server is meant to run. `found`
-    are the conditions of the service and of its scheduler."""
-    specs = list(_servers(view))
+def availability(view: View, conditions: Collection[Condition]) -> Availability | None:
+    """Return the availability of the service, or None if the service should run no server.
+
+    `conditions` are all conditions of the service and of its scheduler.
+    """
+    specs = list(_pod_types_that_serve_clients(view))
     if not specs or view.uninstalling is not None or awaits_adoption(view):
         return None
-    if stale := next((each.code for each in found if each.code in _STALE), None):
-        return Availability(State.UNKNOWN, f"the scheduler {stale.headline}; tasks may still serve")
+    for condition in conditions:
+        if condition.code in _VIEW_OUTDATED_CODES:
+            reason = f"the scheduler {condition.code.headline}; tasks may still serve"
+            return Availability(State.UNKNOWN, reason)
     if view.link.awaits_master:
         return Availability(State.UNKNOWN, "Mesos has not yet reported which tasks run")
-    doubts = _doubts(view, found)
-    results = [_of_type(view, spec, doubts, len(specs) > 1) for spec in specs]
-    worst = min(results, key=_rank)
+
+    doubts = _doubted_instances(view, conditions)
+    results = [_assess_pod_type(view, spec, doubts, show_type=len(specs) > 1) for spec in specs]
+    worst = min(results, key=_worst_first)
     if worst.next_failure is None:
         return worst
-    # The next failure can hit any pod type.
-    following = next(n for n in Next if any(each.next_failure is n for each in results))
-    assumes = any(
-        _may_be_sharded(view, spec)
-        and (each.state is State.DEGRADED or following is Next.TOLERATED)
-        for spec, each in zip(specs, results, strict=True)
-    )
-    return replace(worst, next_failure=following, assumes_replicas=assumes)
+
+    # The next failure can hit any pod type, so the worst forecast of all pod types counts.
+    forecasts = {result.next_failure for result in results}
+    worst_forecast = next(forecast for forecast in Next if forecast in forecasts)
+    assumes_replicas = False
+    for spec, result in zip(specs, results, strict=True):
+        counts_on_spares = result.state is State.DEGRADED or worst_forecast is Next.TOLERATED
+        if counts_on_spares and _may_be_sharded(view, spec):
+            assumes_replicas = True
+    return replace(worst, next_failure=worst_forecast, assumes_replicas=assumes_replicas)
 
 
-def _rank(result: Availability) -> tuple[int, int]:
+def _worst_first(result: Availability) -> tuple[int, int]:
+    """Return the sort key that puts the worst state first, and then the worst forecast."""
     return list(State).index(result.state), [None, *Next].index(result.next_failure)
 
 
-def _servers(view: View) -> Iterator[PodSpec]:
-    """Yield the pod types that clients need."""
+def _pod_types_that_serve_clients(view: View) -> Iterator[PodSpec]:
+    """Yield the pod types that clients need, without the instances that an update has yet to add.
+
+    Pod types of tools, and pod types in which the deployment starts no server, are left out.
+    """
     service = view.service
-    for wanted in service.pods:
-        spec = members(wanted, view.configs.get(view.deployed or ""), view.pods)
-        planned = (planned_tasks(service, spec.type, index) for index in range(spec.count))
-        if is_needed(service, spec) and any(map(spec.vital_tasks.intersection, planned)):
+    last_deployed = view.configs.get(view.deployed or "")
+    for target_spec in service.pods:
+        spec = members(target_spec, last_deployed, view.pods)
+        if not is_needed(service, spec):
+            continue
+        tasks_by_instance = (planned_tasks(service, spec.type, i) for i in range(spec.count))
+        if any(spec.vital_tasks.intersection(tasks) for tasks in tasks_by_instance):
             yield spec
 
 
-def _doubts(view: View, found: Collection[Condition]) -> dict[str, Code]:
-    """Return the instances whose readiness proves nothing, each with the reason."""
-    doubts = dict.fromkeys((*view.link.silent, *view.upkeep.overdue), Code.TASKS_UNCONFIRMED)
-    for each in found:
-        if each.code in _DOUBTS and (each.severity > INFO or each.code is Code.ROLE_UNANSWERED):
-            replicated = (name for name, pod in view.pods.items() if pod.replicated)
-            names = replicated if each.subject.about is About.STORAGE else each.instances
-            doubts.update(dict.fromkeys(names, each.code))
+def _doubted_instances(view: View, conditions: Collection[Condition]) -> dict[str, Code]:
+    """Return the names of the instances whose readiness proves nothing, each with the reason."""
+    # Mesos reports nothing about these instances, or their executor has missed its report.
+    unconfirmed = (*view.link.silent, *view.upkeep.overdue)
+    doubts = dict.fromkeys(unconfirmed, Code.TASKS_UNCONFIRMED)
+    for condition in conditions:
+        if condition.code not in _DOUBT_CODES:
+            continue
+        if condition.severity <= INFO and condition.code is not Code.ROLE_UNANSWERED:
+            continue
+        names: Iterable[str] = condition.instances
+        if condition.subject.about is About.STORAGE:
+            # The condition of a Ceph storage names no instances.
+            names = (name for name, pod in view.pods.items() if pod.replicated)
+        for name in names:
+            doubts[name] = condition.code
     return doubts
 
 
 def _is_ready(view: View, spec: PodSpec, pod: Pod) -> bool:
-    if view.upkeep.down.get(pod.name) is False or pod.name in view.upkeep.unready:
+    """Return whether a server of the instance runs, and has passed its checks."""
+    if is_down_and_not_serving(view, pod.name) or pod.name in view.upkeep.unready:
         return False
-    runs = any(
-        task.running
-        and (task.name in spec.vital_tasks or task.name in view.launched_as(pod, task).vital_tasks)
-        for task in pod.servers
-    )
-    return runs and not (is_fenced(view, pod) or waits_for_health_check(view, pod))
+    if not any(task.running and _is_vital(view, spec, pod, task) for task in pod.servers):
+        return False
+    if is_fenced(view, pod):
+        return False  # A later launch has taken its replicated volume, so it cannot write.
+    return not waits_for_health_check(view, pod)
 
 
-def _of_type(view: View, spec: PodSpec, doubts: Mapping[str, Code], named: bool) -> Availability:
-    """Rely on no doubted instance. If the result depends on such an instance, it is unknown."""
-    pods = [pod for n in range(spec.count) if (pod := view.pods.get(f"{spec.type}-{n}"))]
+def _is_vital(view: View, spec: PodSpec, pod: Pod, task: Task) -> bool:
+    """Return whether the instance needs the task to serve, by `spec` or as it was launched."""
+    return task.name in spec.vital_tasks or task.name in view.launched_as(pod, task).vital_tasks
+
+
+def _assess_pod_type(
+    view: View, spec: PodSpec, doubts: Mapping[str, Code], show_type: bool
+) -> Availability:
+    """Return the availability of one pod type, without relying on a doubted instance.
+
+    If the other instances are not enough, and the doubted instances would change the state, the
+    state is UNKNOWN. With `show_type`, the reason names the pod type.
+    """
+    pods = recorded_instances(view, spec)
     ready = {pod.name for pod in pods if _is_ready(view, spec, pod)}
     doubted = sorted(ready & doubts.keys())
-    count = f"of {spec.count} {spec.type} instances" if named else f"of {spec.count}"
-    result = _judged(view, spec, ready.difference(doubted), count)
-    if result.next_failure is not None:
-        # `holdfast status` counts these as ready, so the difference needs a reason.
-        if still := [name for name in doubted if doubts[name] is not Code.TASKS_UNCONFIRMED]:
-            why = f"{some(still)} in doubt: {doubts[still[0]]}"
-            return replace(result, reason=f"{result.reason} ({why})")
-        return result
-    if view.deployed is None and not (view.updating or is_deployed_by_adoption(view)):
-        return Availability(State.STARTING, f"{len(ready)} {count} ready")
-    if doubted and _judged(view, spec, ready, count).state is not result.state:
-        return Availability(State.UNKNOWN, f"{some(doubted)} may not serve ({doubts[doubted[0]]})")
-    if result.state is State.OUTAGE and any(task.uncertain for pod in pods for task in pod.servers):
+    of_total = f"of {spec.count} {spec.type} instances" if show_type else f"of {spec.count}"
+    result = _availability_with(view, spec, ready.difference(doubted), of_total)
+    clients_are_served = result.next_failure is not None
+    if clients_are_served:
+        return _with_doubts_explained(result, doubted, doubts)
+
+    is_first_deployment = view.deployed is None and not view.updating
+    if is_first_deployment and not is_deployed_by_adoption(view):
+        return Availability(State.STARTING, f"{len(ready)} {of_total} ready")
+    if doubted and _availability_with(view, spec, ready, of_total).state is not result.state:
+        reason = f"{join_shortened(doubted)} may not serve ({doubts[doubted[0]]})"
+        return Availability(State.UNKNOWN, reason)
+    if result.state is State.OUTAGE and any(_has_unreachable_task(pod) for pod in pods):
         return Availability(State.OUTAGE, f"{result.reason}, unless unreachable agents still serve")
     return result
 
 
-def _judged(view: View, spec: PodSpec, ready: Collection[str], count: str) -> Availability:
-    """Return the availability of a pod type of which exactly these instances serve."""
-    left, share = len(ready), f"{len(ready)} {count}"
-    now = _effect(view, spec, left)
-    if now is Next.STOPS_SERVICE:
+def _has_unreachable_task(pod: Pod) -> bool:
+    return any(task.uncertain for task in pod.servers)
+
+
+def _with_doubts_explained(
+    result: Availability, doubted: list[str], doubts: Mapping[str, Code]
+) -> Availability:
+    """Return the result with a reason that names the doubted instances that appear to be ready.
+
+    `holdfast status` counts a doubted instance as ready, unless its tasks are unconfirmed. So the
+    lower number in this result needs an explanation.
+    """
+    shown_as_ready = [name for name in doubted if doubts[name] is not Code.TASKS_UNCONFIRMED]
+    if not shown_as_ready:
+        return result
+    explanation = f"{join_shortened(shown_as_ready)} in doubt: {doubts[shown_as_ready[0]]}"
+    return replace(result, reason=f"{result.reason} ({explanation})")
+
+
+def _availability_with(
+    view: View, spec: PodSpec, serving: Collection[str], of_total: str
+) -> Availability:
+    """Return the availability of the pod type if exactly the instances in `serving` serve.
+
+    `of_total` is the text that follows their number, such as "of 3".
+    """
+    serving_count = len(serving)
+    share = f"{serving_count} {of_total}"
+    present_effect = _effect(view, spec, serving_count)
+    if present_effect is Next.STOPS_SERVICE:
         return Availability(State.OUTAGE, f"{share} ready")
-    if spec.lost_majority and loss_with(spec, left) is Loss.MAJORITY:
+    if spec.lost_majority and loss_with(spec, serving_count) is Loss.MAJORITY:
         return Availability(State.OUTAGE, f"no quorum with {share}")
     for endpoint in _leader_endpoints(view, spec):
-        if problem := _leader_problem(view, endpoint, ready, share):
+        if problem := _leader_problem(view, endpoint, serving, share):
             return problem
-    if left < spec.count and now is not Next.TOLERATED:
+    lacks_instances = serving_count < spec.count
+    if lacks_instances and present_effect is not Next.TOLERATED:
         return Availability(State.IMPAIRED, f"{share} ready; some requests may fail")
-    hosts = Counter(held.hostname for name in ready if (held := view.pods[name].reservation))
-    following = _effect(view, spec, left - max(hosts.values(), default=1))
-    if left < spec.count:
-        return Availability(State.DEGRADED, f"serving with {share}", following)
-    is_checked = any(spec.task(name).readiness_check for name in spec.vital_tasks)
-    evidence = "ready" if is_checked else "running (no readiness check)"
-    return Availability(State.SERVING, f"{share} {evidence}", following)
+
+    next_failure = _effect(view, spec, serving_count - _most_on_one_host(view, serving))
+    if lacks_instances:
+        return Availability(State.DEGRADED, f"serving with {share}", next_failure)
+    has_readiness_check = any(spec.task(name).readiness_check for name in spec.vital_tasks)
+    evidence = "ready" if has_readiness_check else "running (no readiness check)"
+    return Availability(State.SERVING, f"{share} {evidence}", next_failure)
+
+
+def _most_on_one_host(view: View, names: Collection[str]) -> int:
+    """Return the largest number of these instances that share a host, but at least 1."""
+    reservations = (view.pods[name].reservation for name in names)
+    count_by_host = Counter(reservation.hostname for reservation in reservations if reservation)
+    return max(count_by_host.values(), default=1)
 
 
 def _leader_endpoints(view: View, spec: PodSpec) -> list[str]:
-    return [each.name for each in view.service.endpoints if each.pod == spec.type and each.role]
+    """Return the names of the endpoints that send clients to the leader of this pod type."""
+    endpoints = view.service.endpoints
+    return [endpoint.name for endpoint in endpoints if endpoint.pod == spec.type and endpoint.role]
 
 
 def _may_be_sharded(view: View, spec: PodSpec) -> bool:
+    """Return whether each instance may hold only a part of the data, as a Kafka broker does."""
     return spec.keeps_data and spec.min_serving_copies != 0 and not _leader_endpoints(view, spec)
 
 
-def _effect(view: View, spec: PodSpec, left: int) -> Next:
-    """Return what the definition tells about the pod type while `left` instances serve."""
-    loss = loss_with(spec, left)
+def _effect(view: View, spec: PodSpec, serving_count: int) -> Next:
+    """Return the effect on clients, according to svc.yml, if only this many instances serve."""
+    loss = loss_with(spec, serving_count)
     if loss is Loss.LAST_INSTANCE:
         return Next.STOPS_SERVICE
     if loss is Loss.MAJORITY and spec.lost_majority:
         return Next.STOPS_WRITES if _leader_endpoints(view, spec) else Next.LOSES_QUORUM
-    if loss is Loss.MAJORITY:  # a primary may need fewer standbys, and a shard fewer peers
-        return Next.MAY_STOP_WRITES
-    least = spec.min_serving_copies
-    if loss is Loss.COPIES or (spec.keeps_data and least is None and not spec.lost_majority):
+    if loss is Loss.MAJORITY:
+        return Next.MAY_STOP_WRITES  # A primary may need fewer standbys, and a shard fewer peers.
+    if loss is Loss.COPIES:
+        return Next.UNKNOWN  # Fewer instances serve than `min-serving-copies`.
+    declares_replication = spec.min_serving_copies is not None or bool(spec.lost_majority)
+    if spec.keeps_data and not declares_replication:
         return Next.UNKNOWN
-    if _may_be_sharded(view, spec) and spec.count - left > max(spec.max_unavailable, 1):
-        return Next.UNKNOWN  # the lost instances may have most copies of one shard
+    lost_count = spec.count - serving_count
+    if _may_be_sharded(view, spec) and lost_count > max(spec.max_unavailable, 1):
+        return Next.UNKNOWN  # The lost instances may have most copies of one shard.
     return Next.TOLERATED
 
 
 def _leader_problem(
-    view: View, endpoint: str, ready: Collection[str], share: str
+    view: View, endpoint: str, serving: Collection[str], share: str
 ) -> Availability | None:
+    """Return the availability if the endpoint lacks one undisputed, serving leader; else None.
+
+    `share` is a text such as "2 of 3".
+    """
+    leader_unknown = Availability(State.UNKNOWN, f"{share} ready, but the leader is not known")
     role = view.roles.get(endpoint)
-    if role is not None and role.leader is not None:
-        if role.withheld:
-            return Availability(State.IMPAIRED, "several instances claim to be the leader")
-        if role.leader not in ready:
-            return Availability(State.IMPAIRED, f"the leader {role.leader} is not ready")
-        return None
-    if role is None or role.withheld or any(name in ready for name in role.silent):
-        return Availability(State.UNKNOWN, f"{share} ready, but the leader is not known")
-    return Availability(State.OUTAGE, f"no leader accepts writes ({share} ready)")
+    if role is None:
+        return leader_unknown
+    # These instances say that they lead, but the scheduler sends them no clients.
+    unconfirmed_leaders = role.withheld
+    if role.leader is None:
+        # A serving instance that does not answer the `role` check may be the leader.
+        if unconfirmed_leaders or any(name in serving for name in role.silent):
+            return leader_unknown
+        return Availability(State.OUTAGE, f"no leader accepts writes ({share} ready)")
+    if unconfirmed_leaders:
+        return Availability(State.IMPAIRED, "several instances claim to be the leader")
+    if role.leader not in serving:
+        return Availability(State.IMPAIRED, f"the leader {role.leader} is not ready")
+    return None

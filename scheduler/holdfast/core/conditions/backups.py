@@ -1,10 +1,20 @@
-"""Conditions of backups, their test restores and their repositories."""
+"""Reports the faults of backups, of their test restores, and of their repositories.
+
+Each backup of svc.yml has a plan that makes the backup, and a second plan that restores it on trial
+(a "test restore"). One execution of such a plan is a "run". Backups are kept in repositories.
+
+The scheduler's backup code has already found most faults, and lists them as "findings" in the view,
+which is a snapshot of the service. `of_backups` turns the findings into conditions, the faults that
+operators are shown. It also adds three faults that have no finding: a failed run in which no single
+attempt has failed, a stalled transfer, and an unchecked repository. `summary.py` calls it.
+"""
 
 from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.conditions.data import affecting
+from holdfast.core.conditions.instance_state import is_down_and_not_serving
 from holdfast.core.conditions.instances import is_stopped_for_running_backup
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.progress.transfers import transfers
@@ -14,121 +24,164 @@ from holdfast.core.view import View
 from holdfast.service.model import backup_task, trial_plan
 
 UNCHECKED_SECONDS = 3600.0
-"""The scheduler looks at the repositories every ten minutes."""
+"""A repository that was not checked for this long is a warning. A check runs every ten minutes."""
 
-STALLED_SECONDS = 600.0
-"""A backup or restore that has moved no byte for so long needs attention."""
+TRANSFER_STALLED_SECONDS = 600.0
+"""A backup or restore that has transferred no byte for this long is a warning."""
 
-_RUNS, _LIST = "holdfast backup runs", "holdfast backup list"
+_RUNS_COMMAND = "holdfast backup runs"
+_LIST_COMMAND = "holdfast backup list"
 
 _RULES = {
-    FindingKind.FAILED: (Code.BACKUP_FAILED, _RUNS),
+    FindingKind.FAILED: (Code.BACKUP_FAILED, _RUNS_COMMAND),
     FindingKind.LONG_STOP: (Code.BACKUP_STOP_LONG, "holdfast plan stop {plan}"),
     FindingKind.LATE: (Code.BACKUP_LATE, "holdfast plan show {plan}"),
     FindingKind.NO_REPOSITORY: (Code.BACKUP_IMPOSSIBLE, ""),
     FindingKind.TRIAL_FAILED: (Code.TEST_RESTORE_FAILED, "holdfast backup verify"),
     FindingKind.TRIAL_LATE: (Code.TEST_RESTORE_LATE, "holdfast plan show {plan}"),
-    FindingKind.AT_RISK: (Code.REPOSITORY_FAILS, _LIST),
+    FindingKind.AT_RISK: (Code.REPOSITORY_FAILS, _LIST_COMMAND),
     FindingKind.SUSPENDED: (Code.BACKUP_SUSPENDED, "holdfast plan resume {plan}"),
-    FindingKind.CAVEAT: (Code.BACKUP_DOUBTFUL, _RUNS),
-    FindingKind.NOT_RESTORED: (Code.NOT_RESTORED, _LIST),
-    FindingKind.OTHER_REPOSITORY: (Code.REPOSITORY_FAILS, _LIST),
-    FindingKind.SETTINGS: (Code.REPOSITORY_SETTINGS, _LIST),
-    FindingKind.FILLING: (Code.REPOSITORY_FILLING, _LIST),
+    FindingKind.CAVEAT: (Code.BACKUP_DOUBTFUL, _RUNS_COMMAND),
+    FindingKind.NOT_RESTORED: (Code.NOT_RESTORED, _LIST_COMMAND),
+    FindingKind.OTHER_REPOSITORY: (Code.REPOSITORY_FAILS, _LIST_COMMAND),
+    FindingKind.SETTINGS: (Code.REPOSITORY_SETTINGS, _LIST_COMMAND),
+    FindingKind.FILLING: (Code.REPOSITORY_FILLING, _LIST_COMMAND),
 }
-"""The code and the command for each finding; the others are only notes."""
+"""By the kind of finding, the code of its condition and the format of the command to type. A kind
+that is not listed is only a remark, and gets no condition."""
+
+_FAILURE_KINDS = (FindingKind.FAILED, FindingKind.TRIAL_FAILED)
+"""The findings that report a failed attempt at a backup or at a test restore."""
 
 
 def of_backups(view: View) -> Iterator[Condition]:
-    """Yield the backups that nobody should rely on, and what is not known of them."""
+    """Yield the conditions of the service's backups, test restores and repositories."""
     for finding in view.findings:
-        if (rule := _RULES.get(finding.kind)) is not None:
-            code, command = rule
-            yield affecting(
-                view,
-                _failed(view, finding.of.plan) if code is Code.BACKUP_FAILED else code,
-                _subject(finding),
-                finding.since,
-                finding.text,
-                finding.command or command.format(plan=finding.of.plan),
-                _severity(view, finding),
-            )
-    yield from _untold(view)
-    yield from _stalled(view)
-    checked = view.repositories_checked
-    if checked is not None:
-        yield from _unchecked(view, checked)
+        if code_and_command := _RULES.get(finding.kind):
+            code, command_format = code_and_command
+            yield _condition_of_finding(view, finding, code, command_format)
+    yield from _of_failed_runs_without_finding(view)
+    yield from _of_stalled_transfers(view)
+    yield from _of_unchecked_repositories(view)
 
 
-def _failed(view: View, plan: str) -> Code:
-    """Return the code for a failure that says nothing against an existing backup."""
-    return Code.BACKUP_FAILED if plan in view.service.backups else Code.TEST_RESTORE_BLOCKED
+def _condition_of_finding(
+    view: View, finding: Finding, code: Code, command_format: str
+) -> Condition:
+    # The owner is an instance or a pod type. Without a plan, it is the name of a repository.
+    plan_name, owner = finding.of
+    subject = (
+        Subject(About.BACKUP, plan_name, owner) if plan_name else Subject(About.REPOSITORY, owner)
+    )
+    if code is Code.BACKUP_FAILED:
+        code = _code_of_failed_plan(view, plan_name)
+    command = finding.command or command_format.format(plan=plan_name)
+    severity = _lowered_severity(view, finding)
+    return affecting(view, code, subject, finding.since, finding.text, command, severity)
 
 
-def _stalled(view: View) -> Iterator[Condition]:
-    for each in transfers(view) if view.progress else ():
-        if each.instance and each.stalled and each.stalled >= STALLED_SECONDS:
-            subject = Subject(About.BACKUP, each.plan, each.instance)
-            command = f"holdfast logs {each.instance} {backup_task(each.name)}"
-            since = max(each.since, view.at - each.stalled)
-            yield affecting(view, Code.TRANSFER_STALLED, subject, since, each.text, command)
+def _code_of_failed_plan(view: View, plan_name: str) -> Code:
+    """Return the code for a failure that says nothing against any existing backup."""
+    makes_backups = plan_name in view.service.backups  # Otherwise it is the plan of a test restore.
+    return Code.BACKUP_FAILED if makes_backups else Code.TEST_RESTORE_BLOCKED
 
 
-def _unchecked(view: View, checked: float) -> Iterator[Condition]:
-    since = checked or view.begun
-    is_old = view.at - since >= UNCHECKED_SECONDS
-    if checked and not is_old:
-        return
-    when = f"for {duration(view.at - since)}. Its log may tell why" if is_old else "yet"
-    for name in sorted({backup.repository for _, backup in view.service.backups.values()}):
-        text = f"the scheduler has not looked at repository {name} {when}"
-        subject, severity = Subject(About.REPOSITORY, name), None if is_old else INFO
-        yield condition(Code.REPOSITORY_UNCHECKED, subject, since, text, _LIST, severity)
-
-
-def _subject(finding: Finding) -> Subject:
-    plan, owner = finding.of
-    return Subject(About.BACKUP, plan, owner) if plan else Subject(About.REPOSITORY, owner)
-
-
-def _severity(view: View, finding: Finding) -> Severity | None:
-    """A failure is less urgent if an operator has stopped its plan, or its instance is down."""
-    plan, owner = finding.of
-    if finding.kind not in (FindingKind.FAILED, FindingKind.TRIAL_FAILED):
+def _lowered_severity(view: View, finding: Finding) -> Severity | None:
+    """Return a lower severity for a less urgent failure, or None for the code's severity."""
+    if finding.kind not in _FAILURE_KINDS:
         return None
-    is_down = view.upkeep.down.get(owner) is False
-    if (
-        finding.kind is FindingKind.FAILED
-        and is_down
-        and not is_stopped_for_running_backup(view, owner)
-    ):
-        return INFO
-    return WARNING if any(each.name == plan and each.interrupted for each in view.plans) else None
+    plan_name, owner = finding.of
+    if finding.kind is FindingKind.FAILED and _is_down_for_another_reason(view, owner):
+        return INFO  # The instance's own condition is the real fault.
+    is_stopped_by_operator = any(plan.name == plan_name and plan.interrupted for plan in view.plans)
+    return WARNING if is_stopped_by_operator else None
 
 
-def _untold(view: View) -> Iterator[Condition]:
-    """Yield the runs that have failed although no try has, as when all instances were down."""
-    told = {
-        each.of.plan
-        for each in view.findings
-        if each.kind in (FindingKind.FAILED, FindingKind.TRIAL_FAILED)
+def _is_down_for_another_reason(view: View, name: str) -> bool:
+    """Return whether the instance is down, and not because a running backup has stopped it."""
+    return is_down_and_not_serving(view, name) and not is_stopped_for_running_backup(view, name)
+
+
+def _of_failed_runs_without_finding(view: View) -> Iterator[Condition]:
+    """Yield a condition for each plan whose run has failed, although no single attempt has.
+
+    That happens, for example, if all instances were down, so that no attempt was made.
+    """
+    pod_type_by_plan = _pod_types_by_plan(view)
+    if not pod_type_by_plan:
+        return  # This avoids reading the plans, which are derived on first use.
+    reported_plans = {
+        finding.of.plan for finding in view.findings if finding.kind in _FAILURE_KINDS
     }
-    owners = {plan: pod.type for plan, (pod, _) in view.service.backups.items()}
-    owners |= {trial_plan(backup.name): pod.type for pod, backup in view.service.backups.values()}
-    for plan in view.plans if owners else ():
-        if plan.errors and plan.name in owners and plan.name not in told and not plan.interrupted:
-            latest = view.runs[plan.name].latest if plan.name in view.runs else None
-            since = (latest.ended or latest.began) if latest else view.begun
-            subject = Subject(About.BACKUP, plan.name, owners[plan.name])
+    for plan in view.plans:
+        if plan.name not in pod_type_by_plan or plan.name in reported_plans:
+            continue
+        if not plan.errors or plan.interrupted:
+            continue
+        last_run = view.runs[plan.name].latest if plan.name in view.runs else None
+        since = (last_run.ended or last_run.began) if last_run else view.begun
+        code = _code_of_failed_plan(view, plan.name)
+        if last_run is not None and _was_only_cancelled(view, plan.name, last_run):
+            text = f"{plan.name} is incomplete: {plan.errors[0]}"
+            severity = INFO
+        else:
             text = f"{plan.name} has failed: {plan.errors[0]}"
-            severity = None
-            if latest is not None and _was_cancelled(view, plan.name, latest):
-                text, severity = f"{plan.name} is incomplete: {plan.errors[0]}", INFO
-            yield condition(_failed(view, plan.name), subject, since, text, _RUNS, severity)
+            severity = code.severity
+        subject = Subject(About.BACKUP, plan.name, pod_type_by_plan[plan.name])
+        yield condition(code, subject, since, text, _RUNS_COMMAND, severity)
 
 
-def _was_cancelled(view: View, plan: str, run: Run) -> bool:
-    """Return whether the run lacks only what was stopped on request."""
-    known = (each for (of, name), each in view.results.items() if of == plan and run.covers(name))
-    lacking = {run.result(each).code for each in known} - {ResultCode.LEFT}
-    return {code for code in lacking if not code.is_good} == {ResultCode.CANCELLED}
+def _pod_types_by_plan(view: View) -> dict[str, str]:
+    """Return the pod type for the name of each plan that makes or tests a backup."""
+    pod_type_by_plan = {name: spec.type for name, (spec, _backup) in view.service.backups.items()}
+    for spec, backup in view.service.backups.values():
+        pod_type_by_plan[trial_plan(backup.name)] = spec.type
+    return pod_type_by_plan
+
+
+def _was_only_cancelled(view: View, plan_name: str, run: Run) -> bool:
+    """Return whether the run is incomplete only because an operator has cancelled parts of it."""
+    bad_codes = set()
+    for (results_plan, name), instance_results in view.results.items():
+        if results_plan != plan_name or not run.covers(name):
+            continue
+        code = run.result(instance_results).code
+        is_left_to_another_instance = code is ResultCode.LEFT
+        if not code.is_good and not is_left_to_another_instance:
+            bad_codes.add(code)
+    return bad_codes == {ResultCode.CANCELLED}
+
+
+def _of_stalled_transfers(view: View) -> Iterator[Condition]:
+    """Yield a condition for each running backup or restore that has stopped transferring data."""
+    if not view.progress:
+        return  # No task has reported any progress.
+    for transfer in transfers(view):
+        stalled_seconds = transfer.stalled or 0.0
+        if not transfer.instance or stalled_seconds < TRANSFER_STALLED_SECONDS:
+            continue
+        subject = Subject(About.BACKUP, transfer.plan, transfer.instance)
+        command = f"holdfast logs {transfer.instance} {backup_task(transfer.name)}"
+        since = max(transfer.since, view.at - stalled_seconds)
+        yield affecting(view, Code.TRANSFER_STALLED, subject, since, transfer.text, command)
+
+
+def _of_unchecked_repositories(view: View) -> Iterator[Condition]:
+    """Yield a condition for each repository if the scheduler's check is pending or overdue."""
+    last_check_at = view.repositories_checked  # 0 before the first check
+    if last_check_at is None:
+        return  # The scheduler has no repositories.
+    since = last_check_at or view.begun
+    code = Code.REPOSITORY_UNCHECKED
+    if view.at - since >= UNCHECKED_SECONDS:
+        when = f"for {duration(view.at - since)}. Its log may tell why"
+        severity = code.severity
+    elif not last_check_at:
+        when = "yet"
+        severity = INFO
+    else:
+        return
+    for name in sorted({backup.repository for _spec, backup in view.service.backups.values()}):
+        text = f"the scheduler has not looked at repository {name} {when}"
+        subject = Subject(About.REPOSITORY, name)
+        yield condition(code, subject, since, text, _LIST_COMMAND, severity)

@@ -1,6 +1,16 @@
-"""Conditions of instances that are to stop, and go on running."""
+"""Reports the pod instances that should stop, but keep running.
 
-from collections.abc import Iterator
+A condition is a fault, or work under way, that operators are shown. `summary.py` calls
+`of_blocked_stops` with the view, a snapshot of the service. Two situations lead to a condition:
+
+- An operator has started the maintenance of a host, and an instance still runs there. The operator
+  must not switch the host off yet.
+- The disruption check of an instance has refused a stop for a long time. That check is an external
+  check in svc.yml, which the scheduler asks before it stops an instance on purpose.
+"""
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
 
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import Condition, instance
@@ -10,50 +20,80 @@ from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.view import View
 
-REFUSED_SECONDS = 600.0
-"""A service may refuse the next stop for a while, until the instance before has caught up."""
+REFUSAL_GRACE_SECONDS = 600.0
+"""A refusal of the disruption check is reported after this time. A service may refuse the next stop
+for a while, until the previously restarted instance has caught up."""
 
-REFUSED_MAINTENANCE_SECONDS = 120.0
-"""Here somebody waits for the machine."""
+MAINTENANCE_REFUSAL_GRACE_SECONDS = 120.0
+"""During a maintenance, a refusal becomes a warning sooner, because a person waits for the host."""
+
+
+class PendingMaintenanceStop(NamedTuple):
+    """The stop of an instance on a host in maintenance, which has not begun yet."""
+
+    host: str
+    """The host that is in maintenance."""
+    why: str
+    """Why the stop has not begun."""
 
 
 def of_blocked_stops(view: View) -> Iterator[Condition]:
-    """Yield the instances that hold up a maintenance, or that their disruption check keeps."""
-    waiting = waiting_for_maintenance(view)
-    for name, (host, why) in waiting.items():
-        since, refused = view.upkeep.cordons[host].at, view.upkeep.refused.get(name)
-        is_urgent = view.at - since >= STUCK_SECONDS or (
-            refused is not None and view.at - refused.since >= REFUSED_MAINTENANCE_SECONDS
+    """Yield a condition for each instance that delays a maintenance, or whose stop is refused."""
+    pending_stops = waiting_for_maintenance(view)
+    for name, stop in pending_stops.items():
+        yield _delays_maintenance(view, name, stop)
+    yield from _of_long_refusals(view, already_reported=pending_stops)
+
+
+def _delays_maintenance(view: View, name: str, stop: PendingMaintenanceStop) -> Condition:
+    """Return the condition of an instance on a host in maintenance. It is only INFO at first."""
+    maintenance_began = view.upkeep.cordons[stop.host].at
+    has_waited_long = view.at - maintenance_began >= STUCK_SECONDS
+    refusal = view.upkeep.refused.get(name)
+    is_refused_long = (
+        refusal is not None and view.at - refusal.since >= MAINTENANCE_REFUSAL_GRACE_SECONDS
+    )
+    code = Code.STOP_BLOCKED
+    severity = code.severity if has_waited_long or is_refused_long else INFO
+    text = f"{name} still runs, so do not take {stop.host} down for its maintenance yet: {stop.why}"
+    command = "holdfast maintenance show"
+    return affecting(view, code, instance(name), maintenance_began, text, command, severity)
+
+
+def _of_long_refusals(view: View, already_reported: Collection[str]) -> Iterator[Condition]:
+    """Yield a condition for each stop outside a maintenance that has been refused for too long."""
+    for name, refusal in view.upkeep.refused.items():
+        if name in already_reported or refusal.action is DisruptionAction.MAINTENANCE:
+            continue
+        refused_seconds = view.at - refusal.since
+        if refused_seconds < REFUSAL_GRACE_SECONDS:
+            continue
+        text = (
+            f"{name} is to stop, because {refusal.reason}. Its disruption check has refused"
+            f" that for {duration(refused_seconds)}: {refusal.why}"
         )
-        text = f"{name} still runs, so do not take {host} down for its maintenance yet: {why}"
-        command, severity = "holdfast maintenance show", None if is_urgent else INFO
-        yield affecting(view, Code.STOP_BLOCKED, instance(name), since, text, command, severity)
-    for name, refused in view.upkeep.refused.items():
-        lasts = view.at - refused.since
-        is_told = name in waiting or refused.action is DisruptionAction.MAINTENANCE
-        if lasts >= REFUSED_SECONDS and not is_told:
-            text = (
-                f"{name} is to stop, because {refused.reason}. Its disruption check has refused"
-                f" that for {duration(lasts)}: {refused.why}"
-            )
-            command = f"holdfast explain {name}"
-            yield affecting(view, Code.STOP_BLOCKED, instance(name), refused.since, text, command)
+        command = f"holdfast explain {name}"
+        yield affecting(view, Code.STOP_BLOCKED, instance(name), refusal.since, text, command)
 
 
-def waiting_for_maintenance(view: View) -> dict[str, tuple[str, str]]:
-    """Return the instances on hosts in maintenance whose stop has not begun: the host, and why."""
-    found = {}
-    for name, pod in view.pods.items() if view.upkeep.cordons else ():
-        held = pod.reservation
-        if held is None or held.hostname not in view.upkeep.cordons:
+def waiting_for_maintenance(view: View) -> dict[str, PendingMaintenanceStop]:
+    """Return, by name, the instances on hosts in maintenance whose stop has not begun."""
+    hosts_in_maintenance = view.upkeep.cordons
+    if not hosts_in_maintenance:
+        return {}
+    pending_stops = {}
+    for name, pod in view.pods.items():
+        if pod.reservation is None or pod.reservation.hostname not in hosts_in_maintenance:
             continue
         if any(task.live and task.stopping is None and not task.uncertain for task in pod.tasks):
-            found[name] = held.hostname, _why(view, name)
-    return found
+            why = _explain_pending_stop(view, name)
+            pending_stops[name] = PendingMaintenanceStop(pod.reservation.hostname, why)
+    return pending_stops
 
 
-def _why(view: View, name: str) -> str:
-    if refused := view.upkeep.refused.get(name):  # which stays while the check is repeated
-        return f"its disruption check does not allow stopping it: {refused.why}"
+def _explain_pending_stop(view: View, name: str) -> str:
+    # The refusal is preferred, because it stays the same while the check is asked again.
+    if refusal := view.upkeep.refused.get(name):
+        return f"its disruption check does not allow stopping it: {refusal.why}"
     explanation = view.explanations.get(name)
     return explanation.reason if explanation else "it waits for its turn"

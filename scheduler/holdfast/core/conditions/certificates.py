@@ -1,76 +1,136 @@
-"""Conditions of certificates."""
+"""Reports the TLS certificates that expire soon, or have expired.
+
+A task with `transport-encryption` in svc.yml gets a new certificate at each launch. The signing
+authority is either the scheduler's own, or was given with `--tls-ca-certificate`. The scheduler's
+API can have a certificate, too.
+
+The functions `of_...` yield conditions, which are the faults that operators are shown. `summary.py`
+calls `of_certificates` with the view, a snapshot of the service. `scheduler.py` calls
+`of_api_certificate`.
+"""
 
 from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import ERROR, WARNING, Code, Severity
-from holdfast.core.conditions.condition import (
-    SCHEDULER,
-    SERVICE,
-    Condition,
-    condition,
-    instance,
-)
+from holdfast.core.conditions.condition import SCHEDULER, SERVICE, Condition, condition, instance
 from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 
 DAY = 86400.0
-CERTIFICATE_SECONDS, AUTHORITY_SECONDS, URGENT_SECONDS = 30 * DAY, 90 * DAY, 3 * DAY
-"""So long before its end a certificate or an authority is a warning, and either is an error."""
+"""One day, in seconds."""
+
+CERTIFICATE_WARNING_SECONDS = 30 * DAY
+"""The certificate of a task or of the API is a warning from this long before it expires."""
+
+AUTHORITY_WARNING_SECONDS = 90 * DAY
+"""The signing authority is a warning from this long before it expires."""
+
+URGENT_SECONDS = 3 * DAY
+"""Any certificate or authority is an error from this long before it expires."""
 
 
 def of_certificates(view: View) -> Iterator[Condition]:
-    """Yield the certificates that expire."""
-    pods = (spec for service in view.configs.values() for spec in service.pods)
-    if not any(task.transport_encryption for spec in pods for task in spec.tasks):
+    """Yield a condition for an expiring authority, and for each instance's expiring certificate."""
+    if not _uses_certificates(view):
         return
-    signer = view.signer
-    if signer is not None and (left := signer.trusted_until - view.at) < AUTHORITY_SECONDS:
-        text = f"the authority that signs the certificates of tasks {expiry_in_words(left)}"
-        if signer.above:
-            text = f"{text} with {signer.above[0]}, which is above it in its chain"
-        command = "holdfast certificates rotate"
-        if signer.stage is None:
-            text, command = f"{text}. Change --tls-ca-certificate, and restart the scheduler", ""
-        launches = (task.launched for pod in view.pods.values() for task in pod.tasks)
-        used = min(view.begun, min(filter(None, launches), default=view.begun))
-        since = max(signer.trusted_until - AUTHORITY_SECONDS, used)
-        yield condition(Code.AUTHORITY_EXPIRING, SERVICE, since, text, command, _severity(left))
+    yield from _of_authority(view)
     for name, pod in view.pods.items():
-        known = (certificate_expiry(view.configs, pod.type, t) for t in pod.tasks if t.live)
-        ends = min(filter(None, known), default=None)
-        if ends is None or (left := ends - view.at) >= CERTIFICATE_SECONDS:
-            continue
-        if signer is not None and signer.ends - ends < DAY:
-            continue  # a restart would gain nothing: the authority's condition has the remedy
-        launched = min(task.launched for task in pod.tasks if task.live)
-        yield affecting(
-            view,
-            Code.CERTIFICATE_EXPIRING,
-            instance(name),
-            max(ends - CERTIFICATE_SECONDS, launched),
-            f"the certificate of {name} {expiry_in_words(left)}. A restart gives it a new one",
-            f"holdfast pod restart {name}",
-            _severity(left),
-        )
+        yield from _of_instance(view, name, pod)
 
 
-def of_api_certificate(ends: float | None, begun: float, now: float) -> Iterator[Condition]:
-    """Yield a condition if the certificate of the API expires."""
-    if ends is not None and (left := ends - now) < CERTIFICATE_SECONDS:
-        text = (
-            f"the certificate of the scheduler's API {expiry_in_words(left)}. Give the scheduler"
-            " another one, and restart it: tasks keep running"
-        )
-        since = max(ends - CERTIFICATE_SECONDS, begun)
-        yield condition(Code.API_CERTIFICATE_EXPIRING, SCHEDULER, since, text, "", _severity(left))
+def _uses_certificates(view: View) -> bool:
+    """Return whether a task has `transport-encryption` in any stored version of svc.yml."""
+    for definition in view.configs.values():
+        for spec in definition.pods:
+            if any(task.transport_encryption for task in spec.tasks):
+                return True
+    return False
 
 
-def expiry_in_words(left: float) -> str:
-    """Return `expires in 3 d` or `expired 3 d ago`."""
-    return f"expires in {duration(left)}" if left > 0 else f"expired {duration(-left)} ago"
+def _of_authority(view: View) -> Iterator[Condition]:
+    """Yield a condition if the signing authority, or a certificate above it, expires soon."""
+    authority = view.signer
+    if authority is None:
+        return
+    seconds_left = authority.trusted_until - view.at
+    if seconds_left >= AUTHORITY_WARNING_SECONDS:
+        return
+    text = f"the authority that signs the certificates of tasks {describe_expiry(seconds_left)}"
+    if authority.above:
+        issuer_name, _issuer_expiry = authority.above
+        text += f" with {issuer_name}, which is above it in its chain"
+    is_given_by_operator = authority.stage is None
+    if is_given_by_operator:
+        text += ". Change --tls-ca-certificate, and restart the scheduler"
+        command = ""
+    else:
+        command = "holdfast certificates rotate"
+    since = max(authority.trusted_until - AUTHORITY_WARNING_SECONDS, _in_use_since(view))
+    yield condition(Code.AUTHORITY_EXPIRING, SERVICE, since, text, command, _severity(seconds_left))
 
 
-def _severity(left: float) -> Severity:
-    return ERROR if left < URGENT_SECONDS else WARNING
+def _in_use_since(view: View) -> float:
+    """Return the time of the oldest recorded launch, or of this scheduler's start if earlier."""
+    times = [view.begun]
+    for pod in view.pods.values():
+        times += [task.launched for task in pod.tasks if task.launched]
+    return min(times)
+
+
+def _of_instance(view: View, name: str, pod: Pod) -> Iterator[Condition]:
+    """Yield a condition if a certificate of the instance expires soon, and a restart would help."""
+    live_tasks = [task for task in pod.tasks if task.live]
+    expiries = (certificate_expiry(view.configs, pod.type, task) for task in live_tasks)
+    expires_at = min((expiry for expiry in expiries if expiry), default=None)
+    if expires_at is None:
+        return
+    seconds_left = expires_at - view.at
+    if seconds_left >= CERTIFICATE_WARNING_SECONDS:
+        return
+    authority = view.signer
+    if authority is not None and authority.ends - expires_at < DAY:
+        # A new certificate would expire with the authority. The authority's condition has the fix.
+        return
+    launched_at = min(task.launched for task in live_tasks)
+    since = max(expires_at - CERTIFICATE_WARNING_SECONDS, launched_at)
+    expiry_text = describe_expiry(seconds_left)
+    text = f"the certificate of {name} {expiry_text}. A restart gives it a new one"
+    command = f"holdfast pod restart {name}"
+    severity = _severity(seconds_left)
+    yield affecting(view, Code.CERTIFICATE_EXPIRING, instance(name), since, text, command, severity)
+
+
+def of_api_certificate(
+    expires_at: float | None, started_at: float, now: float
+) -> Iterator[Condition]:
+    """Yield a condition if the certificate of the API expires soon.
+
+    `expires_at` is None if the API has no certificate. `started_at` is when this scheduler began
+    its work. The condition begins no earlier.
+    """
+    if expires_at is None:
+        return
+    seconds_left = expires_at - now
+    if seconds_left >= CERTIFICATE_WARNING_SECONDS:
+        return
+    text = (
+        f"the certificate of the scheduler's API {describe_expiry(seconds_left)}. Give the"
+        " scheduler another one, and restart it: tasks keep running"
+    )
+    since = max(expires_at - CERTIFICATE_WARNING_SECONDS, started_at)
+    severity = _severity(seconds_left)
+    yield condition(Code.API_CERTIFICATE_EXPIRING, SCHEDULER, since, text, "", severity)
+
+
+def describe_expiry(seconds_left: float) -> str:
+    """Return a phrase such as "expires in 3 d", or "expired 3 d ago" for a negative time."""
+    if seconds_left > 0:
+        return f"expires in {duration(seconds_left)}"
+    return f"expired {duration(-seconds_left)} ago"
+
+
+def _severity(seconds_left: float) -> Severity:
+    return ERROR if seconds_left < URGENT_SECONDS else WARNING

@@ -1,12 +1,21 @@
-"""Conditions of the readiness and health checks of running tasks."""
+"""Reports the running tasks whose readiness or health check fails, warns, or has no recent result.
+
+Holdfast's executor sends a report with the results of its checks once a minute. The output of a
+check can also contain warnings and remarks ("notes") of the service itself. The scheduler keeps the
+latest results in memory as `view.evidence`, where the view is a snapshot of the service. A result
+expires if no new report arrives. So a check that hangs is noticed, too.
+
+`summary.py` calls `of_checks`, which yields conditions: the faults that operators are shown. The
+API and the notifications use the other public functions.
+"""
 
 from collections.abc import Iterator
 
+from holdfast.core.conditions.changed_secrets import ChangedSecrets
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import Condition, condition, instance
 from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.evidence_age import silence
-from holdfast.core.conditions.secret_values import ChangedSecrets
+from holdfast.core.conditions.evidence_age import severity_of_missing_report
 from holdfast.core.evidence.checks import Failing, Health, Warned, first_pass_due
 from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.core.instances.data_loss import duration
@@ -19,173 +28,258 @@ from holdfast_executor.contract.report import HEALTH, READINESS
 
 
 def of_checks(view: View) -> Iterator[Condition]:
-    """Yield the instances with a check that fails, warns, has never passed, or is not heard of."""
-    evidence, secrets = view.evidence, ChangedSecrets(view)
-    for name, pod in _doubtful(view):
-        # An instance has each condition once: that of its first task.
-        found: dict[Code, Condition] = {}
+    """Yield the conditions of checks that fail, warn, have never passed, or have no recent result.
+
+    An instance gets each code only once. If several tasks have a code, the first task is reported.
+    """
+    changed_secrets = ChangedSecrets(view)
+    for name, pod in _instances_to_inspect(view):
+        first_by_code: dict[Code, Condition] = {}
         for task in pod.tasks:
-            checked = evidence.checked.get(task.id)
-            fresh = checked is not None and view.at < checked.expires
-            not_passed = evidence.health.get(task.id) is Health.NOT_PASSED
-            not_passed = not_passed and not (checked and checked.refusal)
-            if checked and fresh and checked.notes and _is_checked(task):
-                text = f"{name}: {' | '.join(checked.notes)}"
-                note = condition(Code.SERVICE_NOTE, instance(name), task.since, text, "")
-                found.setdefault(note.code, note)
-            if fresh and task.id not in evidence.failing and not not_passed:
-                continue
-            if _is_checked(task):
-                for each in _failing(view, name, task, secrets):
-                    found.setdefault(each.code, each)
-                if not fresh and (silent := _unreported(view, pod, task)):
-                    found.setdefault(silent.code, silent)
-                if not_passed and (waits := _not_passed(view, pod, task, secrets)):
-                    found.setdefault(waits.code, waits)
-        yield from found.values()
-        if evidence.warned:
+            for task_condition in _of_task(view, name, task, changed_secrets):
+                first_by_code.setdefault(task_condition.code, task_condition)
+        yield from first_by_code.values()
+        if view.evidence.warned:
             yield from _warns(view, pod)
 
 
-def _doubtful(view: View) -> Iterator[tuple[str, Pod]]:
-    """Yield the instances with a task of which the evidence is bad, old, missing or has notes."""
-    evidence, now = view.evidence, view.at
-    ids = {*evidence.failing, *evidence.warned}
-    ids.update(id_ for id_, health in evidence.health.items() if health is Health.NOT_PASSED)
-    ids.update(id_ for id_, each in evidence.checked.items() if now >= each.expires or each.notes)
-    specs = (
-        t for each in (view.service, *view.configs.values()) for p in each.pods for t in p.tasks
-    )
-    with_checks = {spec.name for spec in specs if spec.readiness_check or spec.health_check}
-    for name, pod in view.pods.items() if ids or with_checks else ():
+def _instances_to_inspect(view: View) -> Iterator[tuple[str, Pod]]:
+    """Yield the name and the record of each instance that may have a condition.
+
+    Such an instance has a task whose results are bad, expired or missing, or contain a remark. This
+    filter keeps the cost low for a large service in which nearly all instances are healthy.
+    """
+    evidence = view.evidence
+    notable_task_ids = {*evidence.failing, *evidence.warned}
+    for task_id, health in evidence.health.items():
+        if health is Health.NOT_PASSED:
+            notable_task_ids.add(task_id)
+    for task_id, report in evidence.checked.items():
+        if view.at >= report.expires or report.notes:
+            notable_task_ids.add(task_id)
+    names_with_checks = _names_of_tasks_with_checks(view)
+    if not notable_task_ids and not names_with_checks:
+        return
+    for name, pod in view.pods.items():
         for task in pod.tasks:
-            if task.id in ids or (task.name in with_checks and task.id not in evidence.checked):
+            lacks_report = task.name in names_with_checks and task.id not in evidence.checked
+            if lacks_report or task.id in notable_task_ids:
                 yield name, pod
                 break
 
 
-def awaits_report(view: View, name: str) -> bool:
-    """Return whether an instance has a task whose checks this scheduler has yet to hear of."""
-    pod = view.pods.get(name)
-    return pod is not None and any(
-        _is_checked(task) and task.id not in view.evidence.checked and _reports(view, pod, task)
-        for task in pod.tasks
-    )
+def _names_of_tasks_with_checks(view: View) -> set[str]:
+    """Return the names of the tasks that have a check in any stored version of svc.yml."""
+    names: set[str] = set()
+    for definition in (view.service, *view.configs.values()):
+        for spec in definition.pods:
+            names.update(
+                task.name for task in spec.tasks if task.readiness_check or task.health_check
+            )
+    return names
 
 
-def still_ready(view: View, name: str) -> bool:
-    """Return whether an instance that runs is known to pass its checks."""
-    unknown = name in view.link.silent or waits_for_health_check(view, view.pods[name])
-    return not (unknown or view.upkeep.doubts(name))
+def _of_task(
+    view: View, name: str, task: Task, changed_secrets: ChangedSecrets
+) -> Iterator[Condition]:
+    """Yield the conditions of the checks of one task of the instance `name`."""
+    if not _has_active_checks(task):
+        return
+    pod = view.pods[name]
+    report = view.evidence.checked.get(task.id)
+    is_fresh = report is not None and view.at < report.expires
+    if report is not None and is_fresh and report.notes:
+        text = f"{name}: {' | '.join(report.notes)}"
+        yield condition(Code.SERVICE_NOTE, instance(name), task.since, text, "")
+    yield from _of_lost_readiness(view, name, task, changed_secrets)
+    yield from _of_failing_health_check(view, name, task, changed_secrets)
+    if not is_fresh:
+        yield from _of_missing_result(view, pod, task)
+
+    has_never_passed = view.evidence.health.get(task.id) is Health.NOT_PASSED
+    # If the agent refuses to run a check, the condition of the missing result already says so.
+    agent_refuses_check = report is not None and bool(report.refusal)
+    if has_never_passed and not agent_refuses_check:
+        never_passed = _not_passed(view, pod, task, changed_secrets)
+        if never_passed is not None:
+            yield never_passed
 
 
-def waits_for_health_check(view: View, pod: Pod) -> bool:
-    """Return whether a task that the instance needs has not passed its health check yet."""
-    if not view.evidence.health:
-        return False
-    waiting = (t for t in pod.tasks if view.evidence.health.get(t.id) is Health.NOT_PASSED)
-    return any(task.name in view.launched_as(pod, task).vital_tasks for task in waiting)
-
-
-def lost_readiness(view: View, task: Task) -> Failing | None:
-    """Return the readiness check of a running task if that had passed, and now keeps failing."""
-    check = view.evidence.failing.get(task.id, {}).get(READINESS)
-    is_lost = check is not None and task.ready and _is_checked(task) and check.counts(view.at)
-    return check if is_lost else None
-
-
-def _is_checked(task: Task) -> bool:
-    return task.state is TaskState.RUNNING and not task.stopping and not task.paused
-
-
-def _reports(view: View, pod: Pod, task: Task) -> bool:
-    """Return whether the task has checks, and its executor reports them. An older one tells each
-    change of a result in a status, and nothing in between."""
-    spec = next((t for t in view.launched_as(pod, task).tasks if t.name == task.name), None)
-    if spec is None or not (spec.readiness_check or spec.health_check):
-        return False
-    return EVIDENCE in release_of(pod.executor).features
-
-
-def _warned(view: View, pod: Pod) -> dict[str, Warned]:
-    known = view.evidence.warned
-    return {t.name: known[t.id] for t in pod.tasks if t.id in known and _is_checked(t)}
-
-
-def single_warnings(view: View, name: str) -> list[str]:
-    """Return each warning of the tasks of the instance."""
-    warned = _warned(view, view.pods[name])
-    return [f"{task} warns: {line}" for task, each in warned.items() for line in each.lines]
-
-
-def _warns(view: View, pod: Pod) -> Iterator[Condition]:
-    """Yield one condition with the warnings of all tasks of the instance."""
-    if warned := _warned(view, pod):
-        texts = (f"{task} warns: {' | '.join(each.lines)}" for task, each in warned.items())
-        text = f"{pod.name}: {' | '.join(texts)}"
-        since = min(each.since for each in warned.values())
-        command = f"holdfast logs {pod.name} {next(iter(warned))}"
-        yield affecting(view, Code.SERVICE_WARNS, instance(pod.name), since, text, command)
-
-
-def _failing(view: View, name: str, task: Task, secrets: ChangedSecrets) -> Iterator[Condition]:
-    failing = view.evidence.failing.get(task.id, {})
-    subject, command = instance(name), f"holdfast logs {name}"
-    if check := lost_readiness(view, task):
-        text = f"{name}: {task.name} runs, but is no longer ready: its readiness check fails"
-        tasks = view.pods[name].tasks
-        if others := [t.name for t in tasks if t is not task and lost_readiness(view, t)]:
-            text += f" (so does that of {', '.join(others)})"
-        text += _output(check)
-        reports = EVIDENCE in release_of(view.pods[name].executor).features
-        if reports and not check.output and task.id not in view.evidence.checked:
-            text += ". The next report tells why, and since when"
-        text += secrets.of(view.pods[name])
-        yield affecting(view, Code.READINESS_LOST, subject, check.since, text, command)
-    if (check := failing.get(HEALTH)) and check.counts(view.at):
-        text = f"{name}: {task.name} is killed if its health check keeps failing{_output(check)}"
-        text += secrets.of(view.pods[name])
-        yield affecting(view, Code.HEALTH_CHECK_FAILING, subject, check.since, text, command)
-
-
-def _not_passed(view: View, pod: Pod, task: Task, secrets: ChangedSecrets) -> Condition | None:
-    """Return the condition of a task whose health check has not passed since its start."""
-    check = view.launched_as(pod, task).task(task.name).health_check
+def _of_lost_readiness(
+    view: View, name: str, task: Task, changed_secrets: ChangedSecrets
+) -> Iterator[Condition]:
+    """Yield a condition if the task has passed its readiness check before, and now fails it."""
+    check = lost_readiness(view, task)
     if check is None:
-        return None
-    subject, command = instance(pod.name), f"holdfast logs {pod.name}"
-    due = first_pass_due(check, task.since)
-    if view.at < due:
-        text = f"{pod.name}: {task.name} waits for its health check to pass"
-        return affecting(view, Code.CHECKS_UNREPORTED, subject, task.since, text, command, INFO)
-    text = f"{pod.name}: {task.name} does not pass its health check, and its grace-period is over"
-    return affecting(view, Code.HEALTH_CHECK_FAILING, subject, due, text + secrets.of(pod), command)
+        return
+    pod = view.pods[name]
+    text = f"{name}: {task.name} runs, but is no longer ready: its readiness check fails"
+    other_tasks = (other for other in pod.tasks if other is not task)
+    if also_failing := [other.name for other in other_tasks if lost_readiness(view, other)]:
+        text += f" (so does that of {', '.join(also_failing)})"
+    text += _output_suffix(check)
+    awaits_first_report = _executor_sends_reports(pod) and task.id not in view.evidence.checked
+    if awaits_first_report and not check.output:
+        text += ". The next report tells why, and since when"
+    text += changed_secrets.hints_for(pod)
+    command = f"holdfast logs {name}"
+    yield affecting(view, Code.READINESS_LOST, instance(name), check.since, text, command)
 
 
-def _output(check: Failing) -> str:
+def _of_failing_health_check(
+    view: View, name: str, task: Task, changed_secrets: ChangedSecrets
+) -> Iterator[Condition]:
+    """Yield a condition if the health check of the task has failed for long enough to count."""
+    check = view.evidence.failing.get(task.id, {}).get(HEALTH)
+    if check is None or not check.counts(view.at):
+        return
+    text = f"{name}: {task.name} is killed if its health check keeps failing{_output_suffix(check)}"
+    text += changed_secrets.hints_for(view.pods[name])
+    command = f"holdfast logs {name}"
+    yield affecting(view, Code.HEALTH_CHECK_FAILING, instance(name), check.since, text, command)
+
+
+def _output_suffix(check: Failing) -> str:
     return f": {check.output}" if check.output else ""
 
 
-def _unreported(view: View, pod: Pod, task: Task) -> Condition | None:
-    """Return the condition of a task without a fresh report, if it should have one."""
-    checked, listening = view.evidence.checked.get(task.id), view.evidence.listening
-    subject, command = instance(pod.name), f"holdfast logs {pod.name}"
-    if checked is not None and checked.refusal:
-        text = f"{pod.name}: a check of {task.name} has no result: {checked.refusal}"
-        return affecting(
-            view, Code.CHECKS_UNREPORTED, subject, checked.last, text, command, WARNING
-        )
-    severity = silence(view, task.since, SILENT_SECONDS)
-    if checked is not None:
-        since = checked.last
-    elif severity is not WARNING or listening is None:
-        return None  # the status of the task has the last results
-    elif _reports(view, pod, task):
-        since = max(listening, task.since)
+def _of_missing_result(view: View, pod: Pod, task: Task) -> Iterator[Condition]:
+    """Yield a condition for a task that has no fresh report, if a report is expected by now."""
+    code = Code.CHECKS_UNREPORTED
+    subject = instance(pod.name)
+    command = f"holdfast logs {pod.name}"
+    report = view.evidence.checked.get(task.id)
+    if report is not None and report.refusal:
+        text = f"{pod.name}: a check of {task.name} has no result: {report.refusal}"
+        yield affecting(view, code, subject, report.last, text, command, WARNING)
+        return
+
+    severity = severity_of_missing_report(view, task.since, SILENT_SECONDS)
+    subscribed_since = view.evidence.listening
+    if report is not None:
+        since = report.last
+    elif severity is WARNING and subscribed_since is not None and _is_reported(view, pod, task):
+        since = max(subscribed_since, task.since)
     else:
-        return None
+        return  # No report is due. The last status update of the task has the latest results.
     text = (
         f"{pod.name}: the checks of {task.name} have had no result for {duration(view.at - since)}:"
         " a check or its executor hangs, or its agent does not pass messages on"
     )
-    return affecting(view, Code.CHECKS_UNREPORTED, subject, since, text, command, severity)
+    yield affecting(view, code, subject, since, text, command, severity)
+
+
+def _not_passed(
+    view: View, pod: Pod, task: Task, changed_secrets: ChangedSecrets
+) -> Condition | None:
+    """Return the condition of a task whose health check has not passed since the task started.
+
+    The condition is only INFO until the grace period is over. Return None if the task was launched
+    without a health check.
+    """
+    check = view.launched_as(pod, task).task(task.name).health_check
+    if check is None:
+        return None
+    subject = instance(pod.name)
+    command = f"holdfast logs {pod.name}"
+    deadline = first_pass_due(check, task.since)
+    if view.at < deadline:
+        text = f"{pod.name}: {task.name} waits for its health check to pass"
+        return affecting(view, Code.CHECKS_UNREPORTED, subject, task.since, text, command, INFO)
+    text = f"{pod.name}: {task.name} does not pass its health check, and its grace-period is over"
+    text += changed_secrets.hints_for(pod)
+    return affecting(view, Code.HEALTH_CHECK_FAILING, subject, deadline, text, command)
+
+
+def _warns(view: View, pod: Pod) -> Iterator[Condition]:
+    """Yield one condition with the warnings of all tasks of the instance, if any task warns."""
+    warnings_by_task = _warnings_by_task(view, pod)
+    if not warnings_by_task:
+        return
+    task_texts = [
+        f"{task_name} warns: {' | '.join(warnings.lines)}"
+        for task_name, warnings in warnings_by_task.items()
+    ]
+    text = f"{pod.name}: {' | '.join(task_texts)}"
+    since = min(warnings.since for warnings in warnings_by_task.values())
+    first_task_name = next(iter(warnings_by_task))
+    command = f"holdfast logs {pod.name} {first_task_name}"
+    yield affecting(view, Code.SERVICE_WARNS, instance(pod.name), since, text, command)
+
+
+def _warnings_by_task(view: View, pod: Pod) -> dict[str, Warned]:
+    """Return the warnings in the output of the instance's checks, by the name of the task."""
+    warnings_by_id = view.evidence.warned
+    return {
+        task.name: warnings_by_id[task.id]
+        for task in pod.tasks
+        if task.id in warnings_by_id and _has_active_checks(task)
+    }
+
+
+def single_warnings(view: View, name: str) -> list[str]:
+    """Return a separate text for each warning of the instance's tasks, for notifications."""
+    texts: list[str] = []
+    for task_name, warnings in _warnings_by_task(view, view.pods[name]).items():
+        texts += [f"{task_name} warns: {line}" for line in warnings.lines]
+    return texts
+
+
+def awaits_report(view: View, name: str) -> bool:
+    """Return whether this scheduler still waits for the first report on a task of the instance."""
+    pod = view.pods.get(name)
+    if pod is None:
+        return False
+    unreported_tasks = (task for task in pod.tasks if task.id not in view.evidence.checked)
+    return any(
+        _has_active_checks(task) and _is_reported(view, pod, task) for task in unreported_tasks
+    )
+
+
+def still_ready(view: View, name: str) -> bool:
+    """Return whether an instance that runs is also known to pass its checks."""
+    if name in view.link.silent:
+        return False  # Its agent has not registered with the present master.
+    if waits_for_health_check(view, view.pods[name]):
+        return False
+    is_unready_or_overdue = view.upkeep.doubts(name)
+    return not is_unready_or_overdue
+
+
+def waits_for_health_check(view: View, pod: Pod) -> bool:
+    """Return whether a task that the instance needs has not passed its health check yet."""
+    health_by_id = view.evidence.health
+    if not health_by_id:
+        return False
+    waiting_tasks = (task for task in pod.tasks if health_by_id.get(task.id) is Health.NOT_PASSED)
+    return any(task.name in view.launched_as(pod, task).vital_tasks for task in waiting_tasks)
+
+
+def lost_readiness(view: View, task: Task) -> Failing | None:
+    """Return the failure of a readiness check that the running task had passed before, or None.
+
+    A failure that has only just begun does not count yet.
+    """
+    check = view.evidence.failing.get(task.id, {}).get(READINESS)
+    if check is None or not task.ready or not _has_active_checks(task):
+        return None
+    return check if check.counts(view.at) else None
+
+
+def _has_active_checks(task: Task) -> bool:
+    """Return whether results of checks matter: the task runs, and is not stopping or paused."""
+    return task.state is TaskState.RUNNING and not task.stopping and not task.paused
+
+
+def _is_reported(view: View, pod: Pod, task: Task) -> bool:
+    """Return whether the task was launched with a check, and its executor sends reports."""
+    launched_specs = view.launched_as(pod, task).tasks
+    spec = next((spec for spec in launched_specs if spec.name == task.name), None)
+    if spec is None or not (spec.readiness_check or spec.health_check):
+        return False
+    return _executor_sends_reports(pod)
+
+
+def _executor_sends_reports(pod: Pod) -> bool:
+    """Return False for an old executor, which only sends a status update when a result changes."""
+    return EVIDENCE in release_of(pod.executor).features

@@ -1,63 +1,105 @@
-"""Finds the task of an instance that is in a crash loop."""
+"""Finds the task of a pod instance that is in a crash loop.
+
+A task is in a crash loop after two failures in a row. The loop also continues between two crashes:
+a restarted task must run for a while before the loop counts as over. Otherwise the fault would
+disappear and return with each restart.
+
+`instances.py` uses this module to report a crashing instance to operators. `remedies/` uses it to
+decide whether further restarts can still help. The functions read the view, which is a snapshot of
+the service.
+"""
 
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from holdfast.core.conditions.instance_state import is_down_and_not_serving
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import keeps_failing
 from holdfast.core.view import View
 from holdfast.service.model import Goal, TaskSpec
 
+LOOP_FAILURES = 2
+"""This many failures in a row are a crash loop. The first failure is retried immediately."""
+
 LOOP_SECONDS = 45.0
-"""A server that has failed twice in a row has left its crash loop when it has run for so long."""
+"""A task has left its crash loop when it has run for this long."""
 
+LASTING_FAILURES = 3
+LASTING_SECONDS = 60.0
+"""A loop is not expected to end by itself once it has reached both this number of failures in a row
+and this duration."""
 
-CRASHES, CRASHING_SECONDS = 3, 60.0
-"""A crash loop does not heal once it has had so many crashes in a row, and has lasted so long."""
-
-MANY_CRASHES = 6
-"""The pauses between so many crashes are longer than that, also if the first time is not known."""
+CERTAINLY_LASTING_FAILURES = 6
+"""The backoff between this many failures takes longer than LASTING_SECONDS. So such a loop is
+lasting even if the time of its first failure is not known."""
 
 
 class CrashLoop(NamedTuple):
+    """A task that keeps failing."""
+
     task: Task
+    """The record of the task's last launch."""
     is_vital: bool
-    """Whether the instance does not serve without that task."""
+    """Whether the instance does not serve without the task."""
     since: float
+    """When the loop began, as far as this is known, in seconds since the epoch."""
 
     def is_lasting(self, now: float) -> bool:
-        """Return whether further tries are not expected to help."""
-        is_long = self.task.failures >= CRASHES and now - self.since >= CRASHING_SECONDS
-        return is_long or self.task.failures >= MANY_CRASHES
+        """Return whether further restarts are not expected to help."""
+        if self.task.failures >= CERTAINLY_LASTING_FAILURES:
+            return True
+        return self.task.failures >= LASTING_FAILURES and now - self.since >= LASTING_SECONDS
 
 
 def failed_tasks(view: View, pod: Pod | None) -> Iterator[tuple[TaskSpec, Task]]:
-    """Yield the tasks that have failed, but not those of backups, which have their own rules."""
+    """Yield the definition and the record of each task of the instance that has failed before.
+
+    The task may run again by now. The tasks of backups are left out, because `backups.py` reports
+    their failures.
+    """
     if pod is None:
         return
     for task in pod.tasks:
-        if task.failures or task.failed:
-            specs = view.launched_as(pod, task).tasks
-            spec = next((each for each in specs if each.name == task.name), None)
-            if spec is not None and not (task.run and task.name in view.service.backups):
-                yield spec, task
+        # `failures` counts the failures in a row. `failed` is the last failure, which is kept.
+        if not task.failures and not task.failed:
+            continue
+        launched_specs = view.launched_as(pod, task).tasks
+        spec = next((spec for spec in launched_specs if spec.name == task.name), None)
+        is_backup = task.run and task.name in view.service.backups
+        if spec is not None and not is_backup:
+            yield spec, task
 
 
 def crash_loop(view: View, pod: Pod | None) -> CrashLoop | None:
-    """Return the first task that has failed twice in a row. A loop holds between two crashes."""
+    """Return the crash loop of the instance's first looping task, or None if no task loops."""
+    if pod is None:
+        return None
     for spec, task in failed_tasks(view, pod):
-        assert pod is not None
-        is_young = task.running and view.at - task.since < LOOP_SECONDS
-        if has_code(task.stopping, CauseCode.PEER_REPLACED):  # that restart cures nothing
-            is_young = view.at - task.launched < LOOP_SECONDS
-        if task.failures < 2 or not (keeps_failing(spec, task) or is_young):
+        if task.failures < LOOP_FAILURES:
             continue
-        is_down = view.upkeep.down.get(pod.name) is False
-        is_vital = is_down or (spec.essential and spec.goal is Goal.RUNNING)
-        since = view.upkeep.since.get(pod.name, view.at)
-        if task.failed is not None:
-            is_one_series = task.failed.times == task.failures
-            since = min(since, task.failed.first if is_one_series else task.failed.at)
-        return CrashLoop(task, is_vital, since)
+        if not keeps_failing(spec, task) and not _has_just_restarted(task, view.at):
+            continue
+        is_essential_server = spec.essential and spec.goal is Goal.RUNNING
+        is_vital = is_down_and_not_serving(view, pod.name) or is_essential_server
+        return CrashLoop(task, is_vital, _loop_start(view, pod, task))
     return None
+
+
+def _has_just_restarted(task: Task, now: float) -> bool:
+    """Return whether the task has not yet run long enough to prove that its loop is over."""
+    if has_code(task.stopping, CauseCode.PEER_REPLACED):
+        # The task is being restarted because another instance was replaced. That fixes no loop.
+        return now - task.launched < LOOP_SECONDS
+    return task.running and now - task.since < LOOP_SECONDS
+
+
+def _loop_start(view: View, pod: Pod, task: Task) -> float:
+    """Return the earliest known time of the loop: when the instance went down, or a failure."""
+    down_since = view.upkeep.since.get(pod.name, view.at)
+    last_failure = task.failed
+    if last_failure is None:
+        return down_since
+    # The record also counts failures from before this loop. Then its first time is too early.
+    counts_only_this_loop = last_failure.times == task.failures
+    return min(down_since, last_failure.first if counts_only_this_loop else last_failure.at)

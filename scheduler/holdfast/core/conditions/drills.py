@@ -1,45 +1,86 @@
-"""Conditions of failure drills."""
+"""Reports the drills that are under way, have failed, or do not run as scheduled.
+
+A drill is a failure that Holdfast causes on purpose, such as the kill of a leader. Meanwhile a
+probe writes to the service. The drill fails if one of its checks fails: for example, if the fault
+cannot be undone, or if acknowledged writes are lost. One execution of a drill is a "run".
+
+`of_drills` yields conditions: the faults, and the work under way, that operators are shown.
+`summary.py` calls it with the view, a snapshot of the service. `view.drills` has the recent runs,
+with the oldest first.
+"""
 
 from collections.abc import Iterator
 
 from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.records.drills import BY_SCHEDULE, Check, open_failures
+from holdfast.core.records.drills import BY_SCHEDULE, Check, DrillRun, open_failures
 from holdfast.core.view import View
 
 WEEK_SECONDS = 7 * 86400.0
-"""Within a week every schedule has had its hours."""
+"""A scheduled drill may be this late. A schedule allows drills only at certain hours, and those
+hours occur at least once a week."""
 
 
 def of_drills(view: View) -> Iterator[Condition]:
-    """Yield the drill under way, those that have failed, and a schedule that runs none."""
-    if (run := view.drill) is not None:
-        text = f"the drill {run.name} is under way: {run.words}"
-        subject = Subject(About.DRILL, run.name)
-        yield condition(Code.DRILL_RUNNING, subject, run.began, text, "holdfast drill report")
-    stuck = [run for run in view.drills if run.awaits_undo_by_hand]
-    for run in stuck:
-        failure = next(each for each in run.failures if each.check is Check.UNDONE)
-        subject, text = Subject(About.DRILL, run.name), f"the drill {run.name}: {failure.text}"
-        report = f"holdfast drill report {run.id}"
-        yield condition(Code.DRILL_NOT_UNDONE, subject, failure.at, text, report)
-    for run in (each for each in open_failures(view.drills) if each.lost or each not in stuck):
-        code = Code.DRILL_LOST_WRITES if run.lost else Code.DRILL_FAILED
-        why = run.failures[-1 if run.lacks_writes else 0].text
-        text = f"the drill {run.name} has failed: {why}"
-        subject, report = Subject(About.DRILL, run.name), f"holdfast drill report {run.id}"
-        yield condition(code, subject, run.ended_at or run.began, text, report)
+    """Yield the conditions of the running drill, of failed drills, and of an overdue schedule."""
+    if view.drill is not None:
+        yield _running_condition(view.drill)
+    not_undone = [run for run in view.drills if run.awaits_undo_by_hand]
+    for run in not_undone:
+        yield _not_undone_condition(run)
+    # These are the failed runs that no operator has dismissed, and no later run has made up for.
+    for run in open_failures(view.drills):
+        has_lost_writes = bool(run.lost)
+        if has_lost_writes or run not in not_undone:
+            yield _failed_condition(run)
+    yield from _of_overdue_schedule(view)
+
+
+def _running_condition(run: DrillRun) -> Condition:
+    description = run.words
+    text = f"the drill {run.name} is under way: {description}"
+    return condition(Code.DRILL_RUNNING, _subject(run), run.began, text, "holdfast drill report")
+
+
+def _not_undone_condition(run: DrillRun) -> Condition:
+    """Return the condition of a run whose fault may still be in effect."""
+    failure = next(failure for failure in run.failures if failure.check is Check.UNDONE)
+    text = f"the drill {run.name}: {failure.text}"
+    return condition(Code.DRILL_NOT_UNDONE, _subject(run), failure.at, text, _report_command(run))
+
+
+def _failed_condition(run: DrillRun) -> Condition:
+    """Return the condition of a failed run, with its most important failure."""
+    code = Code.DRILL_LOST_WRITES if run.lost else Code.DRILL_FAILED
+    # The data is checked last. If writes are lost or unreadable, that failure matters most.
+    failure = run.failures[-1] if run.lacks_writes else run.failures[0]
+    text = f"the drill {run.name} has failed: {failure.text}"
+    return condition(code, _subject(run), run.ended_at or run.began, text, _report_command(run))
+
+
+def _of_overdue_schedule(view: View) -> Iterator[Condition]:
+    """Yield a condition if no drill has begun for a week longer than the schedule's interval."""
     schedule = view.service.drills.schedule if view.service.drills else None
-    if schedule is not None and view.drill is None:
-        # A schedule that has never run a drill may be new.
-        has_run = any(each.by == BY_SCHEDULE for each in view.drills)
-        last = (
-            view.drills[-1].began if has_run else max([view.begun, *(r.began for r in view.drills)])
-        )
-        if view.at > (late := last + schedule.every + WEEK_SECONDS):
-            text = f"no drill has run for {duration(view.at - last)}: {view.drill_wait}"
-            subject = Subject(About.SERVICE)
-            yield condition(
-                Code.DRILL_LATE, subject, late, text.rstrip(": "), "holdfast drill list"
-            )
+    if schedule is None or view.drill is not None:
+        return
+    if any(run.by == BY_SCHEDULE for run in view.drills):
+        interval_began = view.drills[-1].began
+    else:
+        # The schedule has never run a drill, so it may be new. Its interval begins no earlier than
+        # this scheduler's work with the present definition.
+        interval_began = max([view.begun, *(run.began for run in view.drills)])
+    late_from = interval_began + schedule.every + WEEK_SECONDS
+    if view.at <= late_from:
+        return
+    text = f"no drill has run for {duration(view.at - interval_began)}: {view.drill_wait}"
+    text = text.rstrip(": ")  # The reason for the wait may be empty.
+    yield condition(Code.DRILL_LATE, SERVICE, late_from, text, "holdfast drill list")
+
+
+def _subject(run: DrillRun) -> Subject:
+    return Subject(About.DRILL, run.name)
+
+
+def _report_command(run: DrillRun) -> str:
+    return f"holdfast drill report {run.id}"

@@ -1,4 +1,11 @@
-"""The condition for a reservation that another host than the recorded one offers."""
+"""Reports the hosts that offer a reservation which is recorded on another host.
+
+Such a reservation is a "duplicate". The offering host is a clone of the recorded machine, or is the
+same machine under a new name or address, or has the disk of that machine. Mesos does not show which
+case applies, so an operator must decide. `of_duplicates` yields a condition, which is a fault that
+operators are shown, with the command for each case. `summary.py` calls it with the view, a
+snapshot of the service.
+"""
 
 from collections.abc import Iterator
 
@@ -9,45 +16,60 @@ from holdfast.core.volumes.duplicate import Duplicate
 
 
 def of_duplicates(view: View) -> Iterator[Condition]:
-    """Yield one condition for each host that has duplicates."""
-    by_host: dict[str, list[Duplicate]] = {}
+    """Yield one condition for each host that offers duplicates."""
+    duplicates_by_host: dict[str, list[Duplicate]] = {}
     for duplicate in view.duplicates.values():
-        # The condition of an instance with the wrong data names its duplicate.
-        if duplicate.id not in view.intents and not duplicate.may_be_the_original(view.pods):
-            by_host.setdefault(duplicate.where, []).append(duplicate)
-    for host, duplicates in sorted(by_host.items()):
-        # The text is about the first one, so an instance that waits comes first.
-        duplicates.sort(key=lambda each: (not _instance_waits(view, each), each.pod, each.id))
-        first = duplicates[0]
-        waits = _instance_waits(view, first)
-        text = _description(first, waits)
-        if others := duplicates[1:]:
-            text += f". `holdfast volumes list` shows {len(others)} more on {host}"
-        yield condition(
-            Code.RESERVATION_DUPLICATED,
-            Subject(About.AGENT, host),
-            min(each.since for each in duplicates),
-            text,
-            "holdfast volumes list",
-            severity=CRITICAL if waits else None,
-        )
+        is_being_destroyed = duplicate.id in view.intents
+        if is_being_destroyed:
+            continue
+        if duplicate.may_be_the_original(view.pods):
+            # The recorded host has the wrong data. The instance's own condition reports that, and
+            # names the duplicate.
+            continue
+        duplicates_by_host.setdefault(duplicate.where, []).append(duplicate)
+    for host, duplicates in sorted(duplicates_by_host.items()):
+        yield _condition_of_host(view, host, duplicates)
 
 
-def _instance_waits(view: View, duplicate: Duplicate) -> bool:
-    """Return whether the instance has this reservation, and its recorded agent is unreachable."""
+def _condition_of_host(view: View, host: str, duplicates: list[Duplicate]) -> Condition:
+    """Return a condition that describes the most urgent duplicate, and counts the others.
+
+    The condition is critical if an instance waits for its unreachable agent, because the duplicate
+    may be that agent under a new name.
+    """
+
+    def waiting_instances_first(duplicate: Duplicate) -> tuple[bool, str, str]:
+        return not _instance_waits_for_agent(view, duplicate), duplicate.pod, duplicate.id
+
+    most_urgent = min(duplicates, key=waiting_instances_first)
+    instance_waits = _instance_waits_for_agent(view, most_urgent)
+    text = _describe(most_urgent, instance_waits)
+    if len(duplicates) > 1:
+        text += f". `holdfast volumes list` shows {len(duplicates) - 1} more on {host}"
+    code = Code.RESERVATION_DUPLICATED
+    severity = CRITICAL if instance_waits else code.severity
+    since = min(duplicate.since for duplicate in duplicates)
+    subject = Subject(About.AGENT, host)
+    return condition(code, subject, since, text, "holdfast volumes list", severity)
+
+
+def _instance_waits_for_agent(view: View, duplicate: Duplicate) -> bool:
+    """Return whether an instance needs this reservation, and its recorded agent is unreachable."""
     pod = view.pods.get(duplicate.pod)
     if pod is None or pod.reservation is None:
         return False
-    return duplicate.may_replace_agent_of(pod) and pod.reservation.agent_id in view.away
+    agent_is_unreachable = pod.reservation.agent_id in view.away
+    return duplicate.may_replace_agent_of(pod) and agent_is_unreachable
 
 
-def _description(duplicate: Duplicate, waits: bool) -> str:
-    other, recorded = duplicate.where, duplicate.recorded_where
-    text = f"{other} offers {duplicate.what}, which is recorded on {recorded}"
-    if waits:
-        text += f". {duplicate.pod} waits for {recorded}, which is unreachable"
+def _describe(duplicate: Duplicate, instance_waits: bool) -> str:
+    offering_host = duplicate.where
+    recorded_host = duplicate.recorded_where
+    text = f"{offering_host} offers {duplicate.what}, which is recorded on {recorded_host}"
+    if instance_waits:
+        text += f". {duplicate.pod} waits for {recorded_host}, which is unreachable"
     return (
-        f"{text}. If {other} is a clone of {recorded}, type `holdfast volumes destroy"
+        f"{text}. If {offering_host} is a clone of {recorded_host}, type `holdfast volumes destroy"
         f" {duplicate.id}`. If it is the same machine under a new name or address, or has its disk,"
         f" type `holdfast volumes restore {duplicate.id}`"
     )

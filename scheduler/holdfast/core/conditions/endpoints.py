@@ -1,4 +1,14 @@
-"""Conditions of endpoints: their leaders, names and announcements."""
+"""Reports the faults that keep clients from reaching the right pod instance.
+
+An endpoint is a name under which clients find instances. An endpoint with a `role` sends its
+clients only to the leader, which is the instance that accepts the service's writes. The scheduler
+asks each instance every second whether it leads. If the scheduler cannot confirm that an instance
+was elected, it withholds the clients from that instance, because two leaders could lose writes.
+
+`of_endpoints` yields conditions, which are the faults that operators are shown. `summary.py` calls
+it with the view, a snapshot of the service, and with the vitals, the state of the scheduler
+process.
+"""
 
 from collections.abc import Collection, Iterator
 
@@ -19,109 +29,171 @@ from holdfast.core.roles.status import RoleStatus
 from holdfast.core.view import View
 from holdfast.service.extra_model import EndpointSpec
 
-LAPSE_SECONDS = 1.5
-"""Role checks run every second, so a single missed answer lasts less than this."""
+SINGLE_MISS_SECONDS = 1.5
+"""The `role` check runs every second, so a single missed answer lasts less than this time."""
 
 PATIENCE_SECONDS = 30.0
-"""An election, a first question to all instances, or a retry of `on-change` may take so long."""
+"""An election, the first `role` check of all instances, or a retry of `on-change` may take this
+long. Until then, none of these is a warning."""
 
 
-def of_endpoints(view: View, vitals: Vitals, planned: Collection[str]) -> Iterator[Condition]:
-    """Yield what keeps clients from the right instance. `planned` are the instances that are
-    stopped or restarted on request."""
-    for text in dict.fromkeys(view.clashes.values()):
+def of_endpoints(
+    view: View, vitals: Vitals, down_on_purpose: Collection[str]
+) -> Iterator[Condition]:
+    """Yield the conditions of the service's endpoints and of their leaders.
+
+    `down_on_purpose` names the instances that are stopped or restarting without a failure.
+    """
+    # A clash is a name that is not resolved, because something else has the same name.
+    distinct_clash_texts = dict.fromkeys(view.clashes.values())
+    for text in distinct_clash_texts:
         yield condition(Code.NAME_CLASH, DEFINITION, view.begun, text, "holdfast endpoints")
     for spec in view.service.endpoints:
-        subject = Subject(About.ENDPOINT, spec.name)
-        failing = vitals.announcements.get((view.service.name, spec.name))
-        if failing is not None and view.at - failing.since >= PATIENCE_SECONDS:
-            text = f"`on-change` of {subject} fails: {failing.why}"
-            yield condition(Code.ON_CHANGE_FAILS, subject, failing.since, text, _show(spec))
+        yield from _of_failing_on_change(view, vitals, spec)
         if spec.role is None:
             continue
-        if (role := view.roles.get(spec.name)) is not None:
-            yield from _of_leader(view, spec, role, planned)
-            yield from _unanswered(view, spec, role)
-        elif view.deployed is not None and not view.waiting_commands():
-            text = f"{subject}: not all instances have been asked yet whether they lead"
-            severity = INFO if view.at - view.begun < PATIENCE_SECONDS else None
-            yield condition(Code.LEADER_UNKNOWN, subject, view.begun, text, _show(spec), severity)
+        role = view.roles.get(spec.name)
+        if role is None:
+            yield from _of_unknown_leader(view, spec)
+        else:
+            yield from _of_leader(view, spec, role, down_on_purpose)
+            yield from _of_silent_instances(view, spec, role)
+
+
+def _of_failing_on_change(view: View, vitals: Vitals, spec: EndpointSpec) -> Iterator[Condition]:
+    """Yield a condition if the shell command that publishes the addresses keeps failing."""
+    failure = vitals.announcements.get((view.service.name, spec.name))
+    if failure is None or view.at - failure.since < PATIENCE_SECONDS:
+        return
+    subject = _subject(spec)
+    text = f"`on-change` of {subject} fails: {failure.why}"
+    yield condition(Code.ON_CHANGE_FAILS, subject, failure.since, text, _show_command(spec))
+
+
+def _of_unknown_leader(view: View, spec: EndpointSpec) -> Iterator[Condition]:
+    """Yield the condition of an endpoint whose instances have not all been asked yet."""
+    if view.deployed is None:
+        return  # The first deployment is still under way.
+    if view.waiting_commands():
+        return  # The `role` check may lack the permission to run, which has its own condition.
+    code = Code.LEADER_UNKNOWN
+    subject = _subject(spec)
+    text = f"{subject}: not all instances have been asked yet whether they lead"
+    severity = INFO if view.at - view.begun < PATIENCE_SECONDS else code.severity
+    yield condition(code, subject, view.begun, text, _show_command(spec), severity)
 
 
 def _of_leader(
-    view: View, spec: EndpointSpec, role: RoleStatus, planned: Collection[str]
+    view: View, spec: EndpointSpec, role: RoleStatus, down_on_purpose: Collection[str]
 ) -> Iterator[Condition]:
-    subject = Subject(About.ENDPOINT, spec.name)
-    if awaited := _awaited(view, role, planned):
+    """Yield a condition if the leader is disputed, or if no instance gets the clients.
+
+    `role.leader` gets the clients now, and `role.elected` had them last. The instances in
+    `role.withheld` say that they lead, but get no clients.
+    """
+    subject = _subject(spec)
+    if awaited_event := _awaited_from_last_leader(view, role, down_on_purpose):
         text = (
             f"{subject}: {role.withheld[0]} gets the clients when {role.elected}, the last leader,"
-            f" {awaited}"
+            f" {awaited_event}"
         )
         yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
     elif role.withheld:
-        command = f"{_show(spec)} --leader INSTANCE"
-        code, text = Code.LEADER_DISPUTED, role.alarm(spec.name)
-        yield affecting(view, code, subject, role.since, text, command, instances=role.withheld)
+        text = role.alarm(spec.name)
+        command = f"{_show_command(spec)} --leader INSTANCE"
+        yield affecting(
+            view, Code.LEADER_DISPUTED, subject, role.since, text, command, instances=role.withheld
+        )
     elif role.leader is None and view.deployed is not None and spec.pod is not None:
-        names = [f"{spec.pod}-{index}" for index in range(view.service.pod(spec.pod).count)]
-        last = f"; {role.elected} was the last" if role.elected else ""
-        text = f"{subject}: no instance is the leader{last}"
-        # An update that adds a role may also add the program that answers it.
-        is_new = role.elected is None and view.deployed != view.target_id
-        if is_new or all(name in planned for name in names):
-            yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
-            return
-        could = (view.pods.get(name) for name in names if name not in planned)
-        needed = min if role.elected else max  # the first election may need all instances
-        since = max(role.since, needed((_runs_since(pod) for pod in could), default=0.0))
-        severity = INFO if view.at - since < PATIENCE_SECONDS else None
-        command = f"holdfast logs {role.elected or f'{spec.pod}-0'}"
-        yield condition(Code.LEADER_MISSING, subject, since, text, command, severity)
+        yield _no_leader_condition(view, subject, spec.pod, role, down_on_purpose)
 
 
-def _awaited(view: View, role: RoleStatus, planned: Collection[str]) -> str:
-    """Return what the last leader is about to do, if one instance alone says that it leads and
-    waits only for that; else "". A restore may begin with any instance, also a former leader."""
-    last = view.pods.get(role.elected or "")
-    if last is None or role.leader or len(role.withheld) != 1:
-        return ""
-    if last.name in planned and (last.source is not None or last.home is not None):
+def _awaited_from_last_leader(
+    view: View, role: RoleStatus, down_on_purpose: Collection[str]
+) -> str | None:
+    """Return what the last leader is about to do, if a single new leader waits only for that.
+
+    Such a wait ends by itself, so it is no dispute. Return None in all other cases.
+    """
+    last_leader = view.pods.get(role.elected or "")
+    if last_leader is None or role.leader or len(role.withheld) != 1:
+        return None
+    # A restore from a backup may begin with any instance, even with a leader from earlier times.
+    takes_part_in_restore = last_leader.source is not None or last_leader.home is not None
+    if last_leader.name in down_on_purpose and takes_part_in_restore:
         return "is restored and follows it"
-    if last.name in role.starting and _is_ready(last):
+    # The last leader has said that it does not lead, but an answer during its start does not count.
+    if last_leader.name in role.starting and _is_ready(last_leader):
         return "says that it follows. It has just become ready"
-    return ""
+    return None
 
 
 def _is_ready(pod: Pod) -> bool:
-    running = [task for task in pod.tasks if task.running]
-    return bool(running) and all(task.ready and not task.stopping for task in running)
+    """Return whether a task of the instance runs, is ready, and is not being stopped."""
+    return any(task.running for task in pod.tasks)
 
 
-def _runs_since(pod: Pod | None) -> float:
-    """Return when an instance was started, unless that was after a failure; else 0."""
+def _no_leader_condition(
+    view: View, subject: Subject, pod_type: str, role: RoleStatus, down_on_purpose: Collection[str]
+) -> Condition:
+    """Return the condition of an endpoint without a leader. It is INFO while that is expected."""
+    code = Code.LEADER_MISSING
+    text = f"{subject}: no instance is the leader"
+    if role.elected:
+        text += f"; {role.elected} was the last"
+    names = [f"{pod_type}-{index}" for index in range(view.service.pod(pod_type).count)]
+    candidates = [name for name in names if name not in down_on_purpose]
+    # An update that adds a `role` may also add the program that answers the check.
+    is_role_being_added = role.elected is None and view.deployed != view.target_id
+    if is_role_being_added or not candidates:
+        return condition(code, subject, role.since, text, "", INFO)
+
+    # The time for an election begins when enough instances have started. One instance is enough,
+    # except for the first election, which may need all instances.
+    start_times = [_clean_start_time(view.pods.get(name)) for name in candidates]
+    election_possible_since = min(start_times) if role.elected else max(start_times)
+    since = max(role.since, election_possible_since)
+    severity = INFO if view.at - since < PATIENCE_SECONDS else code.severity
+    instance_with_logs = role.elected or f"{pod_type}-0"
+    return condition(code, subject, since, text, f"holdfast logs {instance_with_logs}", severity)
+
+
+def _clean_start_time(pod: Pod | None) -> float:
+    """Return since when the instance runs, or 0 if it does not run.
+
+    A restart after a failure also returns 0, so that a crash does not give the election more time.
+    """
     tasks = pod.tasks if pod is not None else ()
     return min((task.since for task in tasks if task.running and not task.failures), default=0.0)
 
 
-def _unanswered(view: View, spec: EndpointSpec, role: RoleStatus) -> Iterator[Condition]:
-    """Yield the instances that count as ready, and do not answer.
+def _of_silent_instances(view: View, spec: EndpointSpec, role: RoleStatus) -> Iterator[Condition]:
+    """Yield a condition for each instance that counts as ready, but does not answer the check.
 
-    An instance that has stopped answering is shown before the warning: its machine may be dead.
+    The condition is a warning after PATIENCE_SECONDS. An instance that has answered before is shown
+    earlier, as INFO, because its machine may be dead.
     """
-    for name, since in role.silent.items():
+    code = Code.ROLE_UNANSWERED
+    for name, silent_since in role.silent.items():
         pod = view.pods.get(name)
         if pod is None or pod.deployed is None or name in view.upkeep.down:
             continue
-        if view.at - since >= (LAPSE_SECONDS if name in role.lapsed else PATIENCE_SECONDS):
-            text = (
-                f"{name} runs, but has not answered the `role` check of endpoint {spec.name} for"
-                f" {duration(view.at - since)}"
-            )
-            command = f"holdfast logs {name}"
-            code = Code.ROLE_UNANSWERED
-            severity = code.severity if view.at - since >= PATIENCE_SECONDS else INFO
-            yield affecting(view, code, instance(name), since, text, command, severity)
+        silent_seconds = view.at - silent_since
+        has_answered_before = name in role.lapsed
+        if silent_seconds < (SINGLE_MISS_SECONDS if has_answered_before else PATIENCE_SECONDS):
+            continue
+        text = (
+            f"{name} runs, but has not answered the `role` check of endpoint {spec.name} for"
+            f" {duration(silent_seconds)}"
+        )
+        command = f"holdfast logs {name}"
+        severity = code.severity if silent_seconds >= PATIENCE_SECONDS else INFO
+        yield affecting(view, code, instance(name), silent_since, text, command, severity)
 
 
-def _show(spec: EndpointSpec) -> str:
+def _subject(spec: EndpointSpec) -> Subject:
+    return Subject(About.ENDPOINT, spec.name)
+
+
+def _show_command(spec: EndpointSpec) -> str:
     return f"holdfast endpoints {spec.name}"

@@ -1,75 +1,140 @@
-"""Makes conditions of images that lack the evidence which the policy asks for, or a volume."""
+"""Warns if a server from a container image may keep its data outside its persistent volumes.
 
-from collections.abc import Iterator
+Files outside the volumes are lost at the next restart. There are two signs of this mistake:
+
+- The image declares a `VOLUME` path, and svc.yml mounts no volume at that path.
+- The server has run for a while, and its volumes are still empty. This catches an image that does
+  not declare its path, or whose declaration the scheduler does not know.
+
+An operator silences both warnings by listing the path under `scratch` in svc.yml.
+
+`of_image_volumes` yields the warnings as conditions, which are the faults that operators are shown.
+`summary.py` calls it with the view, a snapshot of the service.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.conditions.codes import INFO, Code
-from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.condition import About, Condition, Subject
 from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.conditions.instance_state import recorded_instances
 from holdfast.core.instances.volumes import volumes_of
 from holdfast.core.launch.executor_release import release_of
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.view import View
 from holdfast.service.image_volumes import losing, relies_on_image, rescue, why_lost
 from holdfast.service.model import PodSpec
-from holdfast.service.policy.checks import Check
-from holdfast.service.policy.images import image_faults
 from holdfast_executor.contract.features import MOUNTS
 
 FIRST_FILE_SECONDS = 600.0
-"""Most servers have created their files after running so long."""
-
-
-def of_images(view: View, since: float) -> Iterator[Condition]:
-    """Yield one for each rule. The target counts: an update brings its digests to all instances."""
-    rules = view.guardrails.policy.images
-    first: dict[Check, str] = {}
-    for pod in view.service.pods:
-        for rule, text in image_faults(pod, rules):
-            first.setdefault(rule, text)
-    for rule, text in first.items():
-        subject = Subject(About.GUARDRAIL, rule)
-        yield condition(Code.GUARDRAIL_BROKEN, subject, since, text, "holdfast compliance")
+"""Most servers have created their first file after running for this long."""
 
 
 def of_image_volumes(view: View) -> Iterator[Condition]:
-    """Yield one for each pod type with a running task whose image has an uncovered `VOLUME`, or
-    whose volumes stay empty: an image may not declare its path, or the scheduler may not know it.
+    """Yield the warnings for each pod type that has an image."""
+    for spec in view.service.pods:
+        if not spec.image:
+            continue
+        pods = recorded_instances(view, spec)
+        launched_specs = _launched_specs(view, spec, pods)
+        # With these definitions, the server is expected to write to a `VOLUME` without a volume.
+        losing_specs = {
+            config_id: launched
+            for config_id, launched in launched_specs.items()
+            if losing(launched)
+        }
+        if losing_specs:
+            yield from _of_uncovered_paths(view, spec, pods, losing_specs, loses_data=True)
+        else:
+            yield from _of_uncovered_paths(view, spec, pods, launched_specs, loses_data=False)
+            yield from _of_empty_volumes(view, spec, pods)
 
-    Image and mounts count as they were launched. A new `scratch` counts at once.
+
+def _launched_specs(view: View, spec: PodSpec, pods: Sequence[Pod]) -> dict[str, PodSpec]:
+    """Return the definitions that running tasks were launched with, by the id of the definition.
+
+    The image and the mounts count as they were launched. Only `scratch` is taken from the present
+    `spec`, so that a change of `scratch` counts without a restart.
     """
-    for spec in (spec for spec in view.service.pods if spec.image):
-        pods = [pod for n in range(spec.count) if (pod := view.pods.get(f"{spec.type}-{n}"))]
-        running = [(pod, task) for pod in pods for task in pod.tasks if task.running]
-        launched = {task.config_id: view.launched_as(pod, task) for pod, task in running}
-        launched = {id_: replace(its, scratch=spec.scratch) for id_, its in launched.items()}
-        why = {id_: why_lost(its) for id_, its in launched.items()}
-        lost = {id_: why[id_] for id_, its in launched.items() if losing(its)}
-        if outside := {p.name: task for p, task in running if (lost or why).get(task.config_id)}:
-            first = min(outside.values(), key=lambda task: task.launched)
-            code, subject = Code.DATA_OUTSIDE_VOLUME, Subject(About.POD, spec.type)
-            text, severity = why[first.config_id], code.severity if lost else INFO
-            data = f"{code.data} {rescue(min(outside))}." if lost else ""
-            yield affecting(view, code, subject, first.launched, text, "", severity, outside, data)
-        if not lost and (
-            idle := {p.name: at for p in pods if (at := _unused_since(view, p, spec))}
-        ):
-            paths = ", ".join(spec.data_mounts or spec.volume_paths)
-            text = (
-                f"{min(idle)} runs, but has written no file to {paths}. Check where {spec.image}"
-                " keeps its data"
-            )
-            code, subject = Code.VOLUME_UNUSED, Subject(About.POD, spec.type)
-            severity = code.severity if relies_on_image(spec) else INFO
-            yield affecting(view, code, subject, min(idle.values()), text, "", severity, idle)
+    launched_specs: dict[str, PodSpec] = {}
+    for pod in pods:
+        for task in pod.tasks:
+            if task.running and task.config_id not in launched_specs:
+                launched = view.launched_as(pod, task)
+                launched_specs[task.config_id] = replace(launched, scratch=spec.scratch)
+    return launched_specs
 
 
-def _unused_since(view: View, pod: Pod, spec: PodSpec) -> float | None:
-    """Return when its first file was due, if all volumes that are not `scratch` are empty."""
-    started = running_since(pod)
-    if started is None or MOUNTS not in release_of(pod.executor).features:
+def _of_uncovered_paths(
+    view: View,
+    spec: PodSpec,
+    pods: Sequence[Pod],
+    launched_specs: Mapping[str, PodSpec],
+    loses_data: bool,
+) -> Iterator[Condition]:
+    """Yield a condition if tasks run with one of the `launched_specs` and lack a volume at a path.
+
+    Without `loses_data`, the server's data is redirected to a volume at another path, so the
+    condition is only INFO.
+    """
+    text_by_config_id = {
+        config_id: why_lost(launched) for config_id, launched in launched_specs.items()
+    }
+    task_by_instance: dict[str, Task] = {}
+    for pod in pods:
+        for task in pod.tasks:
+            if task.running and text_by_config_id.get(task.config_id):
+                task_by_instance[pod.name] = task
+    if not task_by_instance:
+        return
+    names = list(task_by_instance)
+    oldest_task = min(task_by_instance.values(), key=lambda task: task.launched)
+    text = text_by_config_id[oldest_task.config_id]
+    code = Code.DATA_OUTSIDE_VOLUME
+    severity = code.severity if loses_data else INFO
+    data = f"{code.data} {rescue(min(names))}." if loses_data else ""
+    subject = Subject(About.POD, spec.type)
+    yield affecting(view, code, subject, oldest_task.launched, text, "", severity, names, data)
+
+
+def _of_empty_volumes(view: View, spec: PodSpec, pods: Sequence[Pod]) -> Iterator[Condition]:
+    """Yield a condition if instances have run for a while, and have written no file."""
+    since_by_instance: dict[str, float] = {}
+    for pod in pods:
+        if overdue_since := _first_file_overdue_since(view, pod, spec):
+            since_by_instance[pod.name] = overdue_since
+    if not since_by_instance:
+        return
+    names = list(since_by_instance)
+    paths = ", ".join(spec.data_mounts or spec.volume_paths)
+    text = (
+        f"{min(names)} runs, but has written no file to {paths}. Check where {spec.image}"
+        " keeps its data"
+    )
+    code = Code.VOLUME_UNUSED
+    # If only shell commands of svc.yml say where the data goes, empty volumes are less suspicious.
+    severity = code.severity if relies_on_image(spec) else INFO
+    since = min(since_by_instance.values())
+    yield affecting(view, code, Subject(About.POD, spec.type), since, text, "", severity, names)
+
+
+def _first_file_overdue_since(view: View, pod: Pod, spec: PodSpec) -> float | None:
+    """Return when the first file was due, if all volumes outside `scratch` were empty afterwards.
+
+    Otherwise return None. Also return None if the executor is too old to report empty volumes.
+    """
+    started_at = running_since(pod)
+    if started_at is None or MOUNTS not in release_of(pod.executor).features:
         return None
-    due, spared = started + FIRST_FILE_SECONDS, set(map(spec.volume_named, spec.scratch))
-    known = [view.evidence.volumes.get(v.id) for v in volumes_of(view, pod) if v.path not in spared]
-    return due if known and all(k and k.is_empty and k.probed >= due for k in known) else None
+    scratch_paths = {spec.volume_named(path) for path in spec.scratch}
+    volumes = [volume for volume in volumes_of(view, pod) if volume.path not in scratch_paths]
+    if not volumes:
+        return None
+    due_at = started_at + FIRST_FILE_SECONDS
+    for volume in volumes:
+        measurement = view.evidence.volumes.get(volume.id)
+        if measurement is None or not measurement.is_empty or measurement.probed < due_at:
+            return None
+    return due_at

@@ -1,32 +1,44 @@
-"""Conditions of pod instances that do not serve, or whose tasks fail.
+"""Reports the pod instances that do not serve, or whose tasks fail.
 
-An instance has at most one of them: the first that applies explains the others.
+An instance, such as `db-0`, is one executor with its tasks and volumes. Its stored record is a
+`Pod`. A condition is a fault, or work under way, that operators are shown. `summary.py` calls
+`of_instances` with the view, a snapshot of the service.
+
+An instance gets at most one condition from this module. The possible causes are tested in a fixed
+sequence, and the first cause that applies is reported, because it explains the later symptoms. For
+example, an instance on an unreachable agent is reported as AGENT_UNREACHABLE, and not also as down.
+
+For each failed instance, the scheduler's recovery has made a decision: to wait, to replace the
+instance with empty volumes, to fail over (start it on another agent with its replicated volumes),
+or to ask an operator. The conditions quote that decision.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from holdfast.core.backups.way_back import failing_restore
+from holdfast.core.conditions.changed_secrets import ChangedSecrets
 from holdfast.core.conditions.checks import waits_for_health_check
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
-from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, instance
+from holdfast.core.conditions.condition import SERVICE, Condition, instance
 from holdfast.core.conditions.crash_loop import crash_loop, failed_tasks
+from holdfast.core.conditions.damaged_volumes import of_damaged_volumes
 from holdfast.core.conditions.data import affecting
-from holdfast.core.conditions.remedies.advice import RECOVER
-from holdfast.core.conditions.replicated_volumes import (
-    damaged_volumes,
+from holdfast.core.conditions.failover_advice import (
     failover_advice,
     failover_command,
-    pending_failover,
+    pending_failover_suffix,
 )
-from holdfast.core.conditions.secret_values import ChangedSecrets
-from holdfast.core.conditions.stamps import wrong_data
+from holdfast.core.conditions.instance_state import is_down_and_not_serving
+from holdfast.core.conditions.remedies.advice import RECOVER
+from holdfast.core.conditions.stamps import wrong_data_condition
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import KEEPING_DOWN, Activity
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import unadopted_names
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
+from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind, LastFailure
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
@@ -42,124 +54,417 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import Goal
 
 REFUSED_SECONDS = 30.0
-"""By then all agents have made an offer. An instance that fits none of them is stalled."""
+"""All agents have made an offer after this time. An instance that fits no offer is then stalled."""
 
-UNSTABLE_TIMES, UNSTABLE_SECONDS = 3, 900.0
-"""A server that has failed so often is unstable until it has run twice as long as it usually did,
-and at least for these seconds. Failures within STALLED_SECONDS count as one."""
+UNSTABLE_FAILURES = 3
+"""A server is unstable after this many failures, even if it has recovered after each failure."""
+
+UNSTABLE_SECONDS = 900.0
+"""An unstable server must run for at least this time before it counts as stable again."""
 
 STOPPED_SECONDS = 24 * 3600.0
-"""An instance that is stopped on purpose for longer may have been forgotten."""
+"""An instance that is stopped on purpose for longer may have been forgotten, and is a warning."""
 
-_FAILS_TO_RUN = (
+_TASK_FAILURE_CODES = (
     Code.INSTANCE_CRASHING,
     Code.INSTANCE_STALLED,
     Code.INSTANCE_DOWN,
     Code.INSTANCE_UNSTABLE,
     Code.TASK_FAILING,
 )
-"""What a backup's `before` has left may be the cause of these."""
+"""The codes for tasks that fail to run. Their texts get hints at possible causes."""
 
 
 def of_instances(view: View) -> list[Condition]:
-    """Return the conditions of single instances, and of a disaster."""
+    """Return the conditions of single instances, and a condition if there is a disaster.
+
+    A disaster is the loss of too many instances at the same time.
+    """
+    conditions: list[Condition] = []
+    changed_secrets = ChangedSecrets(view)
+    # This drops the instances that svc.yml no longer asks for, and sorts the others.
+    names_by_type = wanted(view.service, _names_to_diagnose(view))
+    for names in names_by_type.values():
+        for name in names:
+            if condition := _Instance(view, name, changed_secrets).find_condition():
+                conditions.append(condition)
+    if view.disaster is not None:
+        conditions.append(_disaster_condition(view))
+    return conditions
+
+
+def _names_to_diagnose(view: View) -> set[str]:
+    """Return the instances that may have a condition. A large service has few such instances."""
     names = {*view.upkeep.down, *view.starting, *view.paused, *view.verdicts, *view.failing}
-    names.update(name for name, pod in view.pods.items() if _is_suspect(pod))
+    names.update(name for name, pod in view.pods.items() if _record_shows_problem(pod))
     if view.away:
         names.update(name for name, pod in view.pods.items() if _lost_host(view, pod))
-    names -= unadopted_names(view)  # these have conditions of their own
-    found: list[Condition] = []
-    secrets = ChangedSecrets(view)
-    for of_type in wanted(view.service, names).values():
-        found += filter(None, (_Instance(view, name, secrets).condition() for name in of_type))
-    if view.disaster is not None:
-        lost = [each for each in view.verdicts.values() if each.cause is not FailureCause.DOWN]
-        since = min((each.since for each in lost), default=view.at)
-        text, pods = f"disaster: {view.disaster}", [each.pod for each in lost]
-        found.append(affecting(view, Code.DISASTER, SERVICE, since, text, RECOVER, instances=pods))
-    return found
+    # `adoption.py` reports the instances that Holdfast has yet to take over from another scheduler.
+    return names - unadopted_names(view)
 
 
-def _is_suspect(pod: Pod) -> bool:
+def _record_shows_problem(pod: Pod) -> bool:
+    """Return whether a task has failed or is not ready, or the volumes are new or wrong."""
     for task in pod.tasks:
-        if task.failed or task.failures or not (task.running or task.state is TaskState.FINISHED):
+        if task.failed or task.failures:
+            return True
+        if not task.running and task.state is not TaskState.FINISHED:
             return True
     return pod.replaced is not None or bool(pod.wrong_volumes)
 
 
 def _lost_host(view: View, pod: Pod) -> str:
-    """Return the host of the instance if Mesos has lost it; else ""."""
-    held = pod.reservation
-    if held is None or held.agent_id not in view.away or pod.name in view.link.silent:
+    """Return the host name of the instance's agent if Mesos has lost the agent, and otherwise "".
+
+    An agent that has only not yet registered with a new master does not count as lost.
+    """
+    reservation = pod.reservation
+    if reservation is None or reservation.agent_id not in view.away:
         return ""
-    return held.hostname
+    return "" if pod.name in view.link.silent else reservation.hostname
 
 
-def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Condition]:
-    """Yield the pod types of which more are down or no longer ready than the budget allows, and not
-    all on purpose. `found` are the conditions of instances and of their checks."""
-    by_type: dict[str, dict[str, Condition]] = {}
-    for each in found:
-        name = each.subject.name
-        if each.code is Code.READINESS_LOST:
-            is_down = name in view.upkeep.unready
-        else:
-            is_down = each.subject.about is About.INSTANCE and view.upkeep.down.get(name) is False
-        if is_down and view.pods[name].was_installed:
-            by_type.setdefault(type_of(name), {}).setdefault(name, each)
-    for spec in view.service.pods:
-        down = sorted(by_type.get(spec.type, {}).values(), key=lambda each: -each.severity)
-        unready = any(each.code is Code.READINESS_LOST for each in down)
-        most = max(spec.max_unavailable, 1)
-        most = min(most, spec.count - 1) if unready else most  # a warning would say that it serves
-        if len(down) > most and (unready or down[0].severity >= ERROR):
-            state = "not ready" if unready else "down"
-            text = f"{len(down)} of {spec.count} instances of {spec.type} are {state}"
-            if len(down) > spec.max_unavailable:
-                text += f", and max-unavailable is {spec.max_unavailable}"
-            since = sorted(each.since for each in down)[most]
-            subject = Subject(About.POD, spec.type)
-            all_run = all(each.code is Code.READINESS_LOST for each in down)
-            first = min(down, key=lambda each: (len(each.subject.name), each.subject.name))
-            command = first.command if all_run else RECOVER  # which has nothing for one that runs
-            code, names, data = Code.TOO_MANY_DOWN, [each.subject.name for each in down], ""
-            if spec.count == 1:
-                text = f"the only instance of {spec.type} does not serve: {down[0].text}"
-                data = "Its volumes, if any, are kept. No other instance can take its clients."
-            yield affecting(view, code, subject, since, text, command, instances=names, data=data)
+def _disaster_condition(view: View) -> Condition:
+    # The cause DOWN means that only tasks have failed, and that the agent is still reachable.
+    lost = [
+        decision for decision in view.verdicts.values() if decision.cause is not FailureCause.DOWN
+    ]
+    since = min((decision.since for decision in lost), default=view.at)
+    names = [decision.pod for decision in lost]
+    text = f"disaster: {view.disaster}"
+    return affecting(view, Code.DISASTER, SERVICE, since, text, RECOVER, instances=names)
 
 
-def _runs_again(pod: Pod, name: str) -> bool:
-    return any(task.name == name and task.state is TaskState.RUNNING for task in pod.tasks)
+class _StopOnPurpose(NamedTuple):
+    """The description of a stop that is no failure."""
+
+    text: str
+    """Why the instance is stopped."""
+    command: str
+    """The command that ends the stop or shows its details, or ""."""
+    since: float
+    """When the stop began, in seconds since the epoch."""
 
 
 class _Instance:
-    """Finds the condition of one instance that svc.yml asks for."""
+    """The search for the condition of one instance that svc.yml asks for.
 
-    def __init__(self, view: View, name: str, secrets: ChangedSecrets) -> None:
-        self._view, self._name, self._secrets = view, name, secrets
+    Each method `_check_...` tests one cause. It returns the condition if the cause applies, and
+    otherwise None.
+    """
+
+    def __init__(self, view: View, name: str, changed_secrets: ChangedSecrets) -> None:
+        self._view = view
+        """The snapshot of the service."""
+        self._name = name
+        """The name of the instance."""
+        self._changed_secrets = changed_secrets
+        """Finds the secrets whose change may be the cause of a failure."""
         self._pod = view.pods.get(name)
+        """The record of the instance, or None if it has no record yet."""
         self._decision = view.verdicts.get(name)
-        self._is_down = view.upkeep.down.get(name) is False
-        self._explain = f"holdfast explain {name}"
-        self._logs = f"holdfast logs {name}"
+        """The decision of the recovery, or None if the instance has not failed."""
+        self._is_unreachable = (
+            self._decision is not None and self._decision.cause is FailureCause.UNREACHABLE
+        )
+        """Whether the instance has failed because its agent is unreachable."""
+        self._is_not_serving = is_down_and_not_serving(view, name)
+        """Whether the instance counts as down and does not serve."""
+        self._explain_command = f"holdfast explain {name}"
+        """The command that shows what the instance waits for."""
 
-    def condition(self) -> Condition | None:
+    def find_condition(self) -> Condition | None:
+        """Return the condition for the first cause that applies, or None if no cause applies."""
         return (
-            self._has_wrong_data()
-            or self._waits_for_operator()
-            or self._stopped()
-            or self._lost()
-            or self._restore_fails()
-            or self._crashes()
-            or self._does_not_start()
-            or self._down()
-            or self._lost_between_steps()
-            or self._unstable()
+            self._check_wrong_data()
+            or self._check_needs_operator()
+            or self._check_stopped_on_purpose()
+            or self._check_failing_update()
+            or self._check_lost_agent()
+            or self._check_failing_restore()
+            or self._check_crash_loop()
+            or self._check_stalled_start()
+            or self._check_down()
+            or self._check_agent_lost_between_tasks()
+            or self._check_earlier_failures()
             or self._lacks_task()
         )
 
-    def _made(
+    def _check_wrong_data(self) -> Condition | None:
+        """Check whether a volume has other or older data than expected."""
+        # While the agent is lost, the present content of its disk is not known.
+        if self._pod is None or _lost_host(self._view, self._pod):
+            return None
+        return wrong_data_condition(self._view, self._pod)
+
+    def _check_needs_operator(self) -> Condition | None:
+        """Check whether the recovery asks an operator, or a restore no longer knows its backup."""
+        if self._decision is not None and self._decision.choice is Choice.ASK:
+            return self._condition(Code.DECISION_NEEDED, str(self._decision), RECOVER)
+        pod = self._pod
+        if pod is None or not is_half_restored(pod):
+            return None
+        backup_is_unknown = pod.source is not None and not pod.source.snapshot
+        restore = failing_restore(self._view, self._name) if backup_is_unknown else None
+        if restore is None:
+            return None
+        return self._condition(Code.RESTORE_FAILING, restore.cause, self._explain_command, CRITICAL)
+
+    def _check_stopped_on_purpose(self) -> Condition | None:
+        """Check whether the instance is down for a pause, a maintenance, a move or a backup."""
+        view = self._view
+        name = self._name
+        reasons = {
+            operation.activity: operation.about(name)
+            for operation in activities(view, name, KEEPING_DOWN)
+        }
+        if not _has_running_backup(view, name):
+            reasons.pop(Activity.BACKUP_STOP, None)
+        in_mesos_maintenance = name in view.upkeep.going and name not in view.link.silent
+        if not reasons and not in_mesos_maintenance and self._decision is None:
+            return None
+        stop = self._describe_stop(reasons, in_mesos_maintenance)
+        if stop is None:
+            return None
+        severity = WARNING if view.at - stop.since >= STOPPED_SECONDS else INFO
+        return self._condition(Code.INSTANCE_STOPPED, stop.text, stop.command, severity, stop.since)
+
+    def _describe_stop(
+        self, reasons: Mapping[Activity, str], in_mesos_maintenance: bool
+    ) -> _StopOnPurpose | None:
+        """Return why the instance is stopped on purpose, or None if it is not.
+
+        `reasons` has a description of each operation that keeps the instance down.
+        `in_mesos_maintenance` means that the scheduler has accepted an inverse offer for its agent.
+        """
+        view = self._view
+        name = self._name
+        pod = self._pod
+        decision = self._decision
+        since = self._since()
+        if Activity.PAUSE in reasons and not self._is_unreachable:
+            # A paused task is launched with a command that only sleeps.
+            pause_times = [task.launched for task in pod.tasks if task.paused] if pod else []
+            since = min(since, *pause_times, view.at)
+            return _StopOnPurpose(reasons[Activity.PAUSE], f"holdfast pod resume {name}", since)
+        if decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
+            text = f"{name}: {decision.reason}{pending_failover_suffix(view, name)}"
+            return _StopOnPurpose(text, "holdfast maintenance show", since)
+
+        has_stopped = self._is_not_serving or name in view.starting
+        if not has_stopped or self._may_run_on_unreachable_agent():
+            return None
+        if Activity.MOVE_STOP in reasons:
+            return _StopOnPurpose(reasons[Activity.MOVE_STOP], "", view.moves[name].since)
+        if Activity.MAINTENANCE in reasons and pod and pod.reservation:
+            host = pod.reservation.hostname
+            state = "is being stopped" if pod.has_live_tasks else "is stopped"
+            text = f"{name} {state} for the maintenance of {host}"
+            maintenance_began = view.upkeep.cordons[host].at
+            return _StopOnPurpose(text, f"holdfast maintenance end {host}", maintenance_began)
+        if in_mesos_maintenance:
+            text = f"{name} is down while its agent is in maintenance"
+            return _StopOnPurpose(text, "holdfast maintenance show", since)
+        if reasons:
+            first_reason = next(iter(reasons.values()))
+            command = "holdfast backup runs" if Activity.BACKUP_STOP in reasons else ""
+            return _StopOnPurpose(first_reason, command, since)
+        return None
+
+    def _may_run_on_unreachable_agent(self) -> bool:
+        """Return whether the agent became unreachable before Mesos confirmed the end of a task."""
+        if self._pod is None:
+            return False
+        if self._is_unreachable and self._pod.has_live_tasks:
+            return True
+        return any(task.uncertain for task in self._pod.tasks)
+
+    def _check_failing_update(self) -> Condition | None:
+        """Check whether the instance fails with the definition of the update that is under way."""
+        if self._name not in self._view.failing or self._is_unreachable:
+            return None
+        text = self._view.failing[self._name]
+        if self._pod and (cause := instance_cause(self._pod)):
+            text += f": {cause.failed.text}"
+        return self._condition(Code.UPDATE_FAILING, text, "holdfast plan show deploy")
+
+    def _check_lost_agent(self) -> Condition | None:
+        """Check whether the instance has failed because of an agent, and not only of its tasks."""
+        decision = self._decision
+        if decision is None or decision.cause is FailureCause.DOWN:
+            return None
+        code = Code.AGENT_UNREACHABLE
+        if decision.keeps_data:  # The volumes are replicated, so any agent can attach them.
+            advice = failover_advice(self._view, decision)
+            return self._condition(code, advice.text, advice.command, advice.severity)
+        spec = self._view.service.pod(type_of(self._name))
+        severity = CRITICAL if needs_operator(decision, spec) else ERROR
+        full_disk_hint = why_agent_ended(self._pod, decision.since)
+        text = f"{self._name}: {full_disk_hint}{decision.reason}"
+        return self._condition(code, text, RECOVER, severity)
+
+    def _check_failing_restore(self) -> Condition | None:
+        """Check whether a restore from a backup fails, and is not expected to succeed later."""
+        restore = failing_restore(self._view, self._name)
+        if restore is None or not restore.lasting:
+            return None
+        return self._condition(Code.RESTORE_FAILING, restore.cause, self._explain_command)
+
+    def _check_crash_loop(self) -> Condition | None:
+        """Check whether a task has failed at least twice in a row."""
+        view = self._view
+        loop = crash_loop(view, self._pod)
+        if loop is None:
+            return None
+        code = Code.INSTANCE_CRASHING if loop.is_vital else Code.TASK_FAILING
+        since = min(self._since(), loop.since)
+        damage = next(of_damaged_volumes(view, self._pod), None) if loop.is_vital else None
+        if damage is not None:
+            # The volume cannot be mounted, so the task has no log that an operator could read.
+            subject = instance(self._name)
+            text = f"{subject} cannot start, because {damage.subject} is damaged"
+            return affecting(view, code, subject, since, text, damage.command, data=damage.data)
+        text = f"{self._name}: {how_failed(loop.task)}"
+        return self._condition(code, text, self._logs_command(loop.task), since=since)
+
+    def _check_stalled_start(self) -> Condition | None:
+        """Check whether the instance has found no agent, or has not become ready, for too long."""
+        view = self._view
+        trying_since = max(view.starting.get(self._name, view.at), self._released_by_move_at())
+        seconds = view.at - trying_since
+        if seconds < STALLED_SECONDS and not self._fits_no_agent(seconds):
+            return None
+        text = f"{self._name} has not started for {duration(seconds)}{self._wait_reason_suffix()}"
+        return self._condition(Code.INSTANCE_STALLED, text, self._explain_command)
+
+    def _fits_no_agent(self, waited_seconds: float) -> bool:
+        """Return whether the instance still lacks an agent after all agents have made an offer."""
+        has_agent = self._pod is not None and self._pod.reservation is not None
+        if has_agent or waited_seconds < REFUSED_SECONDS:
+            return False
+        refusals_by_agent = self._view.explanations[self._name].agents
+        return bool(refusals_by_agent)
+
+    def _released_by_move_at(self) -> float:
+        """Return when a move to another agent let the stopped instance start again, or else 0."""
+        move = self._view.moves.get(self._name)
+        if move and move.stopped_at and move.phase is not MovePhase.DONE:
+            return move.since
+        return 0.0
+
+    def _check_down(self) -> Condition | None:
+        """Check whether the instance counts as down, after a failure or in a planned restart.
+
+        A planned restart is only INFO, until it takes too long. The first start of an instance has
+        no condition of its own, because it is part of the deployment.
+        """
+        view = self._view
+        name = self._name
+        pod = self._pod
+        if pod is None or name not in view.upkeep.down:
+            return None
+        if not self._is_not_serving:
+            text = f"{name} serves again, and must stay ready for a while (min-ready-secs)"
+            if waits_for_health_check(view, pod):
+                text = f"{name} runs again, and waits for its health check to pass"
+            return self._condition(Code.INSTANCE_RESTARTING, text, "")
+        if why_down := self._why_down_unplanned(pod):
+            return self._condition(Code.INSTANCE_DOWN, why_down, self._explain_command)
+        if not pod.was_installed:
+            return None
+        text = f"{name} is being {_doing(pod)}{self._wait_reason_suffix()}"
+        return self._condition(Code.INSTANCE_RESTARTING, text, "")
+
+    def _why_down_unplanned(self, pod: Pod) -> str | None:
+        """Return the text for an instance that has failed or is late; None in a normal restart."""
+        view = self._view
+        name = self._name
+        if self._decision is not None or _has_unresolved_failure(view, pod):
+            failover = pending_failover_suffix(view, name)
+            return f"{name} is down{self._failure_suffix(pod)}{failover}"
+
+        down_seconds = view.at - self._since()
+        allowed_seconds = STALLED_SECONDS
+        task_specs = view.service.pod(pod.type).tasks
+        if pod.stopping:
+            allowed_seconds += max((spec.kill_grace_period for spec in task_specs), default=0)
+        if down_seconds >= allowed_seconds:
+            return f"{name} has been down for {duration(down_seconds)}{self._wait_reason_suffix()}"
+        if host := _lost_host(view, pod):
+            # The instance had no task on the agent, so no status update has reported the loss.
+            return f"{name} is down: Mesos has lost its agent {host}"
+        return None
+
+    def _failure_suffix(self, pod: Pod) -> str:
+        """Return ": " and the failure of a task, or else what the instance waits for."""
+        wait_reason = self._wait_reason_suffix()
+        cause = instance_cause(pod)
+        if cause is None or cause.over:
+            return wait_reason
+        if wait_reason and _is_task_in_state_running(pod, cause.task):
+            return wait_reason  # For a task that runs again, this text includes the failure.
+        return f": {cause.task}: {cause.failed}"
+
+    def _check_agent_lost_between_tasks(self) -> Condition | None:
+        """Check whether the agent was lost while the instance had no task running.
+
+        The previous tasks have finished, so the instance does not count as down. But its next tasks
+        cannot start.
+        """
+        view = self._view
+        name = self._name
+        pod = self._pod
+        if pod is None or pod.has_live_tasks:
+            return None
+        host = _lost_host(view, pod)
+        has_more_to_start = pod.deployed is None or name in view.starting
+        if not host or not has_more_to_start:
+            return None
+        text = f"{name} cannot start: Mesos has lost its agent {host}"
+        command = failover_command(view, name) if pod.data_outlives_agent else self._explain_command
+        return self._condition(Code.INSTANCE_DOWN, text, command)
+
+    def _check_earlier_failures(self) -> Condition | None:
+        """Check whether the instance serves, but a long-running task is dead or fails often."""
+        name = self._name
+        for spec, task in failed_tasks(self._view, self._pod):
+            failure = task.failed
+            if failure is None or spec.goal is not Goal.RUNNING:
+                continue
+            command = self._logs_command(task)
+            if task.dead and task.stopping is None:
+                text = f"{name}: {task.name} does not run: {failure}{self._wait_reason_suffix()}"
+                return self._condition(Code.TASK_FAILING, text, command, WARNING, task.since)
+            if _is_unstable(self._view, name, task, failure):
+                text = f"{name} serves, but {task.name} fails again and again: {failure}"
+                return self._condition(Code.INSTANCE_UNSTABLE, text, command, since=failure.first)
+        return None
+
+    def _lacks_task(self) -> Condition | None:
+        """Check whether the instance serves while another long-running task is not ready."""
+        view = self._view
+        name = self._name
+        pod = self._pod
+        if pod is None or not pod.was_installed:
+            return None
+        deployed_task_names = planned_tasks(view.service, pod.type, pod.index)
+        for task in pod.tasks:
+            if task.running or task.name not in deployed_task_names:
+                continue
+            spec = view.service.pod(pod.type).task(task.name)
+            if spec.goal is not Goal.RUNNING:
+                continue
+            seconds = view.at - task.since
+            allowed_seconds = STALLED_SECONDS + (spec.kill_grace_period if task.stopping else 0)
+            if seconds < allowed_seconds:
+                text = f"{name} serves, and its task {task.name} is being started"
+                return self._condition(Code.INSTANCE_RESTARTING, text, "", since=task.since)
+            text = f"{name} serves, but {task.name} has not been ready for {duration(seconds)}"
+            command = self._logs_command(task)
+            return self._condition(Code.TASK_FAILING, text, command, WARNING, task.since)
+        return None
+
+    def _condition(
         self,
         code: Code,
         text: str,
@@ -167,236 +472,96 @@ class _Instance:
         severity: Severity | None = None,
         since: float | None = None,
     ) -> Condition:
-        view, pod, since = self._view, self._pod, self._since() if since is None else since
-        if pod is not None and pod.tasks and code in _FAILS_TO_RUN:
-            owed = owing_after(pod, view.launched_as(pod, pod.tasks[0]))
-            text += "".join(f". {words}" for _, words in owed)
-        if pod is not None and code in (*_FAILS_TO_RUN, Code.UPDATE_FAILING):
-            text += self._secrets.of(pod)
+        """Return a condition of the instance. For a failure, append hints at possible causes.
+
+        `severity` defaults to the severity of the code, and `since` to when the instance went down.
+        """
+        view = self._view
+        pod = self._pod
+        if since is None:
+            since = self._since()
+        if pod is not None and pod.tasks and code in _TASK_FAILURE_CODES:
+            # An interrupted backup may have run its `before` shell command, but not its `after`.
+            for _backup_task, hint in owing_after(pod, view.launched_as(pod, pod.tasks[0])):
+                text += f". {hint}"
+        if pod is not None and code in (*_TASK_FAILURE_CODES, Code.UPDATE_FAILING):
+            text += self._changed_secrets.hints_for(pod)
         return affecting(view, code, instance(self._name), since, text, command, severity)
 
     def _since(self) -> float:
-        """Return since when it does not serve. The records may know more than this scheduler."""
-        view, name = self._view, self._name
-        known = [view.at, view.upkeep.since.get(name), view.starting.get(name)]
-        if self._decision is not None:
-            known.append(self._decision.since)
-        if self._is_down and self._pod is not None and not self._pod.has_live_tasks:
-            last = max(self._pod.tasks, key=lambda task: task.since, default=None)
-            known.append(last.since if last is not None and last.stopping is None else None)
-        return min(filter(None, known), default=view.at)
+        """Return the earliest known time since which the instance does not serve.
 
-    def _has_wrong_data(self) -> Condition | None:
-        """While the agent is away, nobody knows what its disk has."""
+        The stored records can have an earlier time than this scheduler process has observed.
+        """
+        view = self._view
         pod = self._pod
-        return None if pod is None or _lost_host(self._view, pod) else wrong_data(self._view, pod)
+        times = [view.at, view.upkeep.since.get(self._name), view.starting.get(self._name)]
+        if self._decision is not None:
+            times.append(self._decision.since)
+        if self._is_not_serving and pod is not None and not pod.has_live_tasks:
+            last_ended = max(pod.tasks, key=lambda task: task.since, default=None)
+            if last_ended is not None and last_ended.stopping is None:
+                times.append(last_ended.since)
+        known_times = [time for time in times if time]  # None and 0 both mean "not known".
+        return min(known_times, default=view.at)
 
-    def _waits_for_operator(self) -> Condition | None:
-        view, name, pod = self._view, self._name, self._pod
-        if self._decision is not None and self._decision.choice is Choice.ASK:
-            return self._made(Code.DECISION_NEEDED, str(self._decision), RECOVER)
-        lacks_backup = pod and is_half_restored(pod) and pod.source and not pod.source.snapshot
-        if lacks_backup and (restore := failing_restore(view, name)) is not None:
-            return self._made(Code.RESTORE_FAILING, restore.cause, self._explain, CRITICAL)
-        return None
-
-    def _stopped(self) -> Condition | None:
-        """Return the condition of an instance that is down on purpose."""
-        view, name, pod, decision = self._view, self._name, self._pod, self._decision
-        held = pod.reservation if pod else None
-        is_away = self._is_down or name in view.starting
-        serviced = name in view.upkeep.going and name not in view.link.silent
-        why = {each.activity: each.about(name) for each in activities(view, name, KEEPING_DOWN)}
-        if not _backup_runs(view, name):
-            why.pop(Activity.BACKUP_STOP, None)
-        if not why and not serviced and decision is None:
-            return None
-        since = self._since()
-        is_lost = decision is not None and decision.cause is FailureCause.UNREACHABLE
-        if Activity.PAUSE in why and not is_lost:
-            text, command = why[Activity.PAUSE], f"holdfast pod resume {name}"
-            paused = (task.launched for task in (pod.tasks if pod else ()) if task.paused)
-            since = min(since, *paused, view.at)
-        elif decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
-            text = f"{name}: {decision.reason}{pending_failover(view, name)}"
-            command = "holdfast maintenance show"
-        elif pod is not None and any(t.uncertain or (is_lost and t.live) for t in pod.tasks):
-            return None  # nobody has confirmed a stop
-        elif is_away and Activity.MOVE_STOP in why:
-            text, command, since = why[Activity.MOVE_STOP], "", view.moves[name].since
-        elif is_away and Activity.MAINTENANCE in why and pod and held:
-            how = "is being stopped" if pod.has_live_tasks else "is stopped"
-            text = f"{name} {how} for the maintenance of {held.hostname}"
-            command = f"holdfast maintenance end {held.hostname}"
-            since = view.upkeep.cordons[held.hostname].at
-        elif is_away and serviced:
-            text, command = (
-                f"{name} is down while its agent is in maintenance",
-                "holdfast maintenance show",
-            )
-        elif is_away and why:
-            text = next(iter(why.values()))
-            command = "holdfast backup runs" if Activity.BACKUP_STOP in why else ""
-        else:
-            return None
-        severity = WARNING if view.at - since >= STOPPED_SECONDS else INFO
-        return self._made(Code.INSTANCE_STOPPED, text, command, severity, since)
-
-    def _lost(self) -> Condition | None:
-        view, name, decision = self._view, self._name, self._decision
-        is_lost = decision is not None and decision.cause is FailureCause.UNREACHABLE
-        if name in view.failing and not is_lost:
-            cause = instance_cause(self._pod) if self._pod else None
-            text = f"{view.failing[name]}: {cause.failed.text}" if cause else view.failing[name]
-            return self._made(Code.UPDATE_FAILING, text, "holdfast plan show deploy")
-        if decision is None or decision.cause is FailureCause.DOWN:
-            return None
-        if decision.keeps_data:
-            return self._made(Code.AGENT_UNREACHABLE, *failover_advice(view, decision))
-        waits = needs_operator(decision, view.service.pod(type_of(name)))
-        text = f"{name}: {why_agent_ended(self._pod, decision.since)}{decision.reason}"
-        return self._made(Code.AGENT_UNREACHABLE, text, RECOVER, CRITICAL if waits else ERROR)
-
-    def _restore_fails(self) -> Condition | None:
-        restore = failing_restore(self._view, self._name)
-        if restore is None or not restore.lasting:
-            return None
-        return self._made(Code.RESTORE_FAILING, restore.cause, self._explain)
-
-    def _crashes(self) -> Condition | None:
-        """The first failure is tried again at once."""
-        view, subject = self._view, instance(self._name)
-        loop = crash_loop(view, self._pod)
-        if loop is None:
-            return None
-        code = Code.INSTANCE_CRASHING if loop.is_vital else Code.TASK_FAILING
-        since = min(self._since(), loop.since)
-        if loop.is_vital and (cause := next(damaged_volumes(view, self._pod), None)):  # no log
-            text = f"{subject} cannot start, because {cause.subject} is damaged"
-            return affecting(view, code, subject, since, text, cause.command, data=cause.data)
-        text = f"{self._name}: {how_failed(loop.task)}"
-        return self._made(code, text, f"{self._logs} {loop.task.name}", since=since)
-
-    def _does_not_start(self) -> Condition | None:
-        view, name = self._view, self._name
-        lasts = view.at - max(view.starting.get(name, view.at), self._released())
-        if lasts < STALLED_SECONDS:
-            is_placed = self._pod is not None and self._pod.reservation is not None
-            if is_placed or lasts < REFUSED_SECONDS or not view.explanations[name].agents:
-                return None
-        text = f"{name} has not started for {duration(lasts)}{self._waits()}"
-        return self._made(Code.INSTANCE_STALLED, text, self._explain)
-
-    def _released(self) -> float:
-        """Return when a move that had stopped it let it start again; 0 without one."""
-        move = self._view.moves.get(self._name)
-        return move.since if move and move.stopped_at and move.phase is not MovePhase.DONE else 0.0
-
-    def _waits(self) -> str:
+    def _wait_reason_suffix(self) -> str:
+        """Return ": " and what the instance waits for, or "" if it waits for nothing."""
         explanation = self._view.explanations.get(self._name)
         return f": {explanation.reason}" if explanation else ""
 
-    def _down(self) -> Condition | None:
-        """A first start is part of the deployment. A stop on request is no failure, at first."""
-        view, name, pod = self._view, self._name, self._pod
-        if pod is None or name not in view.upkeep.down:
-            return None
-        if not self._is_down:
-            text = f"{name} serves again, and must stay ready for a while (min-ready-secs)"
-            if waits_for_health_check(view, pod):
-                text = f"{name} runs again, and waits for its health check to pass"
-            return self._made(Code.INSTANCE_RESTARTING, text, "")
-        failed = (
-            t.failures and not t.stopping and not t.available
-            for _, t in failed_tasks(self._view, self._pod)
-        )
-        if self._decision is not None or any(failed):
-            cause = instance_cause(pod)
-            why = self._waits()  # which has the failure, too, of a task that runs again
-            if cause and not cause.over and not (why and _runs_again(pod, cause.task)):
-                why = f": {cause.task}: {cause.failed}"
-            text = f"{name} is down{why}{pending_failover(view, name)}"
-            return self._made(Code.INSTANCE_DOWN, text, self._explain)
-        lasts = view.at - self._since()
-        graces = (each.kill_grace_period for each in view.service.pod(pod.type).tasks)
-        if lasts >= STALLED_SECONDS + (max(graces, default=0) if pod.stopping else 0):
-            text = f"{name} has been down for {duration(lasts)}{self._waits()}"
-            return self._made(Code.INSTANCE_DOWN, text, self._explain)
-        if host := _lost_host(view, pod):  # it had no task there, so no status tells of the loss
-            text = f"{name} is down: Mesos has lost its agent {host}"
-            return self._made(Code.INSTANCE_DOWN, text, self._explain)
-        if not pod.was_installed:
-            return None
-        text = f"{name} is being {_doing(pod)}{self._waits()}"
-        return self._made(Code.INSTANCE_RESTARTING, text, "")
-
-    def _lost_between_steps(self) -> Condition | None:
-        """Its tasks have finished, so it is not down. But the next ones cannot start."""
-        view, name, pod = self._view, self._name, self._pod
-        if pod is None or pod.has_live_tasks or not (host := _lost_host(view, pod)):
-            return None
-        if pod.deployed is not None and name not in view.starting:
-            return None
-        text = f"{name} cannot start: Mesos has lost its agent {host}"
-        command = failover_command(view, name) if pod.data_outlives_agent else self._explain
-        return self._made(Code.INSTANCE_DOWN, text, command)
-
-    def _unstable(self) -> Condition | None:
-        """Return the condition of an instance that serves, and has a task that does not last."""
-        for spec, task in failed_tasks(self._view, self._pod):
-            failed = task.failed
-            if failed is None or spec.goal is not Goal.RUNNING:
-                continue
-            command = f"{self._logs} {task.name}"
-            if task.dead and task.stopping is None:
-                text = f"{self._name}: {task.name} does not run: {failed}{self._waits()}"
-                return self._made(Code.TASK_FAILING, text, command, WARNING, task.since)
-            span = failed.at - max(failed.first, _last_change(self._view, self._name, task))
-            if failed.times < UNSTABLE_TIMES or failed.kind is FailureKind.AGENT_LOST:
-                continue
-            calm = min(max(2 * span / (failed.times - 1), UNSTABLE_SECONDS), FORGOTTEN_SECONDS)
-            if span >= STALLED_SECONDS and self._view.at - failed.at < calm:
-                text = f"{self._name} serves, but {task.name} fails again and again: {failed}"
-                return self._made(Code.INSTANCE_UNSTABLE, text, command, since=failed.first)
-        return None
-
-    def _lacks_task(self) -> Condition | None:
-        """Return the condition of an instance that serves while another of its tasks starts."""
-        view, name, pod = self._view, self._name, self._pod
-        if pod is None or not pod.was_installed:
-            return None
-        planned = planned_tasks(view.service, pod.type, pod.index)
-        for task in pod.tasks:
-            if task.running or task.name not in planned:
-                continue
-            spec = view.service.pod(pod.type).task(task.name)
-            if spec.goal is not Goal.RUNNING:
-                continue
-            lasts = view.at - task.since
-            if lasts < STALLED_SECONDS + (spec.kill_grace_period if task.stopping else 0):
-                text = f"{name} serves, and its task {task.name} is being started"
-                return self._made(Code.INSTANCE_RESTARTING, text, "", since=task.since)
-            text = f"{name} serves, but {task.name} has not been ready for {duration(lasts)}"
-            command = f"{self._logs} {task.name}"
-            return self._made(Code.TASK_FAILING, text, command, WARNING, task.since)
-        return None
+    def _logs_command(self, task: Task) -> str:
+        return f"holdfast logs {self._name} {task.name}"
 
 
-def _last_change(view: View, name: str, task: Task) -> float:
-    """Return when the task last got another definition, or its instance larger volumes or another
-    agent. Each may have removed the cause of earlier failures."""
-    times = [each.at or 0.0 for each in view.revisions if each.config == task.config_id]
+def _has_unresolved_failure(view: View, pod: Pod) -> bool:
+    """Return whether a task has failed, has not recovered yet, and is not being killed."""
+    return any(
+        task.failures and not task.stopping and not task.available
+        for _spec, task in failed_tasks(view, pod)
+    )
+
+
+def _is_task_in_state_running(pod: Pod, task_name: str) -> bool:
+    return any(task.name == task_name and task.state is TaskState.RUNNING for task in pod.tasks)
+
+
+def _is_unstable(view: View, name: str, task: Task, failure: LastFailure) -> bool:
+    """Return whether the task has failed repeatedly, and has not yet run long enough since.
+
+    The task must run for twice its average time between two failures, and for at least
+    UNSTABLE_SECONDS. For example, a task that failed every hour is stable again after two hours.
+    """
+    if failure.times < UNSTABLE_FAILURES or failure.kind is FailureKind.AGENT_LOST:
+        return False
+    series_began = max(failure.first, _last_possible_fix(view, name, task))
+    series_seconds = failure.at - series_began
+    if series_seconds < STALLED_SECONDS:
+        return False  # Failures within such a short time count as a single failure.
+    required_seconds = max(2 * series_seconds / (failure.times - 1), UNSTABLE_SECONDS)
+    return view.at - failure.at < min(required_seconds, FORGOTTEN_SECONDS)
+
+
+def _last_possible_fix(view: View, name: str, task: Task) -> float:
+    """Return the time of the last change that may have removed the cause of failures, or else 0.
+
+    Such a change is a new definition of the task, a larger volume, or a move to another agent.
+    """
+    times = [revision.at or 0.0 for revision in view.revisions if revision.config == task.config_id]
     for volume in volumes_of(view, view.pods[name]):
-        order = order_of(view.sizes, name, volume.path)
-        if order is not None and order.size_mb <= volume.size_mb:
-            times.append(order.at)
-    if (move := view.moves.get(name)) is not None and move.phase is MovePhase.DONE:
+        resize = order_of(view.sizes, name, volume.path)
+        if resize is not None and resize.size_mb <= volume.size_mb:
+            times.append(resize.at)
+    move = view.moves.get(name)
+    if move is not None and move.phase is MovePhase.DONE:
         times.append(move.since)
     return max(times, default=0.0)
 
 
 def _doing(pod: Pod) -> str:
-    if pod.source is not None or pod.home is not None:
+    """Return the phrase that completes "db-0 is being ..." for a planned restart."""
+    takes_part_in_restore = pod.source is not None or pod.home is not None
+    if takes_part_in_restore:
         return "restored"
     if pod.moved is not None:
         return "started on its new agent"
@@ -405,9 +570,9 @@ def _doing(pod: Pod) -> str:
 
 def is_stopped_for_running_backup(view: View, name: str) -> bool:
     """Return whether the instance is stopped for a backup that is still under way."""
-    return is_stopped_for_backup(view.pods.get(name)) and _backup_runs(view, name)
+    return is_stopped_for_backup(view.pods.get(name)) and _has_running_backup(view, name)
 
 
-def _backup_runs(view: View, name: str) -> bool:
-    results = (view.results.get((plan, name)) for plan in view.service.backups)
-    return any(each and each.running for each in results)
+def _has_running_backup(view: View, name: str) -> bool:
+    results_by_backup = (view.results.get((plan, name)) for plan in view.service.backups)
+    return any(results and results.running for results in results_by_backup)

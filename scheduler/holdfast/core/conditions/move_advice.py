@@ -1,73 +1,122 @@
-"""Proposes a move for volumes that cannot become where they are what they should be."""
+"""Suggests a move if the volumes of a pod instance cannot be changed in place.
+
+An existing volume keeps its type of disk, its profile, its encryption and its kind of storage, even
+if svc.yml changes. A volume also cannot grow beyond its disk. The command `holdfast pod move`
+solves all of these, because it copies the data to new volumes that are created as svc.yml asks.
+
+`holdfast explain` shows the sentences of `move_advice`. They are advice, and raise no alarm. All
+functions read the view, a snapshot of the service. A local volume is a persistent volume on one
+agent. A replicated volume is an image in a Ceph pool, which is called a "storage".
+"""
 
 from collections.abc import Iterator
 
-from holdfast.core.conditions.storage import conversion_advice
 from holdfast.core.evidence.volumes import Short
 from holdfast.core.instances.activity import activities
 from holdfast.core.instances.activity_table import Activity
+from holdfast.core.records.kept_kind import has_other_kind, has_storages
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.view import View
-from holdfast.service.model import VolumeKind, VolumeSpec
+from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of
 
-_OF_THE_DISK = (Short.DISK, Short.DISK_SOON, Short.FULL)
-_OF_THE_SIZE = (Short.SIZE, Short.SIZE_SOON)
+_DISK_SHORTAGES = (Short.DISK, Short.DISK_SOON, Short.FULL)
+"""With these shortages, the file system that holds a volume is full, or will be full soon."""
+
+_SIZE_SHORTAGES = (Short.SIZE, Short.SIZE_SOON)
+"""With these shortages, the data has reached the size of the volume, or will reach it soon."""
 
 
 def move_advice(view: View, name: str) -> list[str]:
-    """Return a sentence for each volume of the instance that a move would help. It is no alarm."""
+    """Return the advice for each volume of the instance that a move would help."""
     pod = view.pods.get(name)
     if pod is None or pod.reservation is None or view.uninstalling is not None:
         return []
-    if activities(view, name, [Activity.MOVE]):
+    is_moving = bool(activities(view, name, [Activity.MOVE]))
+    spec = _spec_of_type(view, pod.type)
+    if is_moving or spec is None or pod.index >= spec.count:
         return []
-    specs = [spec for spec in view.service.pods if spec.type == pod.type and pod.index < spec.count]
-    if specs and (conversion := conversion_advice(view, pod, specs[0])):
-        return [conversion]
-    asked = {volume.path: volume for spec in specs for volume in spec.volumes}
-    host, command = pod.reservation.hostname, f"`holdfast pod move {name}`"
-    found = []
-    for volume in (each for each in pod.reservation.volumes if each.path in asked):
-        if differences := list(_differences(volume, asked[volume.path])):
-            found.append(
+    if has_other_kind(spec, pod, view.replicas):
+        return [_advice_to_convert(view, pod, spec)]
+
+    wanted_by_path = {wanted.path: wanted for wanted in spec.volumes}
+    host = pod.reservation.hostname
+    command = f"`holdfast pod move {name}`"
+    advice = []
+    for volume in pod.reservation.volumes:
+        if volume.path not in wanted_by_path:
+            continue
+        if differences := list(_describe_differences(volume, wanted_by_path[volume.path])):
+            advice.append(
                 f"Volume {volume.path} {', and '.join(differences)}. To get that with its data,"
                 f" type {command}; add `--to {host}` for another disk of the same machine."
             )
-        elif _has_no_room(view, volume):
-            larger = (
-                "set a larger `size` in svc.yml and " if volume.kind is VolumeKind.MOUNT else ""
-            )
-            found.append(
+        elif _cannot_grow_in_place(view, volume):
+            is_mount_disk = volume.kind is VolumeKind.MOUNT
+            first_step = "set a larger `size` in svc.yml and " if is_mount_disk else ""
+            advice.append(
                 f"Volume {volume.path} cannot grow on {host}: its disk is short of space. To take"
-                f" its data to another disk, {larger}type {command}."
+                f" its data to another disk, {first_step}type {command}."
             )
-    return found
+    return advice
+
+
+def _spec_of_type(view: View, pod_type: str) -> PodSpec | None:
+    """Return the definition of the pod type, or None if svc.yml no longer has that type."""
+    return next((spec for spec in view.service.pods if spec.type == pod_type), None)
+
+
+def _advice_to_convert(view: View, pod: Pod, spec: PodSpec) -> str:
+    """Return the advice for an instance whose volumes are in another storage than svc.yml names."""
+    storage_by_path = has_storages(pod, view.replicas)
+    present_storages = sorted(set(storage_by_path.values()))
+    wanted_storages = storages_of(spec)
+    if present_storages == [LOCAL]:
+        present = "local and do not fail over"
+    else:
+        present = f"in storage {', '.join(present_storages)}"
+    wanted = "local ones" if wanted_storages == [LOCAL] else f"storage {', '.join(wanted_storages)}"
+    return (
+        f"Its volumes are {present}, but svc.yml asks for {wanted}. To get that with its data, type"
+        f" `holdfast pod move {pod.name} --storage {wanted_storages[0]}`."
+    )
+
+
+def _describe_differences(volume: Volume, wanted: VolumeSpec) -> Iterator[str]:
+    """Yield a phrase for each difference from svc.yml that only a new volume can remove."""
+    if volume.kind is not wanted.kind:
+        yield f"has the type {volume.kind.value}, but svc.yml asks for {wanted.kind.value}"
+        return
+    allowed_profiles = wanted.profiles or (None,)  # Without profiles, the disk must have none.
+    if volume.profile not in allowed_profiles:
+        present = f"the profile {volume.profile}" if volume.profile else "no profile"
+        yield f"has {present}, but svc.yml asks for {' or '.join(wanted.profiles) or 'none'}"
+    if volume.kind is VolumeKind.MOUNT and volume.size_mb < wanted.size_mb:
+        yield f"is a disk of {volume.size_mb:.0f} MB, but svc.yml asks for {wanted.size_mb} MB"
+
+
+def _cannot_grow_in_place(view: View, volume: Volume) -> bool:
+    """Return whether the volume is short of space, and growing it on its disk would not help."""
+    measurement = view.evidence.volumes.get(volume.id)
+    if measurement is None:
+        return False
+    if any(shortage in measurement.short for shortage in _DISK_SHORTAGES):
+        return True
+    is_mount_disk = volume.kind is VolumeKind.MOUNT  # It takes an entire disk, so it cannot grow.
+    return is_mount_disk and any(shortage in measurement.short for shortage in _SIZE_SHORTAGES)
 
 
 def command_to_encrypt(view: View, pod: Pod) -> str:
-    """Return the command that copies its data to new volumes of the kind that svc.yml asks for.
-    Local ones stay on their host, unless the policy forbids that."""
-    asked = (s for spec in view.service.pods if spec.type == pod.type for s in storages_of(spec))
-    storage, held = min(asked, default=LOCAL), pod.reservation
-    if storage != LOCAL or held is None or not held.volumes:
+    """Return the command that copies the instance's data to new volumes as svc.yml defines them.
+
+    Local volumes stay on their host, unless the operator's policy forbids the region of that host.
+    """
+    spec = _spec_of_type(view, pod.type)
+    wanted_storages = storages_of(spec) if spec is not None else []
+    storage = min(wanted_storages, default=LOCAL)
+    reservation = pod.reservation
+    if storage != LOCAL or reservation is None or not reservation.volumes:
         return f"holdfast pod move {pod.name} --storage {storage}"
-    to = "" if view.guardrails.region(held.region) else f" --to {held.hostname}"
-    return f"holdfast pod move {pod.name}{to}"
-
-
-def _differences(volume: Volume, asked: VolumeSpec) -> Iterator[str]:
-    if volume.kind is not asked.kind:
-        yield f"has the type {volume.kind.value}, but svc.yml asks for {asked.kind.value}"
-        return
-    if volume.profile not in (asked.profiles or (None,)):
-        has = f"the profile {volume.profile}" if volume.profile else "no profile"
-        yield f"has {has}, but svc.yml asks for {' or '.join(asked.profiles) or 'none'}"
-    if volume.kind is VolumeKind.MOUNT and volume.size_mb < asked.size_mb:
-        yield f"is a disk of {volume.size_mb:.0f} MB, but svc.yml asks for {asked.size_mb} MB"
-
-
-def _has_no_room(view: View, volume: Volume) -> bool:
-    known = view.evidence.volumes.get(volume.id)
-    kinds = _OF_THE_DISK + (_OF_THE_SIZE if volume.kind is VolumeKind.MOUNT else ())
-    return known is not None and any(kind in known.short for kind in kinds)
+    region_breach = view.guardrails.region(reservation.region)
+    target = "" if region_breach else f" --to {reservation.hostname}"
+    return f"holdfast pod move {pod.name}{target}"

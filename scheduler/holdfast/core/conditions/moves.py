@@ -1,4 +1,13 @@
-"""Conditions of moves, and of hosts that are being emptied."""
+"""Reports the moves that are under way, are blocked or have failed.
+
+A move takes a pod instance to another agent with its data. The data is first copied while the
+instance runs on its source agent. Then the instance stops for a last pass of the copy. After that
+the move is SWITCHED: the instance starts on the target agent, and its old volumes are kept as
+"retired". In an evacuation, an operator has asked to move all instances away from a host.
+
+`of_moves` yields conditions: the faults, and the work under way, that operators are shown.
+`summary.py` calls it with the view, a snapshot of the service.
+"""
 
 import math
 from collections.abc import Collection, Iterator
@@ -9,111 +18,169 @@ from holdfast.core.conditions.data import affecting
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.progress.evacuations import emptying
 from holdfast.core.progress.moves import copied, retired_by, source_closed, title
-from holdfast.core.records.moves import DEFAULT_MAX_PAUSE, ENDED, Move, MovePhase
+from holdfast.core.records.moves import DEFAULT_MAX_PAUSE, ENDED, Move, MovePhase, MoveWait
 from holdfast.core.view import View
 
 BLOCKED_SECONDS = 600.0
-"""A new machine, or the instance that moved before, may take so long."""
+"""A move is reported as blocked after this time without progress. A new machine, or the instance
+that has moved before, may need this long to come up."""
 
-WAITED_SECONDS = 3600.0
-"""What ends by itself, such as a backup, may hold up the last pass for so long."""
+SELF_ENDING_WAIT_SECONDS = 3600.0
+"""Work that ends by itself, such as a backup, may delay the last pass of a move for this long."""
 
-NAMED = 3
+MAX_REFUSALS_SHOWN = 3
+"""A blocked move lists the reasons of at most this many agents that do not fit."""
 
-_DOES_NOT_START = (Code.INSTANCE_CRASHING, Code.INSTANCE_STALLED, Code.INSTANCE_DOWN)
+_BYTES_PER_KIB = 1024
+
+_NOT_SERVING_CODES = (Code.INSTANCE_CRASHING, Code.INSTANCE_STALLED, Code.INSTANCE_DOWN)
+"""The codes of an instance that does not start."""
 
 
-def of_moves(view: View, others: Collection[Condition]) -> Iterator[Condition]:
-    """Yield one condition for each move that is under way or has failed. `others` are those of the
-    instances."""
-    down = {e.instance for e in others if e.code in _DOES_NOT_START and e.severity >= ERROR}
+def of_moves(view: View, instance_conditions: Collection[Condition]) -> Iterator[Condition]:
+    """Yield a condition for each move that is under way or has failed, and for idle evacuations.
+
+    `instance_conditions` shows which instances do not start.
+    """
+    not_serving = {
+        other.instance
+        for other in instance_conditions
+        if other.code in _NOT_SERVING_CODES and other.severity >= ERROR
+    }
     for name, move in view.moves.items():
+        is_down = name in not_serving
         if move.phase is MovePhase.FAILED:
-            yield from _failed(view, move)
-        elif move.phase is MovePhase.SWITCHED and name in down:
+            yield from _of_failed_move(view, move)
+        elif move.phase is MovePhase.SWITCHED and is_down:
             yield _not_started(view, move)
         elif move.phase not in ENDED:
-            text = f"the {title(move)} is under way"
-            under_way = _of_move(view, move, Code.MOVING, move.ordered, text, "")
-            yield _blocked(view, move, name in down) or under_way
+            yield _blocked_condition(view, move, is_down) or _under_way_condition(view, move)
     for host in view.evacuations:
-        yield from _forgotten(view, host)
+        yield from _of_idle_evacuation(view, host)
 
 
-def _of_move(
-    view: View, move: Move, code: Code, since: float, text: str, command: str
-) -> Condition:
-    data = ""
-    if move.reattaches(view.pods.get(move.pod)):
-        data = "Its data is in its storage, and on neither agent. Nothing is copied."
-    return affecting(view, code, instance(move.pod), since, text, command, data=data)
+def _under_way_condition(view: View, move: Move) -> Condition:
+    requested_at = move.ordered
+    text = f"the {title(move)} is under way"
+    return _move_condition(view, move, Code.MOVING, requested_at, text, "")
 
 
-def _failed(view: View, move: Move) -> Iterator[Condition]:
-    name, host, pod = move.pod, move.source_host, view.pods.get(move.pod)
+def _of_failed_move(view: View, move: Move) -> Iterator[Condition]:
+    """Yield the condition of a failed move, as long as the instance is still on its source."""
+    pod = view.pods.get(move.pod)
     if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
-        return  # it was replaced or restored since
-    to = f" --to {move.to}" if move.to and name not in view.barred_moves else ""
-    again = f"holdfast pod move {name}{to}"
+        return  # The instance has been replaced or restored since.
     text = f"the {title(move)} has failed: {move.message}"
-    if host in view.evacuations:
-        again = f"holdfast maintenance start {host} --move"
-        text += f". Do not switch {host} off"
-    if move.storage and host not in view.evacuations:
-        again += f" --storage {move.storage}"
-    if move.limit:
-        again += f" --bandwidth {math.ceil(move.limit / 1024)}K"
+    if move.source_host in view.evacuations:
+        text += f". Do not switch {move.source_host} off"
+    text += f". To leave it where it is, type `holdfast pod move {move.pod} --cancel`"
+    yield _move_condition(
+        view, move, Code.MOVE_FAILED, move.since, text, _retry_command(view, move)
+    )
+
+
+def _retry_command(view: View, move: Move) -> str:
+    """Return the command that repeats the move with the same options."""
+    if move.source_host in view.evacuations:
+        command = f"holdfast maintenance start {move.source_host} --move"
+    else:
+        command = f"holdfast pod move {move.pod}"
+        is_target_forbidden_by_policy = move.pod in view.barred_moves
+        if move.to and not is_target_forbidden_by_policy:
+            command += f" --to {move.to}"
+        if move.storage:
+            command += f" --storage {move.storage}"
+    if move.limit:  # in bytes per second
+        command += f" --bandwidth {math.ceil(move.limit / _BYTES_PER_KIB)}K"
     if move.max_pause != DEFAULT_MAX_PAUSE:
-        again += f" --max-pause {math.ceil(move.max_pause)}s"
-    text += f". To leave it where it is, type `holdfast pod move {name} --cancel`"
-    yield _of_move(view, move, Code.MOVE_FAILED, move.since, text, again)
+        command += f" --max-pause {math.ceil(move.max_pause)}s"
+    return command
 
 
 def _not_started(view: View, move: Move) -> Condition:
+    """Return the condition of an instance that fails on its new agent, with the way back."""
     text = f"{move.pod} has moved to {move.target_host}, and does not serve there"
-    if left := retired_by(view, move):
+    if old_volume_ids := retired_by(view, move):
         host = move.source_host
-        first = f"`holdfast maintenance end {host}`, then " if source_closed(view, move) else ""
-        back = "the old volume" if move.storage else host
-        text += f". To return to {back}, type {first}`holdfast volumes restore {left[0]}`"
+        is_source_in_maintenance = source_closed(view, move)
+        first_step = f"`holdfast maintenance end {host}`, then " if is_source_in_maintenance else ""
+        # A move with `--storage` has converted the volumes to another kind of storage.
+        destination = "the old volume" if move.storage else host
+        text += (
+            f". To return to {destination}, type {first_step}`holdfast volumes restore"
+            f" {old_volume_ids[0]}`"
+        )
     command = f"holdfast logs {move.pod}"
-    return _of_move(view, move, Code.MOVE_NOT_STARTED, move.since, text, command)
+    return _move_condition(view, move, Code.MOVE_NOT_STARTED, move.since, text, command)
 
 
-def _blocked(view: View, move: Move, is_down: bool) -> Condition | None:
-    """An instance that waits for its turn is not blocked: the move before it tells."""
-    wait, stalled = view.move_waits.get(move.pod), copied(view, move).stalled
-    lasts = view.at - wait.since if wait else 0.0
-    holds_instance = is_down and move.pod in view.doubted_moves
-    is_long = holds_instance or lasts >= BLOCKED_SECONDS
-    if wait and is_long and (wait.blocked or lasts >= WAITED_SECONDS):
-        if not (wait.blocked or move.copies):
-            return None
-        refusals = [f"{host}: {why}" for host, why in list(wait.refusals.items())[:NAMED]]
-        why = f"{wait.text} ({'; '.join(refusals)})" if refusals else wait.text
-        text = f"the {title(move)} has waited for {duration(lasts)}: {why}"
-    elif stalled is not None and stalled >= BLOCKED_SECONDS:
-        lasts, text = stalled, f"the {title(move)} has copied nothing for {duration(stalled)}"
+def _blocked_condition(view: View, move: Move, is_down: bool) -> Condition | None:
+    """Return a condition if the move has waited or has copied nothing for too long; else None."""
+    wait = view.move_waits.get(move.pod)
+    stalled_seconds = copied(view, move).stalled
+    if wait is not None and _has_waited_too_long(view, move, wait, is_down):
+        has_target = move.copies
+        if not wait.blocked and not has_target:
+            return None  # The move waits for its turn. A delay shows in the move before it.
+        seconds = view.at - wait.since
+        text = f"the {title(move)} has waited for {duration(seconds)}: {_describe_wait(wait)}"
+    elif stalled_seconds is not None and stalled_seconds >= BLOCKED_SECONDS:
+        seconds = stalled_seconds
+        text = f"the {title(move)} has copied nothing for {duration(seconds)}"
     else:
         return None
     if move.source_host in view.evacuations:
         text += f". Do not switch {move.source_host} off"
     command = f"holdfast explain {move.pod}"
-    return _of_move(view, move, Code.MOVE_BLOCKED, view.at - lasts, text, command)
+    return _move_condition(view, move, Code.MOVE_BLOCKED, view.at - seconds, text, command)
 
 
-def _forgotten(view: View, host: str) -> Iterator[Condition]:
-    """Yield a host that is to be emptied, and has instances whose moves were cancelled."""
-    moves = {name: view.moves.get(name) for name in emptying(view, host).failed}
-    ended = {
-        name: move.since if move else view.evacuations[host].at
-        for name, move in moves.items()
-        if move is None or move.phase is not MovePhase.FAILED
-    }
-    if ended and view.at - (since := min(ended.values())) >= BLOCKED_SECONDS:
-        text = (
-            f"{host} is to be emptied, but no move of {', '.join(ended)} is under way. Do not"
-            f" switch it off. To keep using it, type `holdfast maintenance end {host}`"
-        )
-        command = f"holdfast maintenance start {host} --move"
-        yield condition(Code.MOVE_BLOCKED, Subject(About.AGENT, host), since, text, command)
+def _has_waited_too_long(view: View, move: Move, wait: MoveWait, is_down: bool) -> bool:
+    """Return whether the wait should be reported. A `blocked` wait may last until a person acts."""
+    waited_seconds = view.at - wait.since
+    if not wait.blocked:
+        return waited_seconds >= SELF_ENDING_WAIT_SECONDS
+    # If the records do not show for certain whether the move has switched, the move keeps the
+    # instance down. That is reported immediately.
+    keeps_instance_down = is_down and move.pod in view.doubted_moves
+    return keeps_instance_down or waited_seconds >= BLOCKED_SECONDS
+
+
+def _describe_wait(wait: MoveWait) -> str:
+    """Return what the move waits for, and why the first few agents do not fit."""
+    refusals = [f"{host}: {why}" for host, why in list(wait.refusals.items())[:MAX_REFUSALS_SHOWN]]
+    return f"{wait.text} ({'; '.join(refusals)})" if refusals else wait.text
+
+
+def _move_condition(
+    view: View, move: Move, code: Code, since: float, text: str, command: str
+) -> Condition:
+    """Return a condition of the moving instance, with the right sentence on its data."""
+    data = ""
+    if move.reattaches(view.pods.get(move.pod)):
+        # The volumes are images in Ceph, which the new agent only attaches.
+        data = "Its data is in its storage, and on neither agent. Nothing is copied."
+    return affecting(view, code, instance(move.pod), since, text, command, data=data)
+
+
+def _of_idle_evacuation(view: View, host: str) -> Iterator[Condition]:
+    """Yield a condition if instances stay on a host in evacuation after a cancelled move."""
+    idle_since_by_name: dict[str, float] = {}
+    for name in emptying(view, host).failed:  # the instances on the host that are not moving
+        move = view.moves.get(name)
+        if move is None:
+            idle_since_by_name[name] = view.evacuations[host].at
+        elif move.phase is not MovePhase.FAILED:  # A failed move has its own condition.
+            idle_since_by_name[name] = move.since
+    if not idle_since_by_name:
+        return
+    since = min(idle_since_by_name.values())
+    if view.at - since < BLOCKED_SECONDS:
+        return
+    names = ", ".join(idle_since_by_name)
+    text = (
+        f"{host} is to be emptied, but no move of {names} is under way. Do not"
+        f" switch it off. To keep using it, type `holdfast maintenance end {host}`"
+    )
+    command = f"holdfast maintenance start {host} --move"
+    yield condition(Code.MOVE_BLOCKED, Subject(About.AGENT, host), since, text, command)

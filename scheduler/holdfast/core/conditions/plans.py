@@ -1,12 +1,22 @@
-"""Conditions of the definition, and of plans that wait, fail or are under way."""
+"""Reports a service's plans that wait, fail or are under way, a refused svc.yml, and an uninstall.
+
+A plan is a list of phases, and a phase is a list of steps. Each step starts tasks of one pod
+instance. The built-in plans are `deploy` (installation and updates), `recovery` (restarts after
+failures) and `decommission` (removal of instances). svc.yml can define further plans. Operators can
+override a plan: they can pause it, or force a step to count as complete.
+
+The functions `of_...` yield conditions: the faults, and the work under way, that operators are
+shown. `summary.py` calls them with the view, a snapshot of the service. A plan is not reported as
+failing or stuck if the condition of an instance already explains why the plan does not advance.
+"""
 
 import shlex
 from collections.abc import Collection, Iterator
-from dataclasses import replace
 
 from holdfast.core.conditions.codes import ERROR, Code
 from holdfast.core.conditions.condition import (
     DEFINITION,
+    SERVICE,
     About,
     Condition,
     Subject,
@@ -26,15 +36,17 @@ from holdfast.service.model import Goal
 from holdfast.service.one_off import task_changed
 
 STUCK_SECONDS = 3600.0
-"""A plan is stuck if none of its instances has changed for so long."""
+"""A plan is stuck if no task of its steps has changed its state for this long."""
 
 UNDONE_SECONDS = 86400.0
-"""Old values that have returned count as intended after so long."""
+"""An update that a scheduler's start has reverted is reported for this long. After this time, the
+old values count as intended."""
 
 
 def unfinished(view: View) -> list[Plan]:
-    """Return the plans that are not complete, except the operator's own plans that were never
-    started or are paused.
+    """Return the plans that are not complete.
+
+    A plan from svc.yml is left out if it is paused or was never started. Both are `interrupted`.
     """
     return [
         plan
@@ -43,187 +55,300 @@ def unfinished(view: View) -> list[Plan]:
     ]
 
 
-def next_leaving_step(view: View) -> Step | None:
-    """Return the first open step of the plan `decommission`, unless that plan is paused."""
-    plans = (plan for plan in view.plans if plan.name == DECOMMISSION and not plan.interrupted)
-    steps = (step for plan in plans for step in plan.steps())
-    return next((step for step in steps if step.status is not Status.COMPLETE), None)
+def next_decommission_step(view: View) -> Step | None:
+    """Return the first incomplete step of the plan `decommission`.
+
+    Return None if there is no such step, or if the plan is paused.
+    """
+    for plan in view.plans:
+        if plan.name != DECOMMISSION or plan.interrupted:
+            continue
+        for step in plan.steps():
+            if step.status is not Status.COMPLETE:
+                return step
+    return None
 
 
 def of_definition(view: View) -> Iterator[Condition]:
-    """Yield what keeps svc.yml from being carried out."""
-    errors = view.refused or [e for plan in view.plans if not plan.has_runs for e in plan.errors]
-    if errors:
-        text = f"svc.yml was refused, and the previous one stays: {'; '.join(errors)}"
-        command = "holdfast plan show deploy"
-        if view.refused and next_leaving_step(view) is not None:
-            text += ". An update that only waits for a removal then begins by itself"
-            command = f"holdfast plan show {DECOMMISSION}"
-        yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
-    if view.undone is not None:
-        revision = view.revisions[-1]
-        since = min(revision.at or view.at, view.at)
-        if view.at - since < UNDONE_SECONDS:
-            text = (
-                f"the start of {revision.by} has undone an earlier update, because that scheduler"
-                f" still has the old value of {view.undone.names}. Correct its file or variables"
-            )
-            yield condition(Code.UPDATE_UNDONE, DEFINITION, since, text, view.undone.command)
+    """Yield the conditions that keep the service from running as its svc.yml says."""
+    yield from _of_refused_definition(view)
+    yield from _of_reverted_update(view)
+    # These shell commands would run on the scheduler's machine, and need a permission first.
     for text in view.waiting_commands():
         yield condition(Code.COMMAND_NOT_ALLOWED, DEFINITION, view.begun, text, "")
 
 
-def of_plans(view: View, others: Collection[Condition]) -> Iterator[Condition]:
-    """Yield the conditions of plans, unless one of the `others` explains it."""
-    explained = {name for each in others if each.severity >= ERROR for name in each.instances}
-    named = {name for each in others for name in each.instances}
-    recovery = view.orders.get(RECOVERY)
-    subject, command = Subject(About.PLAN, RECOVERY), f"holdfast plan resume {RECOVERY}"
-    if recovery is not None and recovery.interrupted:
-        text = f"no failed task restarts: {paused_words([RECOVERY])}"
-        yield condition(Code.RECOVERY_PAUSED, subject, view.begun, text, command)
-    elif recovery is not None and recovery.rebuilt and (held := ", ".join(_held_back(view))):
-        text = f"the scheduler state was rebuilt, so this work waits for an operator: {held}"
-        yield condition(Code.PLAN_WAITING, Subject(About.SERVICE), view.begun, text, command)
+def _of_refused_definition(view: View) -> Iterator[Condition]:
+    errors = list(view.refused)
+    if not errors:
+        for plan in view.plans:
+            if not plan.has_runs:  # The errors of a backup's plan are about its latest run.
+                errors += plan.errors
+    if not errors:
+        return
+    text = f"svc.yml was refused, and the previous one stays: {'; '.join(errors)}"
+    command = "holdfast plan show deploy"
+    if view.refused and next_decommission_step(view) is not None:
+        text += ". An update that only waits for a removal then begins by itself"
+        command = f"holdfast plan show {DECOMMISSION}"
+    yield condition(Code.DEFINITION_REFUSED, DEFINITION, view.begun, text, command)
+
+
+def _of_reverted_update(view: View) -> Iterator[Condition]:
+    """Yield a condition if a scheduler has recently started with values from before an update."""
+    reverted = view.undone
+    if reverted is None:
+        return
+    revision = view.revisions[-1]
+    since = min(revision.at or view.at, view.at)
+    if view.at - since >= UNDONE_SECONDS:
+        return
+    text = (
+        f"the start of {revision.by} has undone an earlier update, because that scheduler"
+        f" still has the old value of {reverted.names}. Correct its file or variables"
+    )
+    yield condition(Code.UPDATE_UNDONE, DEFINITION, since, text, reverted.command)
+
+
+def of_plans(view: View, instance_conditions: Collection[Condition]) -> Iterator[Condition]:
+    """Yield the conditions of plans that the `instance_conditions` do not already explain."""
+    with_any_condition: set[str] = set()
+    with_error: set[str] = set()
+    for instance_condition in instance_conditions:
+        with_any_condition.update(instance_condition.instances)
+        if instance_condition.severity >= ERROR:
+            with_error.update(instance_condition.instances)
+
+    yield from _of_held_recovery(view)
     for plan in unfinished(view):
-        if not plan.has_runs and not (plan.name == RECOVERY and plan.interrupted):
-            yield from _of_plan(view, plan, explained, named)
-    yield from _skipped(view, explained)
+        if plan.has_runs:
+            continue  # `backups.py` reports the plans of backups.
+        if plan.name == RECOVERY and plan.interrupted:
+            continue  # This was reported above.
+        yield from _of_plan(view, plan, with_error, with_any_condition)
+    yield from _skipped(view, with_error)
 
 
-def _held_back(view: View) -> Iterator[str]:
-    """Yield the work of this service that waits after a rebuild."""
-    if any(pod.replacement and pod.volumes for pod in view.service.pods):
+def _of_held_recovery(view: View) -> Iterator[Condition]:
+    """Yield a condition if automatic work waits until an operator resumes the plan `recovery`."""
+    overrides = view.orders.get(RECOVERY)
+    if overrides is None:
+        return
+    command = f"holdfast plan resume {RECOVERY}"
+    if overrides.interrupted:
+        text = f"no failed task restarts: {paused_words([RECOVERY])}"
+        subject = Subject(About.PLAN, RECOVERY)
+        yield condition(Code.RECOVERY_PAUSED, subject, view.begun, text, command)
+    elif overrides.rebuilt:
+        held_work = ", ".join(_work_held_after_rebuild(view))
+        if held_work:
+            text = (
+                f"the scheduler state was rebuilt, so this work waits for an operator: {held_work}"
+            )
+            yield condition(Code.PLAN_WAITING, SERVICE, view.begun, text, command)
+
+
+def _work_held_after_rebuild(view: View) -> Iterator[str]:
+    """Yield the automatic work of this service that waits after a rebuild.
+
+    A rebuild recreates lost scheduler state from Mesos. It cannot know what operators had paused.
+    """
+    service = view.service
+    if any(spec.replacement and spec.volumes for spec in service.pods):
         yield "automatic replacement"
-    if any(removes(backup) for _, backup in view.service.backups.values()):
+    if any(removes(backup) for _spec, backup in service.backups.values()):
         yield "the removal of old backups"
-    if view.service.drills and view.service.drills.schedule:
+    if service.drills and service.drills.schedule:
         yield "scheduled drills"
 
 
-def _skipped(view: View, explained: Collection[str]) -> Iterator[Condition]:
-    """Yield the instances whose step only counts as complete, so that no plan mends them."""
-    orders = view.orders.get(DEPLOY)
-    if orders is None or not orders.forced or orders.about != view.target_id:
+def _skipped(view: View, already_reported: Collection[str]) -> Iterator[Condition]:
+    """Yield a condition for each instance whose deploy step was forced, and whose work is not done.
+
+    The step counts as complete, so no plan will ever do that work.
+    """
+    overrides = view.orders.get(DEPLOY)
+    # Forced steps only apply to the definition for which the operator has forced them.
+    if overrides is None or not overrides.forced or overrides.about != view.target_id:
         return
-    told = set(explained)
-    for phase in (phase for plan in view.plans if plan.name == DEPLOY for phase in plan.phases):
-        for step in phase.steps:
-            is_forced = (phase.name, step.name) in orders.forced
-            if is_forced and step.pod not in told and (lack := _lack(view, step)):
-                told.add(step.pod)
-                text = f"{step.pod}: {lack}, and its step {step.name} was marked as complete"
-                command = shlex.join(["holdfast", "plan", "restart", DEPLOY, phase.name, step.name])
-                yield affecting(
-                    view, Code.STEP_SKIPPED, instance(step.pod), view.begun, text, command
-                )
-
-
-def _lack(view: View, step: Step) -> str:
-    """Return what the servers of a step lack. A task that ends may be skipped for good."""
-    pod, wanted = view.pods.get(step.pod), view.service.pod(type_of(step.pod))
-    for name in step.tasks:
-        if wanted.task(name).goal is not Goal.RUNNING:
+    reported = set(already_reported)
+    for phase_name, step in _deploy_steps(view):
+        if (phase_name, step.name) not in overrides.forced or step.pod in reported:
             continue
-        task = pod.task(name) if pod is not None else None
+        why = _why_step_is_not_done(view, step)
+        if why is None:
+            continue
+        reported.add(step.pod)
+        text = f"{step.pod}: {why}, and its step {step.name} was marked as complete"
+        command = shlex.join(["holdfast", "plan", "restart", DEPLOY, phase_name, step.name])
+        yield affecting(view, Code.STEP_SKIPPED, instance(step.pod), view.begun, text, command)
+
+
+def _deploy_steps(view: View) -> Iterator[tuple[str, Step]]:
+    """Yield each step of the plan `deploy`, together with the name of its phase."""
+    for plan in view.plans:
+        if plan.name != DEPLOY:
+            continue
+        for phase in plan.phases:
+            for step in phase.steps:
+                yield phase.name, step
+
+
+def _why_step_is_not_done(view: View, step: Step) -> str | None:
+    """Return how a long-running task of the step differs from svc.yml, or None if no task does."""
+    pod = view.pods.get(step.pod)
+    target_spec = view.service.pod(type_of(step.pod))
+    for task_name in step.tasks:
+        if target_spec.task(task_name).goal is not Goal.RUNNING:
+            continue  # An operator may skip a one-off task for good.
+        task = pod.task(task_name) if pod is not None else None
         if pod is None or task is None or not (task.running or task.reached):
-            return f"{name} has not started"
-        if task_changed(view.launched_as(pod, task), wanted, name):
-            return f"{name} has an old definition"
-    return ""
+            return f"{task_name} has not started"
+        if task_changed(view.launched_as(pod, task), target_spec, task_name):
+            return f"{task_name} has an old definition"
+    return None
 
 
 def _of_plan(
-    view: View, plan: Plan, explained: Collection[str], named: Collection[str]
+    view: View, plan: Plan, with_error: Collection[str], with_any_condition: Collection[str]
 ) -> Iterator[Condition]:
-    subject, show = Subject(About.PLAN, plan.name), f"holdfast plan show {plan.name}"
-    status, steps = plan.status, plan.steps()
-    at_work = [step for step in plan.candidates() if step.pod not in explained]
-    changed = _last_change(view, plan, steps)
+    """Yield at most one condition for an unfinished plan: it waits, fails, is stuck or is running.
+
+    `with_error` names the instances that have an error of their own. Their steps are ignored.
+    `with_any_condition` names the instances that have any condition. Their steps are not stuck.
+    """
+    subject = Subject(About.PLAN, plan.name)
+    show_command = f"holdfast plan show {plan.name}"
+    status = plan.status
+    steps = plan.steps()
+    active_steps = [step for step in plan.candidates() if step.pod not in with_error]
+    last_change = _last_change(view, plan, steps)
+
     if status is Status.WAITING:
-        text = f"waits for an operator to resume {plan.name}"
-        specs = (spec for config in view.configs.values() for spec in config.pods)
-        if plan.name == DEPLOY and view.deployed is None and any(map(is_lost, specs)):
-            text += f": {UNCONFIRMED}"
-        yield condition(Code.PLAN_WAITING, subject, changed, text, _resume(plan))
-    elif status is Status.DELAYED and at_work and not plan.stopped:
-        text = f"retries after failures: {plan.name}{_told(at_work)}"
-        yield condition(Code.PLAN_DELAYED, subject, changed, text, show)
-    elif _has_time(view, plan, at_work):
+        text = _waiting_text(view, plan)
+        yield condition(Code.PLAN_WAITING, subject, last_change, text, _resume_command(plan))
         return
-    elif view.at - changed >= STUCK_SECONDS and any(step.pod not in named for step in at_work):
-        text = f"{subject} has not advanced for {duration(view.at - changed)}{_told(at_work)}"
-        if plan.name == DEPLOY and view.deployed not in (None, view.target_id):
+    if status is Status.DELAYED and active_steps and not plan.stopped:
+        text = f"retries after failures: {plan.name}{_first_step_message(active_steps)}"
+        yield condition(Code.PLAN_DELAYED, subject, last_change, text, show_command)
+        return
+    if _runs_under_own_timeout(view, plan, active_steps):
+        return
+
+    idle_seconds = view.at - last_change
+    has_unexplained_step = any(step.pod not in with_any_condition for step in active_steps)
+    if idle_seconds >= STUCK_SECONDS and has_unexplained_step:
+        message = _first_step_message(active_steps)
+        text = f"{subject} has not advanced for {duration(idle_seconds)}{message}"
+        is_update = plan.name == DEPLOY and view.deployed not in (None, view.target_id)
+        if is_update:
             text += ". To undo the update, type `holdfast update rollback`"
-        yield condition(Code.PLAN_STUCK, subject, changed, text, show)
-    elif is_deployed_by_adoption(view):
+        yield condition(Code.PLAN_STUCK, subject, last_change, text, show_command)
         return
-    elif plan.name in (DEPLOY, DECOMMISSION) and status is not Status.ERROR:
+    if is_deployed_by_adoption(view):
+        return  # Holdfast takes the instances over from another scheduler: see `adoption.py`.
+    if plan.name in (DEPLOY, DECOMMISSION) and status is not Status.ERROR:
         code = Code.DEPLOYING if plan.name == DEPLOY else Code.DECOMMISSIONING
-        done = sum(step.status is Status.COMPLETE for step in steps)
-        text = f"the {plan.name} plan is in progress: {done} of {len(steps)} steps are complete"
-        yield condition(code, subject, view.begun, text, f"{show} --watch")
+        complete = sum(step.status is Status.COMPLETE for step in steps)
+        text = f"the {plan.name} plan is in progress: {complete} of {len(steps)} steps are complete"
+        yield condition(code, subject, view.begun, text, f"{show_command} --watch")
 
 
-def _has_time(view: View, plan: Plan, at_work: Collection[Step]) -> bool:
-    """Return whether its tasks run, and svc.yml says how long they may."""
+def _waiting_text(view: View, plan: Plan) -> str:
+    text = f"waits for an operator to resume {plan.name}"
+    if plan.name != DEPLOY or view.deployed is not None:
+        return text
+    for definition in view.configs.values():
+        # After a rebuild, a placeholder stands for the lost definition of running instances.
+        if any(is_lost(spec) for spec in definition.pods):
+            return f"{text}: {UNCONFIRMED}"
+    return text
+
+
+def _runs_under_own_timeout(view: View, plan: Plan, active_steps: Collection[Step]) -> bool:
+    """Return whether the tasks of the plan run, and svc.yml limits their time with `timeout`."""
     spec = view.service.triggered.get(plan.name)
     has_timeout = spec is not None and spec.triggers is not None and spec.triggers.timeout > 0
-    return has_timeout and all(step.status is Status.STARTED for step in at_work)
+    return has_timeout and all(step.status is Status.STARTED for step in active_steps)
 
 
 def _last_change(view: View, plan: Plan, steps: Collection[Step]) -> float:
-    """Return when the plan began, or a task of its steps last changed."""
-    orders = view.orders.get(plan.name)
-    started = orders.started if orders is not None and plan.name not in BUILT_IN else 0.0
-    began = started or view.begun  # one that was only resumed has no start
-    tasks = (pod.task(name) for s in steps if (pod := view.pods.get(s.pod)) for name in s.tasks)
-    return max(began, max((task.since for task in tasks if task is not None), default=0.0))
+    """Return when a task of the steps last changed its state, or when the plan began if later."""
+    overrides = view.orders.get(plan.name)
+    # A built-in plan has no start time, and neither has a plan that was only resumed. Such a plan
+    # begins when this scheduler began to work with the definition.
+    latest = view.begun
+    if overrides is not None and plan.name not in BUILT_IN and overrides.started:
+        latest = overrides.started
+    for step in steps:
+        pod = view.pods.get(step.pod)
+        if pod is None:
+            continue
+        for task_name in step.tasks:
+            task = pod.task(task_name)
+            if task is not None and task.since > latest:
+                latest = task.since
+    return latest
 
 
-def _told(steps: Collection[Step]) -> str:
-    return next((f". {step.name}: {step.message}" for step in steps if step.message), "")
+def _first_step_message(steps: Collection[Step]) -> str:
+    """Return ". STEP: MESSAGE" for the first step that has a message, or "" if no step has one."""
+    for step in steps:
+        if step.message:
+            return f". {step.name}: {step.message}"
+    return ""
 
 
-def _resume(plan: Plan) -> str:
-    """Return the command that lets the plan, or its first waiting phase, go on."""
-    waiting = [phase.name for phase in plan.phases if phase.status is Status.WAITING]
-    phase = [] if plan.interrupted else waiting[:1]
-    return shlex.join(["holdfast", "plan", "resume", plan.name, *phase])
-
-
-def what_is_left(view: View) -> str:
-    """Return what an uninstall that is done has left."""
-    record = view.uninstalling
-    assert record is not None
-    left = "nothing is left on its agents"
-    if record.left or record.forgotten:
-        left = "the deploy plan names what is left on its agents"
-    return f"{left}; its backups are kept" if view.service.backups else left
+def _resume_command(plan: Plan) -> str:
+    """Return the command that resumes the paused plan, or else its first waiting phase."""
+    arguments = ["holdfast", "plan", "resume", plan.name]
+    waiting_phases = [phase.name for phase in plan.phases if phase.status is Status.WAITING]
+    if waiting_phases and not plan.interrupted:
+        arguments.append(waiting_phases[0])
+    return shlex.join(arguments)
 
 
 def of_uninstall(view: View) -> Iterator[Condition]:
-    """Yield how far the uninstall is."""
-    assert view.uninstalling is not None
-    subject, since = Subject(About.PLAN, DEPLOY), view.uninstalling.at
-    show = f"holdfast plan show {DEPLOY}"
-
-    def stuck(text: str) -> Condition:
-        found = condition(Code.PLAN_STUCK, subject, since, text, show)
-        return replace(found, data="What is left of the data is destroyed when it goes on.")
-
-    if blocked := view.uninstall_blocked:
-        more = f". Besides, {len(blocked) - 1} more of its steps cannot" if blocked[1:] else ""
-        text = f"the uninstall cannot end: {blocked[0]}{more}"
-        yield stuck(text)
-        return
-    if not view.uninstalling.done and view.at - since >= STUCK_SECONDS:
-        steps = [s for plan in view.plans for s in plan.steps() if s.status is not Status.COMPLETE]
-        text = f"the uninstall has not ended after {duration(view.at - since)}{_told(steps)}"
-        yield stuck(text)
-        return
-    if view.uninstalling.done:
+    """Yield one condition that shows the progress of the uninstall, which must have begun."""
+    uninstall = view.uninstalling
+    assert uninstall is not None
+    # During an uninstall, the plan `deploy` has the steps of the uninstall.
+    subject = Subject(About.PLAN, DEPLOY)
+    since = uninstall.at
+    command = f"holdfast plan show {DEPLOY}"
+    if why := _why_uninstall_is_stuck(view, uninstall.done, view.at - since):
+        data = "What is left of the data is destroyed when it goes on."
+        yield condition(Code.PLAN_STUCK, subject, since, why, command, data=data)
+    elif uninstall.done:
         text = f"the service was uninstalled, and {what_is_left(view)}"
-        yield condition(Code.UNINSTALLED, subject, since, text, show)
+        yield condition(Code.UNINSTALLED, subject, since, text, command)
     else:
-        yield condition(Code.UNINSTALLING, subject, since, "the service is being uninstalled", show)
+        text = "the service is being uninstalled"
+        yield condition(Code.UNINSTALLING, subject, since, text, command)
+
+
+def _why_uninstall_is_stuck(view: View, is_done: bool, elapsed_seconds: float) -> str | None:
+    """Return the text for an uninstall that is blocked or takes too long, and otherwise None."""
+    if obstacles := view.uninstall_blocked:
+        text = f"the uninstall cannot end: {obstacles[0]}"
+        if len(obstacles) > 1:
+            text += f". Besides, {len(obstacles) - 1} more of its steps cannot"
+        return text
+    if is_done or elapsed_seconds < STUCK_SECONDS:
+        return None
+    open_steps: list[Step] = []
+    for plan in view.plans:
+        open_steps += [step for step in plan.steps() if step.status is not Status.COMPLETE]
+    message = _first_step_message(open_steps)
+    return f"the uninstall has not ended after {duration(elapsed_seconds)}{message}"
+
+
+def what_is_left(view: View) -> str:
+    """Return a phrase that says what remains of the service after its uninstall has ended."""
+    uninstall = view.uninstalling
+    assert uninstall is not None
+    if uninstall.left or uninstall.forgotten:
+        remains = "the deploy plan names what is left on its agents"
+    else:
+        remains = "nothing is left on its agents"
+    return f"{remains}; its backups are kept" if view.service.backups else remains

@@ -1,339 +1,395 @@
-"""What only replicated volumes add to conditions: images, claims, near copies and failovers."""
+"""Reports the faults that only replicated volumes can have.
 
-import shlex
+A replicated volume is an RBD image in a Ceph pool (a "storage"), which any agent can attach. Each
+image has a claim: an object in the pool that names the image's owner, and the executor that may
+write to it. Each launch raises the claim's epoch, and so cuts off all earlier executors. A volume
+is retired once its instance has left it, and is then kept until an operator destroys it.
+
+The scheduler asks each storage for its images and claims regularly. This module compares those
+responses with the scheduler's records. Both are in `view.replicas`, where the view is a snapshot of
+the service. `summary.py` calls `of_replicated_volumes`, which yields conditions: the faults that
+operators are shown. `storage.py` reports the faults of an entire storage.
+"""
+
 from collections.abc import Iterator
-from datetime import UTC, datetime
 
 from holdfast.agent.ceph.rules.claim import RESTORES
 from holdfast.agent.ceph.rules.faults import Fault
-from holdfast.agent.ceph.rules.state import Snapshot
-from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
+from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
-from holdfast.core.conditions.crash_loop import crash_loop
+from holdfast.core.conditions.damaged_volumes import of_damaged_volumes
 from holdfast.core.conditions.data import affecting
 from holdfast.core.conditions.evidence_age import running_since
-from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
+from holdfast.core.conditions.storage import (
+    LIST_VOLUMES_COMMAND,
+    TRANSIENT_FAILURE_SECONDS,
+    replicated_volume_subject,
+)
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.plans.derive import RECOVERY, paused_recovery
-from holdfast.core.progress import replicated as work
+from holdfast.core.progress.replicated import (
+    claim_of,
+    file_system_lags,
+    fresh_pool,
+    growing_to,
+    is_without_volume,
+    mounted_epochs,
+    pending_change,
+    replicated_of,
+    storages,
+    unknown_volumes,
+)
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.sizes import order_of
-from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
 from holdfast.core.replicated.foreign import choice, latest_first
 from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
-from holdfast.core.replicated.supply import way_back, why_missing, why_unusable
+from holdfast.core.replicated.supply import way_back, why_missing
 from holdfast.core.view import View
 from holdfast.service.model import NearReplica
 from holdfast.service.schedule import next_time
 
-LATE_SECONDS = 600.0
-"""A scheduled snapshot is late if it is not there so long after its time."""
+SNAPSHOT_LATE_SECONDS = 600.0
+"""A scheduled snapshot is late if it does not exist this long after its time."""
 
-FOLLOW_SECONDS = 180.0
-"""So long after an order to grow, the executor has grown and measured the file system."""
+FILE_SYSTEM_GROWTH_SECONDS = 180.0
+"""After a command to grow a volume, the executor has this long to grow and measure its file
+system."""
 
 
 def of_replicated_volumes(view: View) -> Iterator[Condition]:
-    """Yield the conditions that follow from the records and from what the storage has."""
-    known = view.replicas
-    for _, volume in sorted(known.volumes.items()):
-        if volume.is_ignored:
-            continue
-        if why := why_missing(known, volume):
-            yield _missing(view, volume, why)
-            continue
-        yield from _failing_change(view, volume)
-        if volume.left is None and (pod := view.pods.get(volume.pod)) is not None:
-            for rule in (_hanging, _unsafe, _other_holder, _not_grown, _late_snapshot, _far):
-                yield from rule(view, pod, volume)
-    for pod in view.pods.values() if work.storages(view) else ():
-        yield from _not_found(view, pod)
-        yield from damaged_volumes(view, pod)
-    yield from _held_back(view)
+    """Yield the conditions of each recorded volume, and of the instances that lack a volume."""
+    for _volume_id, volume in sorted(view.replicas.volumes.items()):
+        if not volume.is_ignored:  # An operator has had the scheduler forget an ignored volume.
+            yield from _of_volume(view, volume)
+    if storages(view):
+        for pod in view.pods.values():
+            yield from _of_lost_records(view, pod)
+            yield from of_damaged_volumes(view, pod)
+    yield from _of_foreign_volumes(view)
 
 
-def _subject(volume: ReplicatedVolume) -> Subject:
-    """A volume that its instance has left is named by its id, and belongs to no instance."""
-    if volume.left is None:
-        return Subject(About.VOLUME, volume.path, volume.pod)
-    return Subject(About.VOLUME, volume.id, f"storage {volume.storage}")
+def _of_volume(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
+    if why := why_missing(view.replicas, volume):
+        yield _missing_image_or_claim_condition(view, volume, why)
+        return
+    yield from _of_failing_change(view, volume)
+    pod = view.pods.get(volume.pod)
+    if _is_retired(volume) or pod is None:
+        return
+    yield from _of_hanging_writes(view, pod, volume)
+    yield from _of_unsafe_image(view, volume)
+    yield from _of_claim_mismatch(view, pod, volume)
+    yield from _of_unfinished_growth(view, pod, volume)
+    yield from _of_late_snapshot(view, pod, volume)
+    yield from _of_missing_near_copy(view, pod, volume)
 
 
-def _answers_since(view: View, storage: str) -> float:
-    seen = view.replicas.storages.get(storage)
-    return (seen.since if seen else 0.0) or view.begun
+def _is_retired(volume: ReplicatedVolume) -> bool:
+    return volume.left is not None
 
 
-def _missing(view: View, volume: ReplicatedVolume, why: str) -> Condition:
+def _storage_usable_since(view: View, storage: str) -> float:
+    """Return since when the storage responds, or else when this scheduler began its work.
+
+    A fault that was found in a response of the storage cannot be dated any earlier.
+    """
+    storage_state = view.replicas.storages.get(storage)
+    if storage_state is not None and storage_state.since:
+        return storage_state.since
+    return view.begun
+
+
+def _missing_image_or_claim_condition(view: View, volume: ReplicatedVolume, why: str) -> Condition:
+    """Return the condition of a volume without its image, or without a readable claim."""
     image = view.replicas.image_of(volume)
-    is_gone = image is None or image.size_mb is None or bool(image.displaced)
-    code = Code.VOLUME_MISSING if is_gone else Code.CLAIM_DAMAGED
-    seen = view.replicas.storages[volume.storage]
-    since = seen.unusable.get(volume.id) or max(volume.at, _answers_since(view, volume.storage))
-    if volume.left is not None:
+    # An image is displaced if it was renamed or trashed, or if another image has taken its name.
+    is_image_gone = image is None or image.size_mb is None or bool(image.displaced)
+    code = Code.VOLUME_MISSING if is_image_gone else Code.CLAIM_DAMAGED
+    subject = replicated_volume_subject(volume)
+    since = view.replicas.storages[volume.storage].unusable.get(volume.id)
+    if not since:
+        since = max(volume.at, _storage_usable_since(view, volume.storage))
+    if _is_retired(volume):
         text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
-        return condition(code, _subject(volume), since, text, LIST, WARNING)
-    then = "Do not restart it while it runs, and do not delete the image"
-    if is_gone:
-        pool = seen.pool.pool if seen.pool is not None else "POOL"
-        then = (
-            f"Look in `rbd trash list {pool}`: `rbd trash restore` brings it back. Check that the"
-            " class still names the same cluster and pool. Only if the image is lost, use `holdfast"
-            " restore`"
+        return condition(code, subject, since, text, LIST_VOLUMES_COMMAND, WARNING)
+    if is_image_gone:
+        advice = _advice_for_missing_image(view, volume)
+    else:
+        advice = "Do not restart it while it runs, and do not delete the image"
+    return affecting(view, code, subject, since, f"{why}. {advice}", LIST_VOLUMES_COMMAND)
+
+
+def _advice_for_missing_image(view: View, volume: ReplicatedVolume) -> str:
+    image = view.replicas.image_of(volume)
+    if image is not None and image.displaced:
+        # The description of the displacement, which precedes this advice, already has the fix.
+        advice = "Only if its own image is lost, use `holdfast restore`"
+    else:
+        pool = view.replicas.storages[volume.storage].pool
+        pool_name = pool.pool if pool is not None else "POOL"
+        advice = (
+            f"Look in `rbd trash list {pool_name}`: `rbd trash restore` brings it back. Check that"
+            " the class still names the same cluster and pool. Only if the image is lost, use"
+            " `holdfast restore`"
         )
-        if image is not None and image.displaced:  # which has the remedy
-            then = "Only if its own image is lost, use `holdfast restore`"
-        if (pod := view.pods.get(volume.pod)) is not None and running_since(pod) is not None:
-            then = f"{pod.name} runs, and may still write to its image: do not stop it. {then}"
-    return affecting(view, code, _subject(volume), since, f"{why}. {then}", LIST)
+    pod = view.pods.get(volume.pod)
+    if pod is not None and running_since(pod) is not None:
+        return f"{pod.name} runs, and may still write to its image: do not stop it. {advice}"
+    return advice
 
 
-def _not_found(view: View, pod: Pod) -> Iterator[Condition]:
-    """Yield the volumes whose records were lost, and that no storage has brought back."""
-    code, name = Code.VOLUME_MISSING, pod.name
-    for id_ in work.unknown_volumes(view, pod):
-        text = f"volume {id_} of {name} has no record, and is not found in the storage"
-        yield affecting(view, code, Subject(About.VOLUME, id_, name), view.begun, text, LIST)
-    if work.is_without_volume(view, pod):
+def _of_lost_records(view: View, pod: Pod) -> Iterator[Condition]:
+    """Yield conditions for the volumes whose records were lost, and that no storage has either."""
+    code = Code.VOLUME_MISSING
+    name = pod.name
+    for volume_id in unknown_volumes(view, pod):
+        text = f"volume {volume_id} of {name} has no record, and is not found in the storage"
+        subject = Subject(About.VOLUME, volume_id, name)
+        yield affecting(view, code, subject, view.begun, text, LIST_VOLUMES_COMMAND)
+    if is_without_volume(view, pod):
         text = f"{name} does not start: its records were lost, and its volume is not known"
         yield affecting(view, code, instance(name), view.begun, text, f"holdfast explain {name}")
 
 
-def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
-    """A storage that is away has a condition of its own, which explains these."""
-    trouble = view.replicas.troubles.get(volume.id)
-    if trouble is None or view.replicas.why_away(volume.storage):
+def _of_failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition if the storage fails to create, grow, snapshot or destroy the volume."""
+    failure = view.replicas.troubles.get(volume.id)
+    if failure is None:
         return
-    what = work.pending_change(view, volume) or "be changed"
-    text = f"{_subject(volume)} cannot {what}: {trouble.text}{way_back(view.replicas, volume)}"
-    code, subject, since = Code.VOLUME_CHANGE_FAILS, _subject(volume), trouble.since
-    is_refused = trouble.fault is Fault.REFUSED and (volume.destroy or bool(volume.drop))
-    severity, data = INFO if view.at - since < PASSING_SECONDS and not is_refused else None, ""
-    if volume.left is not None:
-        yield condition(code, subject, since, text, LIST, severity)
+    if view.replicas.why_away(volume.storage):
+        return  # The storage is unavailable. Its own condition explains this failure.
+    code = Code.VOLUME_CHANGE_FAILS
+    subject = replicated_volume_subject(volume)
+    change = pending_change(view, volume) or "be changed"
+    how_to_return = way_back(view.replicas, volume)
+    text = f"{subject} cannot {change}: {failure.text}{how_to_return}"
+
+    # A new failure is only INFO, unless the storage refuses to delete the volume or a snapshot.
+    is_deletion = volume.destroy or bool(volume.drop)
+    is_refused_deletion = failure.fault is Fault.REFUSED and is_deletion
+    may_be_transient = (
+        view.at - failure.since < TRANSIENT_FAILURE_SECONDS and not is_refused_deletion
+    )
+    severity = INFO if may_be_transient else code.severity
+    if _is_retired(volume):
+        yield condition(code, subject, failure.since, text, LIST_VOLUMES_COMMAND, severity)
         return
-    if severity is None and not volume.created:
-        severity, data = ERROR, "The instance cannot start without it."
-    yield affecting(view, code, subject, since, text, LIST, severity, data=data)
+    data = ""
+    if not may_be_transient and not volume.created:
+        severity = ERROR
+        data = "The instance cannot start without it."
+    yield affecting(
+        view, code, subject, failure.since, text, LIST_VOLUMES_COMMAND, severity, data=data
+    )
 
 
-def _hanging(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
-    """A pool that takes no writes has a condition of its own, which explains these."""
-    since, pool = hangs_since(view.evidence, pod, volume.id), work.fresh_pool(view, volume.storage)
-    if since is None or (pool is not None and (pool.inactive or is_full(pool))):
+def _of_hanging_writes(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition if the executor reports that a write to the volume does not return."""
+    since = hangs_since(view.evidence, pod, volume.id)
+    if since is None:
         return
+    pool = fresh_pool(view, volume.storage)  # None if the storage has not responded recently
+    if pool is not None and (pool.inactive or is_full(pool)):
+        return  # The pool takes no writes. Its own condition explains this one.
+    subject = replicated_volume_subject(volume)
     host = pod.reservation.hostname if pod.reservation else "its agent"
-    command = f"holdfast pod failover {pod.name} --force"
-    text = f"writes to {_subject(volume)} hang on {host}"
+    failover = f"holdfast pod failover {pod.name} --force"
+    text = f"writes to {subject} hang on {host}"
     if pool is None or view.replicas.why_away(volume.storage):
-        text += f". Repair storage {volume.storage} first. If they still hang, type `{command}`"
-        command = LIST
+        text += f". Repair storage {volume.storage} first. If they still hang, type `{failover}`"
+        command = LIST_VOLUMES_COMMAND
     else:
         text += (
             f", although storage {volume.storage} answers the scheduler. Its key may have changed,"
             " or that host does not reach it: `holdfast storage check` there tells. Else a command"
             " may have frozen it (`fsfreeze`). A restart would hang, too"
         )
-    yield affecting(view, Code.VOLUME_HANGS, _subject(volume), since, text, command)
+        command = failover
+    yield affecting(view, Code.VOLUME_HANGS, subject, since, text, command)
 
 
-def damaged_volumes(view: View, pod: Pod | None) -> Iterator[Condition]:
-    """Yield the volumes of the instance that are in their storage, and cannot be mounted."""
-    for volume in work.replicated_of(view, pod):
-        if not why_missing(view.replicas, volume):
-            yield from _damaged(view, volume)
-
-
-def _damaged(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
-    if (found := work.damage(view, volume)) is None:
-        return
-    failed, why = found
-    repair = "e2fsck" if volume.encryption else "xfs_repair"
-    text = f"{_subject(volume)} is damaged, and may need `{repair}`. Its agent says: {why}"
-    has_snapshots = bool(_kept_snapshots(view, volume))
-    if has_snapshots and last_good_snapshot(view, volume) is None:
-        text += ". It has snapshots, but none is known to be from before the damage"
-    command = f"holdfast volumes snapshots {volume.pod}" if has_snapshots else LIST
-    yield affecting(view, Code.VOLUME_DAMAGED, _subject(volume), failed.first, text, command)
-
-
-def _kept_snapshots(view: View, volume: ReplicatedVolume) -> list[Snapshot]:
+def _of_unsafe_image(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition if the image has a feature that weakens the fencing of an old executor."""
     image = view.replicas.image_of(volume)
-    return [each for each in (image.snapshots if image else ()) if each.name not in volume.drop]
-
-
-def last_good_snapshot(view: View, volume: ReplicatedVolume) -> Snapshot | None:
-    """Return the newest snapshot from before the volume was damaged or its server crashed."""
-    damage, loop = work.damage(view, volume), crash_loop(view, view.pods.get(volume.pod))
-    kept = _kept_snapshots(view, volume)
-    good: list[float] = []
-    if damage is not None:
-        # The schedule takes one only of a volume that works. So did one of which its executor told.
-        failed = damage[0]
-        good = [e.at for e in kept if e.name.startswith(SCHEDULED) and e.at < failed.at]
-        if (known := view.evidence.volumes.get(volume.id)) is not None:
-            good.append(min(known.fault.since if known.fault else known.heard, failed.first))
-    elif loop is not None:
-        good.append(loop.since)
-    earlier = (each for each in kept if good and each.at <= max(good))
-    return max(earlier, key=lambda each: each.at, default=None)
-
-
-def _unsafe(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
-    if (image := view.replicas.image_of(volume)) is not None and image.flaw:
-        text = f"{_subject(volume)} is not safe: {image.flaw}"
-        yield affecting(
-            view,
-            Code.VOLUME_UNSAFE,
-            _subject(volume),
-            _answers_since(view, volume.storage),
-            text,
-            LIST,
-        )
-
-
-def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
-    """An answer of the storage may be from before the mount, so an earlier claim counts later."""
-    claim, running = work.claim_of(view, volume), running_since(pod)
-    if claim is None or running is None:
+    if image is None or not image.flaw:
         return
-    epoch = work.mounted_epochs(pod).get(volume.id)
-    launch = claim.launch.removeprefix(RESTORES)
-    if epoch is None or (claim.epoch, launch) == (epoch, pod.executor_id):
+    subject = replicated_volume_subject(volume)
+    text = f"{subject} is not safe: {image.flaw}"
+    since = _storage_usable_since(view, volume.storage)
+    yield affecting(view, Code.VOLUME_UNSAFE, subject, since, text, LIST_VOLUMES_COMMAND)
+
+
+def _of_claim_mismatch(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition if the claim does not name the executor that runs with the volume.
+
+    A claim with a higher epoch is reported immediately. Any other claim may come from a response
+    that the storage gave before the mount. So it is only reported if a much later response has it.
+    """
+    claim = claim_of(view, volume)
+    started_at = running_since(pod)
+    if claim is None or started_at is None:
         return
-    since = max(running, _answers_since(view, volume.storage))
-    if claim.epoch > epoch:
-        means = "Its writes fail. Another scheduler may run this service, or its state is stale"
-    elif view.replicas.storages[volume.storage].at > running + INSPECTION_LOST_SECONDS:
-        means = "A failover would not cut it off. Restart it, so that it enters the claim again"
+    mounted_epoch = mounted_epochs(pod).get(volume.id)
+    if mounted_epoch is None:
+        return
+    # A launch that restores a backup has a prefix before its executor id.
+    claiming_executor = claim.launch.removeprefix(RESTORES)
+    if claim.epoch == mounted_epoch and claiming_executor == pod.executor_id:
+        return
+
+    last_response_at = view.replicas.storages[volume.storage].at
+    if claim.epoch > mounted_epoch:
+        effect = "Its writes fail. Another scheduler may run this service, or its state is stale"
+        command = "holdfast orphans"
+    elif last_response_at > started_at + INSPECTION_LOST_SECONDS:
+        effect = "A failover would not cut it off. Restart it, so that it enters the claim again"
+        command = f"holdfast pod restart {pod.name}"
     else:
         return
     holder = f"{claim.launch} on {claim.host or 'an unknown host'}" if claim.launch else "nobody"
     text = (
-        f"{pod.name} runs with epoch {epoch} of its volume {volume.path}, but the claim names"
-        f" {holder} with epoch {claim.epoch}. {means}"
+        f"{pod.name} runs with epoch {mounted_epoch} of its volume {volume.path}, but the claim"
+        f" names {holder} with epoch {claim.epoch}. {effect}"
     )
-    command = "holdfast orphans" if claim.epoch > epoch else f"holdfast pod restart {pod.name}"
-    yield affecting(view, Code.CLAIM_MISMATCH, _subject(volume), since, text, command)
+    subject = replicated_volume_subject(volume)
+    since = max(started_at, _storage_usable_since(view, volume.storage))
+    yield affecting(view, Code.CLAIM_MISMATCH, subject, since, text, command)
 
 
-def _not_grown(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
-    subject, order = _subject(volume), order_of(view.sizes, volume.pod, volume.path)
-    ordered = max(order.at if order else 0.0, view.begun)
-    if volume.created and (size := work.growing_to(view, volume)):
-        text = f"{subject} is growing from {volume.size_mb} to {size} MB"
-        yield affecting(view, Code.VOLUME_NOT_GROWN, subject, ordered, text, "", INFO)
+def _of_unfinished_growth(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition while the image, or the file system on it, is smaller than requested.
+
+    The storage grows the image, and then the executor grows the file system. The condition is INFO
+    until a measurement shows that the file system has not followed in time.
+    """
+    code = Code.VOLUME_NOT_GROWN
+    subject = replicated_volume_subject(volume)
+    resize = order_of(view.sizes, volume.pod, volume.path)
+    requested_at = max(resize.at if resize else 0.0, view.begun)
+    new_size_mb = growing_to(view, volume) if volume.created else None
+    if new_size_mb:
+        text = f"{subject} is growing from {volume.size_mb} to {new_size_mb} MB"
+        yield affecting(view, code, subject, requested_at, text, "", INFO)
         return
-    running = running_since(pod)
-    if running is None or not work.file_system_lags(view, volume):
+
+    started_at = running_since(pod)
+    if started_at is None or not file_system_lags(view, volume):
         return
-    known = view.evidence.volumes[volume.id]
-    text = f"{subject} has {volume.size_mb} MB, but its file system still has {known.disk:.0f} MB"
-    since = max(ordered, running, _answers_since(view, volume.storage))
-    if known.probed < since + FOLLOW_SECONDS:
-        yield affecting(view, Code.VOLUME_NOT_GROWN, subject, since, text, "", INFO)
+    measurement = view.evidence.volumes[volume.id]
+    text = (
+        f"{subject} has {volume.size_mb} MB, but its file system still has"
+        f" {measurement.disk:.0f} MB"
+    )
+    since = max(requested_at, started_at, _storage_usable_since(view, volume.storage))
+    if measurement.probed < since + FILE_SYSTEM_GROWTH_SECONDS:
+        yield affecting(view, code, subject, since, text, "", INFO)
     else:
-        yield affecting(
-            view, Code.VOLUME_NOT_GROWN, subject, since, text, f"holdfast logs {pod.name}"
-        )
+        yield affecting(view, code, subject, since, text, f"holdfast logs {pod.name}")
 
 
-def _late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+def _of_late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition if svc.yml schedules snapshots of the volume, and the next one is late."""
     spec = spec_of(view.service, volume)
     if spec is None or spec.snapshots is None or not volume.used:
         return
-    due = volume.scheduled
-    if not any(name.startswith(SCHEDULED) for name in volume.take):
-        last = max(volume.scheduled, volume.at)
-        due = max(next_time(spec.snapshots.schedule, last), view.begun, running_since(pod) or 0.0)
-    if view.at - due >= LATE_SECONDS:
-        trouble = view.replicas.troubles.get(volume.id)
-        why = view.replicas.why_away(volume.storage) or (trouble.text if trouble else "")
-        if not why and pod.name in view.upkeep.down:
-            why = f"none is taken or removed until {pod.name} is ready"
-        text = f"the scheduled snapshot of {_subject(volume)} is {duration(view.at - due)} late"
-        text, command = (
-            ": ".join(filter(None, (text, why))),
-            f"holdfast volumes snapshots {pod.name}",
-        )
-        yield affecting(
-            view, Code.SNAPSHOT_LATE, _subject(volume), due + LATE_SECONDS, text, command
-        )
+    last_requested_at = volume.scheduled
+    is_still_to_be_taken = any(name.startswith(SCHEDULED) for name in volume.take)
+    if is_still_to_be_taken:
+        due_at = last_requested_at
+    else:
+        next_scheduled = next_time(spec.snapshots.schedule, max(last_requested_at, volume.at))
+        # A snapshot is not due before both this scheduler and the instance have started.
+        due_at = max(next_scheduled, view.begun, running_since(pod) or 0.0)
+    if view.at - due_at < SNAPSHOT_LATE_SECONDS:
+        return
+    subject = replicated_volume_subject(volume)
+    text = f"the scheduled snapshot of {subject} is {duration(view.at - due_at)} late"
+    if why := _why_snapshot_waits(view, pod, volume):
+        text += f": {why}"
+    since = due_at + SNAPSHOT_LATE_SECONDS
+    command = f"holdfast volumes snapshots {pod.name}"
+    yield affecting(view, Code.SNAPSHOT_LATE, subject, since, text, command)
 
 
-def _far(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
-    """One without a place is stalled, and `explain` has the refusal of each agent."""
-    spec, pool = spec_of(view.service, volume), work.fresh_pool(view, volume.storage)
+def _why_snapshot_waits(view: View, pod: Pod, volume: ReplicatedVolume) -> str | None:
+    """Return why no snapshot is taken, or None if no reason is known."""
+    if why_unavailable := view.replicas.why_away(volume.storage):
+        return why_unavailable
+    failure = view.replicas.troubles.get(volume.id)
+    if failure is not None and failure.text:
+        return failure.text
+    if pod.name in view.upkeep.down:
+        return f"none is taken or removed until {pod.name} is ready"
+    return None
+
+
+def _of_missing_near_copy(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """Yield a condition if the copy that svc.yml requires on the host or in the zone is missing.
+
+    An instance that has no agent yet is not reported here. It is reported as stalled, and
+    `holdfast explain` shows why each agent was refused.
+    """
+    spec = spec_of(view.service, volume)
     if spec is None or spec.near_replica is not NearReplica.REQUIRE:
         return
-    if pool and pod.reservation and distance(pool, pod.reservation) is Distance.ELSEWHERE:
-        where = nearness_in_words(view.replicas, volume.storage, pod.reservation)
-        text = f"volume {volume.path} of {pod.name} has `near-replica: require`, but {where}"
-        since, command = _answers_since(view, volume.storage), f"holdfast pod move {pod.name}"
-        yield affecting(view, Code.NEAR_COPY_MISSING, instance(pod.name), since, text, command)
+    pool = fresh_pool(view, volume.storage)
+    if pool is None or pod.reservation is None:
+        return
+    if distance(pool, pod.reservation) is not Distance.ELSEWHERE:
+        return
+    location = nearness_in_words(view.replicas, volume.storage, pod.reservation)
+    text = f"volume {volume.path} of {pod.name} has `near-replica: require`, but {location}"
+    since = _storage_usable_since(view, volume.storage)
+    command = f"holdfast pod move {pod.name}"
+    yield affecting(view, Code.NEAR_COPY_MISSING, instance(pod.name), since, text, command)
 
 
-def _held_back(view: View) -> Iterator[Condition]:
-    """Yield the instances that get no volume, because another installation has one for them, or
-    has taken theirs."""
-    for id_, (storage, image) in sorted(view.replicas.foreign().items()):
+def _of_foreign_volumes(view: View) -> Iterator[Condition]:
+    """Yield a condition for each instance that gets no volume because of a foreign volume.
+
+    A foreign volume belongs to another installation of a service with the same name. That volume
+    may have the data which the instance should have, so an operator must decide. The other
+    installation may also have taken over the instance's own volume.
+    """
+    for volume_id, (storage, image) in sorted(view.replicas.foreign().items()):
         assert image.claim is not None
-        name, path = image.claim.owner.pod, image.claim.owner.path
-        specs = (spec for spec, index in view.service.instances() if f"{spec.type}-{index}" == name)
-        if all(volume.path != path for spec in specs for volume in spec.replicated_volumes):
+        owner = image.claim.owner
+        name = owner.pod
+        if not _needs_replicated_volume(view, name, owner.path):
             continue
         pod = view.pods.get(name)
-        if is_local(pod) or any(each.path == path for each in work.replicated_of(view, pod)):
+        foreign_ids = latest_first(view.replicas, name, owner.path)
+        taken_over_ids = [id_ for id_ in foreign_ids if pod is not None and id_ in pod.replicated]
+        # Of several foreign volumes for the same instance and path, only one is reported.
+        reported_id = taken_over_ids[0] if taken_over_ids else foreign_ids[0]
+        if volume_id != reported_id:
             continue
-        other = f"another installation with this name (framework {image.claim.owner.framework_id})"
-        ids = latest_first(view.replicas, name, path)
-        taken = [each for each in ids if pod is not None and each in pod.replicated]
-        if id_ != (taken or ids)[0]:
-            continue
-        text = f"{name} does not start: {choice(view.replicas, name, path)}"
-        if taken:
+        if taken_over_ids:
+            other = f"another installation with this name (framework {owner.framework_id})"
             text = (
-                f"{other} has taken volume {id_} of {name} over. `holdfast volumes restore {id_}`"
-                " takes it back, and cuts that one off"
+                f"{other} has taken volume {volume_id} of {name} over. `holdfast volumes restore"
+                f" {volume_id}` takes it back, and cuts that one off"
             )
-        subject = Subject(About.VOLUME, path, name)
-        yield affecting(
-            view, Code.VOLUME_FOREIGN, subject, _answers_since(view, storage), text, LIST
-        )
+        else:
+            options = choice(view.replicas, name, owner.path)
+            text = f"{name} does not start: {options}"
+        subject = Subject(About.VOLUME, owner.path, name)
+        since = _storage_usable_since(view, storage)
+        yield affecting(view, Code.VOLUME_FOREIGN, subject, since, text, LIST_VOLUMES_COMMAND)
 
 
-def failover_advice(view: View, decision: RecoveryDecision) -> tuple[str, str, Severity]:
-    """Return text, command and severity for a lost instance whose volumes any agent can attach."""
-    name = decision.pod
-    text, severity = f"{name}: {decision.reason}", CRITICAL
-    if decision.choice is Choice.FAILOVER:  # the rest of its reason is the time, too
-        text, severity = text.partition("; ")[0] + pending_failover(view, name), ERROR
-    waits = why_unusable(view.replicas, view.pods.get(name))
-    return text, LIST if waits else failover_command(view, name), severity
-
-
-def failover_command(view: View, name: str) -> str:
-    """A paused recovery refuses the failover of an instance that may still run."""
-    paused, pod = paused_recovery(view.orders.get(RECOVERY), name), view.pods.get(name)
-    if paused and pod and not all(task.dead for task in pod.tasks):
-        return shlex.join(("holdfast", "plan", "resume", *paused))
-    return f"holdfast pod failover {name}"
-
-
-def pending_failover(view: View, name: str) -> str:
-    """Return the sentence on the automatic failover that is pending; "" without one."""
-    decision = view.verdicts.get(name)
-    if decision is None or decision.choice is not Choice.FAILOVER:
-        return ""
-    if why := why_unusable(view.replicas, view.pods.get(name)):
-        return f". Its failover has to wait: {why}"
-    left = (decision.deadline or 0.0) - view.at
-    if left <= 0:
-        return ". Its failover is due"
-    at = datetime.fromtimestamp(decision.deadline or 0.0, UTC)
-    return f". Unless it is back, it fails over in {duration(left)}, at {at:%T} UTC"
+def _needs_replicated_volume(view: View, name: str, path: str) -> bool:
+    """Return whether the instance lacks a replicated volume that svc.yml asks for at the path."""
+    wanted_paths: list[str] = []
+    for spec, index in view.service.instances():
+        if f"{spec.type}-{index}" == name:
+            wanted_paths += [volume.path for volume in spec.replicated_volumes]
+    pod = view.pods.get(name)
+    # An instance with local volumes keeps them until an operator converts them.
+    if path not in wanted_paths or is_local(pod):
+        return False
+    return not any(volume.path == path for volume in replicated_of(view, pod))

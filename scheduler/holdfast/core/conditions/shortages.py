@@ -1,64 +1,84 @@
-"""Conditions of what a launch would lack: a secret, a certificate or a runtime."""
+"""Reports the pod types whose instances could not be launched, because the launch lacks something.
+
+The scheduler delivers secrets, certificates and runtimes to each launch. A runtime is an archive of
+programs, such as Python, that the scheduler serves to the agents. A "shortage" is any of these that
+cannot be delivered now. Running tasks are not affected, but an instance that stops cannot start
+again. So operators are warned before that happens.
+
+`of_shortages` yields these warnings as conditions. `summary.py` calls it with the view, a snapshot
+of the service.
+"""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from holdfast.core.conditions.codes import ERROR, Code
-from holdfast.core.conditions.condition import (
-    About,
-    Condition,
-    Subject,
-    condition,
-)
+from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.records.fetched import was_offered_runtimes
 from holdfast.core.view import View
 from holdfast.service.model import Goal, PodSpec
 
 
 def of_shortages(view: View) -> Iterator[Condition]:
-    """Yield the pod types whose instances could not start."""
+    """Yield a condition for each pod type whose instances could not start."""
     for spec in view.service.pods:
-        if spec.count and (why := view.shortage.of(spec, (task.name for task in spec.tasks))):
-            text = f"no instance of {spec.type} can start: {why}"
-            subject = Subject(About.POD, spec.type)
-            severity = ERROR if _none_serves(view, spec) else None
-            has_runtimes = view.shortage.runtimes.issuperset(spec.runtimes)
-            code = Code.SECRET_MISSING if has_runtimes else Code.RUNTIME_MISSING
-            since = view.short_since or view.begun
-            if not has_runtimes and _have_their_runtimes(view, spec):
-                text = f"{spec.type} cannot get its new definition: {why}"
-                found = condition(code, subject, since, text, "holdfast update rollback")
-                yield replace(found, data="Instances run and restart with their former definition.")
-            else:
-                yield condition(code, subject, since, text, "holdfast explain", severity)
-    yield from _without_python(view)
+        if not spec.count:
+            continue
+        if why := view.shortage.of(spec, (task.name for task in spec.tasks)):
+            yield _shortage_condition(view, spec, why)
+    yield from _of_scheduler_without_runtimes(view)
 
 
-def _have_their_runtimes(view: View, spec: PodSpec) -> bool:
-    """Return whether the pod type has instances, and all were launched with served runtimes."""
-    pods = (pod for pod in view.pods.values() if pod.type == spec.type)
-    launched = [view.launched_as(pod, task) for pod in pods for task in pod.tasks]
-    served = view.shortage.runtimes
-    return bool(launched) and all(served.issuperset(each.runtimes) for each in launched)
+def _shortage_condition(view: View, spec: PodSpec, why: str) -> Condition:
+    """Return the condition of a pod type that cannot be launched as svc.yml defines it."""
+    lacks_runtime = not view.shortage.runtimes.issuperset(spec.runtimes)
+    code = Code.RUNTIME_MISSING if lacks_runtime else Code.SECRET_MISSING
+    subject = Subject(About.POD, spec.type)
+    since = view.short_since or view.begun
+    if lacks_runtime and _can_restart_as_launched(view, spec):
+        # Only an update asks for the missing runtime.
+        text = f"{spec.type} cannot get its new definition: {why}"
+        data = "Instances run and restart with their former definition."
+        return condition(code, subject, since, text, "holdfast update rollback", data=data)
+    text = f"no instance of {spec.type} can start: {why}"
+    severity = ERROR if _are_all_servers_down(view, spec) else code.severity
+    return condition(code, subject, since, text, "holdfast explain", severity)
 
 
-def _without_python(view: View) -> Iterator[Condition]:
-    """Only an agent knows whether it has its own Python, so this warning holds up no restart."""
+def _can_restart_as_launched(view: View, spec: PodSpec) -> bool:
+    """Return whether the pod type has tasks, and all their runtimes are still served."""
+    launched_specs: list[PodSpec] = []
+    for pod in view.pods.values():
+        if pod.type == spec.type:
+            launched_specs += [view.launched_as(pod, task) for task in pod.tasks]
+    if not launched_specs:
+        return False
+    served_runtimes = view.shortage.runtimes
+    return all(served_runtimes.issuperset(launched.runtimes) for launched in launched_specs)
+
+
+def _are_all_servers_down(view: View, spec: PodSpec) -> bool:
+    """Return whether the pod type has a long-running task, and none of its instances runs."""
+    if any(pod.type == spec.type and pod.has_live_tasks for pod in view.pods.values()):
+        return False
+    return any(task.goal is Goal.RUNNING for task in spec.tasks)
+
+
+def _of_scheduler_without_runtimes(view: View) -> Iterator[Condition]:
+    """Yield a warning if this scheduler serves no runtimes, but an earlier scheduler did.
+
+    The executor needs Python, which it may have got as a runtime. Only the agent knows whether it
+    has its own Python. So this warning does not keep any instance from restarting.
+    """
     if view.shortage.runtimes:
         return
-    types = {pod.type for pod in view.pods.values() if was_offered_runtimes(pod)}
+    affected_types = {pod.type for pod in view.pods.values() if was_offered_runtimes(pod)}
     for spec in view.service.pods:
-        if spec.type in types and not view.shortage.of(spec, ()):
-            text = (
-                f"instances of {spec.type} were started with runtimes, but this scheduler has none."
-                " They cannot start again on an agent without Python. Start it with --runtimes"
-            )
-            yield condition(
-                Code.RUNTIME_MISSING, Subject(About.POD, spec.type), view.begun, text, ""
-            )
-
-
-def _none_serves(view: View, spec: PodSpec) -> bool:
-    """Return whether the pod type has servers, and no instance of it runs."""
-    runs = any(pod.type == spec.type and pod.has_live_tasks for pod in view.pods.values())
-    return not runs and any(task.goal is Goal.RUNNING for task in spec.tasks)
+        if spec.type not in affected_types:
+            continue
+        if view.shortage.of(spec, ()):
+            continue  # The pod type certainly cannot start, which is reported separately.
+        text = (
+            f"instances of {spec.type} were started with runtimes, but this scheduler has none."
+            " They cannot start again on an agent without Python. Start it with --runtimes"
+        )
+        yield condition(Code.RUNTIME_MISSING, Subject(About.POD, spec.type), view.begun, text, "")

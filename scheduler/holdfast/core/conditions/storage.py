@@ -1,7 +1,14 @@
-"""Conditions of the storage classes that keep replicated volumes."""
+"""Reports the storages that are unavailable, unsafe, degraded or full.
+
+A storage (or "storage class") is a Ceph pool that holds replicated volumes, which are images that
+any agent can attach. The scheduler asks each storage for the state of its pool every 20 seconds.
+
+`summary.py` calls `of_storages` with the view, a snapshot of the service. It yields conditions,
+which are the faults that operators are shown. `replicated_volumes.py` reports the faults of single
+volumes.
+"""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import PoolState, why_unfit
@@ -9,115 +16,161 @@ from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code,
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.volumes import volumes_of
-from holdfast.core.progress.last_copy import command_to_free, last_copies
 from holdfast.core.progress.replicated import FRESH_SECONDS, fresh_pool, storages
-from holdfast.core.records.kept_kind import has_other_kind, has_storages, is_local
-from holdfast.core.records.pods import Pod
-from holdfast.core.records.replicated import StorageSeen, Trouble
-from holdfast.core.replicated.guardrails import of_pool
+from holdfast.core.records.kept_kind import is_local
+from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen, Trouble
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.view import View
-from holdfast.service.instance_names import type_of
-from holdfast.service.model import PodSpec
-from holdfast.service.policy.breach import Breach, Rule
-from holdfast.service.volume_kinds import LOCAL, storages_of
 
-PASSING_SECONDS = 30.0
-"""An election of monitors, or the start of an OSD, makes requests fail for a moment."""
+TRANSIENT_FAILURE_SECONDS = 30.0
+"""Failing requests are only INFO for this long. An election of Ceph's monitors, or the start of an
+OSD, makes requests fail for a moment."""
 
-UNCHECKED_SECONDS = 120.0
+NO_RESPONSE_SECONDS = 120.0
+"""A storage that has not responded for this long is a warning."""
 
-ALMOST_FULL = 0.95
-"""From this share on, a pool that fills up is an error."""
+ALMOST_FULL_SHARE = 0.95
+"""A pool that is filling up is an error once this share of it is used."""
 
-LIST = "holdfast volumes list"
-_ASK_CEPH = "`ceph health detail` tells why"
-_RENEW = "If its monitors have other addresses now, repeat `holdfast storage add` with --renew"
-_UNFOUND = "Reads and writes of that data hang. It is lost unless an OSD that has it comes back."
-_INCONSISTENT = "At least one copy of some data is damaged, and a read may get that one."
+LIST_VOLUMES_COMMAND = "holdfast volumes list"
+"""The command that shows the volumes and their storages."""
+
+_CEPH_HINT = "`ceph health detail` tells why"
+"""The sentence that sends operators to Ceph for the details of a pool's fault."""
 
 
 def of_storages(view: View) -> Iterator[Condition]:
-    """Yield the conditions of each class that the service uses."""
-    for name, seen in storages(view).items():
-        subject, pool = Subject(About.STORAGE, name), fresh_pool(view, name)
-        if seen.trouble is not None:
-            yield _away(view, subject, seen.trouble, pool, hides=pool is None and bool(seen.began))
+    """Yield the conditions of each storage that the service uses."""
+    for name, storage in storages(view).items():
+        subject = Subject(About.STORAGE, name)
+        pool = fresh_pool(view, name)  # None if the storage has not responded recently
+        # `began` has the start time of each fault that the pool had in its last response.
+        had_pool_fault = bool(storage.began)
+        failure = storage.trouble
+        if failure is not None:
+            hides_pool_fault = pool is None and had_pool_fault
+            yield _failing_requests_condition(view, subject, failure, pool, hides_pool_fault)
         elif pool is None:
-            yield _unchecked(view, subject, seen)
+            yield _no_response_condition(view, subject, storage, hides_pool_fault=had_pool_fault)
         if pool is not None:
-            yield from _of_pool(view, subject, seen, pool)
+            yield from _of_unsafe_pool(view, subject, storage, pool)
+            yield from _of_degraded_pool(subject, storage, pool)
+            yield from _of_pool_space(subject, storage, pool)
 
 
-def _away(
-    view: View, subject: Subject, trouble: Trouble, pool: PoolState | None, hides: bool
+def _failing_requests_condition(
+    view: View, subject: Subject, failure: Trouble, pool: PoolState | None, hides_pool_fault: bool
 ) -> Condition:
-    """It is never mere info if it `hides` what was wrong with the pool at its last answer."""
-    severity = INFO if view.at - trouble.since < PASSING_SECONDS and not hides else None
-    if trouble.fault is Fault.REFUSED:
-        code, text, severity = Code.STORAGE_REFUSES, f"refuses the scheduler: {trouble.text}", None
+    """Return the condition of a storage to which the scheduler's requests fail.
+
+    `hides_pool_fault` means that an earlier fault of the pool can no longer be shown. Then this
+    condition is never just INFO, because the service would appear to have recovered.
+    """
+    is_transient = view.at - failure.since < TRANSIENT_FAILURE_SECONDS and not hides_pool_fault
+    if failure.fault is Fault.REFUSED:
+        code = Code.STORAGE_REFUSES
+        problem = f"refuses the scheduler: {failure.text}"
+        is_transient = False
     elif pool is not None and pool.inactive:
         code = Code.STORAGE_INACTIVE
-        text = (
+        problem = (
             f"has {pool.inactive} of {pool.groups} placement groups that take no reads or writes."
-            f" {_ASK_CEPH}"
+            f" {_CEPH_HINT}"
         )
     else:
-        code, text = Code.STORAGE_UNREACHABLE, f"cannot be used: {trouble.text}. {_RENEW}"
-    return condition(code, subject, trouble.since, f"{subject} {text}", LIST, severity)
-
-
-def _unchecked(view: View, subject: Subject, seen: StorageSeen) -> Condition:
-    heard = seen.at or view.begun
-    text, since = f"{subject} has not responded yet", heard
-    if seen.at:
-        text = f"{subject} has not responded for {duration(view.at - heard)}"
-        since += FRESH_SECONDS
-    if view.at - heard < UNCHECKED_SECONDS and not seen.began:
-        return condition(Code.STORAGE_UNCHECKED, subject, since, text, "", INFO)
-    return condition(Code.STORAGE_UNCHECKED, subject, since, text, LIST)
-
-
-def _of_pool(
-    view: View, subject: Subject, seen: StorageSeen, pool: PoolState
-) -> Iterator[Condition]:
-    def told(code: Code, state: str, text: str, severity: Severity | None = None) -> Condition:
-        since = seen.began.get(state, seen.at)
-        return condition(code, subject, since, f"{subject} {text}", LIST, severity)
-
-    if why := why_unfit(pool):
-        waiting = _without_volume(view, subject.name)
-        text = f"is not safe, because {why}"
-        text += f". {waiting} gets no volume until then" if waiting else ""
-        yield told(Code.STORAGE_UNSAFE, "unfit", text, CRITICAL if waiting else WARNING)
-    if faults := list(_of_copies(pool)):
-        text = f"{'. It '.join(faults)}. {_ASK_CEPH}"
-        is_last = pool.fewest_copies is not None and pool.fewest_copies <= pool.copies_for_writes
-        found = told(Code.STORAGE_DEGRADED, "degraded", text, ERROR if is_last else WARNING)
-        if pool.unfound:
-            found = replace(found, severity=CRITICAL, data=_UNFOUND)
-        elif pool.inconsistent:
-            found = replace(found, severity=ERROR, data=_INCONSISTENT)
-        yield found
-    room = "Add disks to the storage, or destroy retired volumes and snapshots"
-    if is_full(pool):
-        yield told(Code.STORAGE_FULL, "full", f"is full. {room}")
-    elif "filling" in seen.began:
-        text = f"is {pool.used:.0%} full, and has {pool.free_mb} MB left. {room}"
-        yield told(
-            Code.STORAGE_FILLING, "filling", text, ERROR if pool.used >= ALMOST_FULL else None
+        code = Code.STORAGE_UNREACHABLE
+        hint = (
+            "If its monitors have other addresses now, repeat `holdfast storage add` with --renew"
         )
+        problem = f"cannot be used: {failure.text}. {hint}"
+    severity = INFO if is_transient else code.severity
+    return _storage_condition(code, subject, failure.since, problem, severity)
 
 
-def _of_copies(pool: PoolState) -> Iterator[str]:
-    """Yield what is wrong with the copies, the worst first."""
-    groups = f"of {pool.groups} placement groups"
+def _no_response_condition(
+    view: View, subject: Subject, storage: StorageSeen, hides_pool_fault: bool
+) -> Condition:
+    """Return the condition of a storage without a recent response or a failed request."""
+    last_response_at = storage.at  # 0 before the first response
+    silent_seconds = view.at - (last_response_at or view.begun)
+    if last_response_at:
+        text = f"{subject} has not responded for {duration(silent_seconds)}"
+        since = last_response_at + FRESH_SECONDS
+    else:
+        text = f"{subject} has not responded yet"
+        since = view.begun
+    if silent_seconds < NO_RESPONSE_SECONDS and not hides_pool_fault:
+        return condition(Code.STORAGE_UNCHECKED, subject, since, text, "", INFO)
+    return condition(Code.STORAGE_UNCHECKED, subject, since, text, LIST_VOLUMES_COMMAND)
+
+
+def _of_unsafe_pool(
+    view: View, subject: Subject, storage: StorageSeen, pool: PoolState
+) -> Iterator[Condition]:
+    """Yield a condition if the pool could lose an acknowledged write with a single machine.
+
+    No new volume is created in such a pool. So the condition is critical if an instance needs one.
+    """
+    why = why_unfit(pool)
+    if not why:
+        return
+    problem = f"is not safe, because {why}"
+    severity = WARNING
+    if waiting_instance := _first_instance_without_volume(view, subject.name):
+        problem += f". {waiting_instance} gets no volume until then"
+        severity = CRITICAL
+    since = _fault_since(storage, "unfit")
+    yield _storage_condition(Code.STORAGE_UNSAFE, subject, since, problem, severity)
+
+
+def _first_instance_without_volume(view: View, storage_name: str) -> str | None:
+    """Return the first instance that has yet to get a volume in the storage, or None."""
+    for spec, index in view.service.instances():
+        name = f"{spec.type}-{index}"
+        pod = view.pods.get(name)
+        if is_local(pod):
+            continue  # The instance keeps its local volumes until an operator converts them.
+        existing_paths = {volume.path for volume in volumes_of(view, pod) if volume.created}
+        for wanted in spec.replicated_volumes:
+            if wanted.storage == storage_name and wanted.path not in existing_paths:
+                return name
+    return None
+
+
+def _of_degraded_pool(
+    subject: Subject, storage: StorageSeen, pool: PoolState
+) -> Iterator[Condition]:
+    """Yield one condition for all placement groups whose copies are missing or damaged."""
+    faults = list(_describe_faults_of_copies(pool))
+    if not faults:
+        return
+    data = ""
     if pool.unfound:
-        yield f"has {pool.unfound} {groups} with data that no running OSD has (unfound)"
+        severity = CRITICAL
+        data = (
+            "Reads and writes of that data hang. It is lost unless an OSD that has it comes back."
+        )
+    elif pool.inconsistent:
+        severity = ERROR
+        data = "At least one copy of some data is damaged, and a read may get that one."
+    elif pool.fewest_copies is not None and pool.fewest_copies <= pool.copies_for_writes:
+        severity = ERROR  # No spare copy is left.
+    else:
+        severity = WARNING
+    problem = f"{'. It '.join(faults)}. {_CEPH_HINT}"
+    since = _fault_since(storage, "degraded")
+    yield _storage_condition(Code.STORAGE_DEGRADED, subject, since, problem, severity, data)
+
+
+def _describe_faults_of_copies(pool: PoolState) -> Iterator[str]:
+    """Yield a phrase for each kind of fault that the pool's copies have, the worst first."""
+    of_all_groups = f"of {pool.groups} placement groups"
+    if pool.unfound:
+        yield f"has {pool.unfound} {of_all_groups} with data that no running OSD has (unfound)"
     if pool.inconsistent:
-        yield f"has {pool.inconsistent} {groups} whose copies differ (inconsistent)"
+        yield f"has {pool.inconsistent} {of_all_groups} whose copies differ (inconsistent)"
     if pool.degraded:
-        text = f"has {pool.degraded} {groups} that lack copies"
+        text = f"has {pool.degraded} {of_all_groups} that lack copies"
         if pool.fewest_copies is not None:
             text += f"; the worst has {pool.fewest_copies} of {pool.copies}"
         if pool.fewest_copies == pool.copies_for_writes:
@@ -125,49 +178,39 @@ def _of_copies(pool: PoolState) -> Iterator[str]:
         yield text
 
 
-def _without_volume(view: View, storage: str) -> str:
-    """Return the first instance that is yet to get a volume there; "" if there is none."""
-    for spec, index in view.service.instances():
-        name = f"{spec.type}-{index}"
-        if is_local(view.pods.get(name)):
-            continue
-        has = {each.path for each in volumes_of(view, view.pods.get(name)) if each.created}
-        if any(v.storage == storage and v.path not in has for v in spec.replicated_volumes):
-            return name
-    return ""
+def _of_pool_space(subject: Subject, storage: StorageSeen, pool: PoolState) -> Iterator[Condition]:
+    """Yield a condition if the pool is full or nearly full."""
+    advice = "Add disks to the storage, or destroy retired volumes and snapshots"
+    if is_full(pool):
+        code = Code.STORAGE_FULL
+        since = _fault_since(storage, "full")
+        yield _storage_condition(code, subject, since, f"is full. {advice}", code.severity)
+    elif "filling" in storage.began:
+        code = Code.STORAGE_FILLING
+        problem = f"is {pool.used:.0%} full, and has {pool.free_mb} MB left. {advice}"
+        severity = ERROR if pool.used >= ALMOST_FULL_SHARE else code.severity
+        yield _storage_condition(code, subject, _fault_since(storage, "filling"), problem, severity)
 
 
-def breaches_in_storage(view: View) -> Iterator[Breach]:
-    """Yield the classes that break the policy. Instances keep theirs when svc.yml names others."""
-    rails, known, last = view.guardrails, view.replicas, last_copies(view)
-    volumes = sorted((v for v in known.volumes.values() if not v.foreign), key=lambda v: v.id)
-    for volume in (each for each in volumes if each.created):
-        if breach := rails.storage_class(volume.storage):
-            mend = f"holdfast pod move {volume.pod} --storage STORAGE"
-            yield replace(
-                breach,
-                message=f"{volume.pod} has volume {volume.id}, but {breach.message}",
-                pod=type_of(volume.pod),
-                instances=(volume.pod,),
-                commands=(command_to_free(volume.id, last) if volume.left else mend,),
-            )
-    for storage in sorted({each.storage for each in volumes if each.left is None}):
-        yield from of_pool(rails, known, storage)
-        seen = known.storages.get(storage)
-        least = {Rule.MIN_COPIES: rails.rules.min_copies, Rule.MIN_ZONES: rails.rules.min_zones}
-        if seen is None or seen.pool is None:
-            text = f"storage {storage} has not reported how it keeps its copies"
-            yield from (Breach(rule, text, unknown=True) for rule in least if least[rule])
+def _fault_since(storage: StorageSeen, fault_name: str) -> float:
+    """Return when this fault of the pool began, or else the time of the last response."""
+    return storage.began.get(fault_name, storage.at)
 
 
-def conversion_advice(view: View, pod: Pod, spec: PodSpec) -> str:
-    """Return how its volumes get to the storage that svc.yml asks for; "" if they are there."""
-    if not has_other_kind(spec, pod, view.replicas):
-        return ""
-    has, asked = sorted(set(has_storages(pod, view.replicas).values())), storages_of(spec)
-    state = "local and do not fail over" if has == [LOCAL] else f"in storage {', '.join(has)}"
-    wanted = "local ones" if asked == [LOCAL] else f"storage {', '.join(asked)}"
-    return (
-        f"Its volumes are {state}, but svc.yml asks for {wanted}. To get that with its data, type"
-        f" `holdfast pod move {pod.name} --storage {asked[0]}`."
-    )
+def _storage_condition(
+    code: Code, subject: Subject, since: float, problem: str, severity: Severity, data: str = ""
+) -> Condition:
+    """Return a condition whose text is the name of the storage, followed by the `problem`."""
+    text = f"{subject} {problem}"
+    return condition(code, subject, since, text, LIST_VOLUMES_COMMAND, severity, data)
+
+
+def replicated_volume_subject(volume: ReplicatedVolume) -> Subject:
+    """Return the subject for a condition of a single replicated volume.
+
+    A volume in use is named by its path and its instance. A volume that its instance has left
+    belongs to no instance, so it is named by its id and its storage.
+    """
+    if volume.left is None:
+        return Subject(About.VOLUME, volume.path, volume.pod)
+    return Subject(About.VOLUME, volume.id, f"storage {volume.storage}")

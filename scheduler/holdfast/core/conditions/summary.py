@@ -1,4 +1,13 @@
-"""The one list of conditions, and the verdict that follows from it."""
+"""Collects all conditions of a service in one list, and derives the service's overall health.
+
+A condition is a fault, or work under way, that operators are shown. Each imported function
+`of_<topic>` is a rule: it finds the conditions of one topic in the view, which is an immutable
+snapshot of the service. This module runs all rules, and adds remedies (advice on how to end a
+fault). The API, the metrics and the notifications all use this list, so they never disagree.
+
+Each rule runs inside `run_rule`, which turns an exception into a condition. So a bug in one rule
+does not hide the results of the other rules.
+"""
 
 import re
 from collections.abc import Callable, Collection, Iterable
@@ -12,27 +21,27 @@ from holdfast.core.conditions.blocked_stops import of_blocked_stops
 from holdfast.core.conditions.certificates import of_certificates
 from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.cluster import of_cluster
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, Condition
+from holdfast.core.conditions.decommission import of_decommission
 from holdfast.core.conditions.drills import of_drills
 from holdfast.core.conditions.duplicates import of_duplicates
 from holdfast.core.conditions.encryption import of_encryption
 from holdfast.core.conditions.endpoints import of_endpoints
-from holdfast.core.conditions.guard import applied
 from holdfast.core.conditions.guardrails import of_guardrails
 from holdfast.core.conditions.images import of_image_volumes
-from holdfast.core.conditions.instances import of_instances, too_many_down
+from holdfast.core.conditions.instances import of_instances
 from holdfast.core.conditions.labels import of_labels
-from holdfast.core.conditions.leaving import of_leaving
 from holdfast.core.conditions.mesos_versions import of_versioned_keys
 from holdfast.core.conditions.moves import of_moves
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
 from holdfast.core.conditions.remedies.advice import with_remedies
-from holdfast.core.conditions.remedies.remedy import Remedy
 from holdfast.core.conditions.replicated_volumes import of_replicated_volumes
+from holdfast.core.conditions.rule_runner import run_rule
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.shortages import of_shortages
 from holdfast.core.conditions.storage import of_storages
+from holdfast.core.conditions.too_many_down import of_too_many_down
 from holdfast.core.conditions.triggers import of_triggers
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.conditions.volumes import of_volumes
@@ -40,31 +49,42 @@ from holdfast.core.view import View
 from holdfast.printable import printable
 from holdfast.service.redact import without_logins
 
-LONGEST = 2000
+MAX_TEXT_LENGTH = 2000
+"""The text of a condition or of a remedy is cut after this many characters."""
 
-_ON_REQUEST = (Code.INSTANCE_STOPPED, Code.INSTANCE_RESTARTING)
-_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
-_ORDER = {code: number for number, code in enumerate(Code)}
+_DOWN_ON_PURPOSE = (Code.INSTANCE_STOPPED, Code.INSTANCE_RESTARTING)
+"""The codes of an instance that is down although nothing has failed."""
+
+_TERMINAL_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
+"""Matches the escape sequences for colours, which the output of a task may contain."""
+
+_POSITION_OF_CODE = {code: position for position, code in enumerate(Code)}
+"""The position of each code in `codes.py`. It sorts the conditions of equal severity."""
 
 
 class Verdict(StrEnum):
-    """How a service is: without any condition, or by its worst one, in the order of Severity;
-    or that it is gone."""
+    """The overall health of a service, which follows from its most severe condition."""
 
     HEALTHY = "healthy"
+    """The service has no condition, apart from remarks of its own checks."""
     CHANGING = "changing"
+    """The highest severity is INFO."""
     ATTENTION = "attention"
+    """The highest severity is WARNING."""
     FAILING = "failing"
+    """The highest severity is ERROR."""
     CRITICAL = "critical"
+    """The highest severity is CRITICAL."""
     UNINSTALLED = "uninstalled"
+    """The uninstall has ended, and no other condition exists."""
 
     @property
     def words(self) -> str:
-        """What follows the name of the service."""
-        return _WORDS[self]
+        """The phrase that follows the name of the service in a message, such as "is healthy"."""
+        return _PHRASE_BY_HEALTH[self]
 
 
-_WORDS = {
+_PHRASE_BY_HEALTH = {
     Verdict.HEALTHY: "is healthy",
     Verdict.CHANGING: "is changing",
     Verdict.ATTENTION: "needs attention",
@@ -73,72 +93,122 @@ _WORDS = {
     Verdict.UNINSTALLED: "is uninstalled",
 }
 
+_HEALTH_BY_HIGHEST_SEVERITY = {
+    INFO: Verdict.CHANGING,
+    WARNING: Verdict.ATTENTION,
+    ERROR: Verdict.FAILING,
+    CRITICAL: Verdict.CRITICAL,
+}
+
 
 def conditions(
-    view: View, vitals: Vitals = UNKNOWN, own: Iterable[Condition] | None = None
+    view: View, vitals: Vitals = UNKNOWN, service_conditions: Iterable[Condition] | None = None
 ) -> list[Condition]:
-    """Return all conditions of a service and of its scheduler, the worst first. `own` is the result
-    of `of_service`, if the caller has it."""
-    own = of_service(view, vitals) if own is None else own
-    return in_order([*of_scheduler([view], view.connected, vitals), *own])
+    """Return all conditions of the service and of its scheduler, the most severe first.
+
+    `vitals` is the state of the scheduler process, such as its connection to ZooKeeper. A caller
+    that already has the result of `of_service` passes it as `service_conditions`.
+    """
+    if service_conditions is None:
+        service_conditions = of_service(view, vitals)
+    scheduler_conditions = of_scheduler([view], view.connected, vitals)
+    return in_order([*scheduler_conditions, *service_conditions])
 
 
 def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
-    """Return the conditions of a service without those of its scheduler, in no order."""
+    """Return the conditions of the service, unsorted, and without those of the scheduler."""
     if view.uninstalling is not None:
-        return _applied(of_uninstall, view)
-    found = _applied(of_instances, view) + _applied(of_adoption, view)
-    planned = {each.subject.name for each in found if each.code in _ON_REQUEST}
-    blocked = _applied(of_blocked_stops, view)
-    found += _applied(partial(of_plans, others=[*found, *blocked]), view)
-    found += _applied(of_checks, view) + _applied(of_triggers, view)
-    found += _applied(partial(too_many_down, found=found), view)
-    found += blocked
-    found += _applied(partial(of_moves, others=found), view)
-    found += _applied(partial(of_endpoints, vitals=vitals, planned=planned), view)
-    for rules in (of_definition, of_cluster, of_shortages, of_certificates, of_volumes, of_backups):
-        found += _applied(rules, view)
-    found += _applied(of_encryption, view) + _applied(of_drills, view) + _applied(of_labels, view)
-    found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
-    found += _applied(of_guardrails, view) + _applied(of_image_volumes, view)
-    found += _applied(of_duplicates, view) + _applied(of_leaving, view)
-    found += _applied(of_versioned_keys, view)
-    return _with_remedies(view, found)
+        return _run(of_uninstall, view)
+
+    # The sequence of these rules matters: some of them read the results of earlier rules.
+    results = _run(of_instances, view)
+    results += _run(of_adoption, view)
+    down_on_purpose = {result.subject.name for result in results if result.code in _DOWN_ON_PURPOSE}
+    blocked_stops = _run(of_blocked_stops, view)
+    results += _run(partial(of_plans, instance_conditions=[*results, *blocked_stops]), view)
+    results += _run(of_checks, view)
+    results += _run(of_triggers, view)
+    results += _run(partial(of_too_many_down, instance_conditions=results), view)
+    results += blocked_stops
+    results += _run(partial(of_moves, instance_conditions=results), view)
+    results += _run(partial(of_endpoints, vitals=vitals, down_on_purpose=down_on_purpose), view)
+
+    independent_rules = (
+        of_definition,
+        of_cluster,
+        of_shortages,
+        of_certificates,
+        of_volumes,
+        of_backups,
+        of_encryption,
+        of_drills,
+        of_labels,
+        of_storages,
+        of_replicated_volumes,
+        of_guardrails,
+        of_image_volumes,
+        of_duplicates,
+        of_decommission,
+        of_versioned_keys,
+    )
+    for rule in independent_rules:
+        results += _run(rule, view)
+    return _add_remedies(view, results)
 
 
-def _with_remedies(view: View, found: list[Condition]) -> list[Condition]:
-    """A bug in the remedies adds one condition, and leaves the others without their advice."""
-    advised: list[Condition] = []
+def _run(rule: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:
+    """Return the conditions that the rule finds. An exception becomes a further condition."""
+    return run_rule(partial(rule, view), bug_subject=SERVICE, bug_since=view.begun, now=view.at)
 
-    def advise(view: View) -> list[Condition]:
-        advised.extend(list(with_remedies(view, found)))
+
+def _add_remedies(view: View, plain_conditions: list[Condition]) -> list[Condition]:
+    """Return the conditions with their remedies.
+
+    If the search for remedies raises an exception, return all conditions without remedies, and a
+    further condition that reports the bug.
+    """
+    advised_conditions: list[Condition] = []
+
+    def collect_advice(view: View) -> list[Condition]:
+        """Return no condition, so that `_run` returns nothing but the report of a bug."""
+        advised_conditions.extend(with_remedies(view, plain_conditions))
         return []
 
-    bugs = _applied(advise, view)
-    return [*found, *bugs] if bugs else advised
+    bug_reports = _run(collect_advice, view)
+    if bug_reports:
+        return [*plain_conditions, *bug_reports]
+    return advised_conditions
 
 
-def _applied(rules: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:
-    return applied(partial(rules, view), SERVICE, view.begun, view.at)
+def in_order(conditions: Iterable[Condition]) -> list[Condition]:
+    """Return the conditions with the most severe first, and with texts that are safe to show."""
+    return sorted(
+        (_with_safe_texts(condition) for condition in conditions),
+        key=lambda condition: (-condition.severity, _POSITION_OF_CODE[condition.code]),
+    )
 
 
-def in_order(found: Iterable[Condition]) -> list[Condition]:
-    """Return the conditions with the worst first, and with texts that are safe to show."""
-    safe = (replace(each, text=_safe(each.text), remedies=_safe_remedies(each)) for each in found)
-    return sorted(safe, key=lambda each: (-each.severity, _ORDER[each.code]))
+def _with_safe_texts(condition: Condition) -> Condition:
+    remedies = tuple(replace(remedy, text=_safe_text(remedy.text)) for remedy in condition.remedies)
+    return replace(condition, text=_safe_text(condition.text), remedies=remedies)
 
 
-def _safe_remedies(found: Condition) -> tuple[Remedy, ...]:
-    return tuple(replace(each, text=_safe(each.text)) for each in found.remedies)
+def _safe_text(text: str) -> str:
+    """Return the text without colours and credentials, with control characters escaped, and cut.
+
+    The text may quote the output of a task, which can contain anything.
+    """
+    without_colours = _TERMINAL_COLOURS.sub("", text)
+    return printable(without_logins(without_colours), MAX_TEXT_LENGTH)
 
 
-def _safe(text: str) -> str:
-    return printable(without_logins(_COLOURS.sub("", text)), LONGEST)
-
-
-def verdict(found: Collection[Condition]) -> Verdict:
-    """Return the verdict on a service that has these conditions."""
-    if found and all(each.code is Code.UNINSTALLED for each in found):
+def verdict(conditions: Collection[Condition]) -> Verdict:
+    """Return the overall health of a service that has these conditions."""
+    if conditions and all(condition.code is Code.UNINSTALLED for condition in conditions):
         return Verdict.UNINSTALLED
-    levels = (each.severity + 1 for each in found if each.code is not Code.SERVICE_NOTE)
-    return list(Verdict)[max(levels, default=0)]
+    severities = [
+        condition.severity for condition in conditions if condition.code is not Code.SERVICE_NOTE
+    ]
+    if not severities:
+        return Verdict.HEALTHY
+    return _HEALTH_BY_HIGHEST_SEVERITY[max(severities)]

@@ -1,7 +1,15 @@
-"""Conditions of plans that start by themselves."""
+"""Reports the automatic plans that are late, are suspended, or cannot do their work.
+
+A plan in svc.yml is a list of tasks to run, such as a repair job. With `triggers`, the plan starts
+automatically: on a schedule, after a change of what its tasks get, or after a pod's `count` has
+grown. One execution of a plan is a "run".
+
+No person watches such a plan, so a missed run would go unnoticed. `of_triggers` therefore yields
+conditions, which are the faults that operators are shown. `summary.py` calls it with the view, a
+snapshot of the service.
+"""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
@@ -15,49 +23,96 @@ from holdfast.service.plan_parameters import tasks_of
 
 
 def of_triggers(view: View) -> Iterator[Condition]:
-    """Yield the plans that are late or suspended, or whose tasks cannot do their work."""
+    """Yield the conditions of all automatic plans that have anything to launch."""
     for name, plan in view.service.triggered.items():
-        if name in view.triggers and has_steps(view.service, plan):
-            yield from _of_plan(view, plan, view.triggers[name])
+        record = view.triggers.get(name)
+        if record is None or not has_steps(view.service, plan):
+            continue
+        yield from _of_late_plan(view, plan, record)
+        yield from _of_suspended_plan(plan, record)
+        yield from _of_timed_out_task(plan, record)
+        yield from _of_missing_secret(view, plan)
 
 
-def _of_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
+def _of_late_plan(view: View, plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
+    """Yield a condition if the earliest deadline of the plan's triggers has passed."""
     assert plan.triggers is not None
-    subject, show = Subject(About.PLAN, plan.name), f"holdfast plan show {plan.name}"
-    times = late_times(plan.triggers, record)
-    if times and times[trigger := min(times, key=times.__getitem__)] < view.at:
-        text = f"{subject} is late: {_missed(trigger, record, view.at)}{_cause(view, record)}"
-        yield condition(Code.PLAN_LATE, subject, times[trigger], text, show)
-    if record.suspended is not None:
-        text = f"{subject} does not start automatically, since `holdfast plan {record.suspended}`"
-        text += "" if record.run else " or a rebuild of the state"
-        resume = f"holdfast plan resume {plan.name}"
-        yield condition(Code.PLAN_SUSPENDED, subject, record.suspended_at, text, resume)
-    if (run := record.open) is not None and run.timed_out:
-        text = (
-            f"{subject} has stopped {run.timed_out}, which did not end within its `timeout`, and"
-            " tries it again"
-        )
-        yield condition(Code.PLAN_TIMED_OUT, subject, run.timed_out_at, text, show)
-    short = (view.shortage.of_own(pod, [task.name]) for pod, task in tasks_of(view.service, plan))
-    if lacks := next(filter(None, short), ""):
-        text = f"{subject} cannot run: {lacks}"
-        found = condition(Code.SECRET_MISSING, subject, view.short_since, text, show)
-        yield replace(found, data=Code.PLAN_LATE.data)
+    deadlines = late_times(plan.triggers, record)
+    if not deadlines:
+        return
+    trigger = min(deadlines, key=lambda trigger: deadlines[trigger])
+    if deadlines[trigger] >= view.at:
+        return
+    subject = _subject(plan)
+    missed_run = _describe_missed_run(trigger, record, view.at)
+    text = f"{subject} is late: {missed_run}{_delay_suffix(view, record)}"
+    yield condition(Code.PLAN_LATE, subject, deadlines[trigger], text, _show_command(plan))
 
 
-def _missed(trigger: Trigger, record: TriggerRecord, now: float) -> str:
+def _describe_missed_run(trigger: Trigger, record: TriggerRecord, now: float) -> str:
     if trigger is not Trigger.SCHEDULE:
-        since = record.changed_at if trigger is Trigger.CHANGE else record.grown_at
-        return f"it is due for {duration(now - since)}, because {why(trigger, record)}"
-    if record.proven:
-        return f"its last complete run began {duration(now - record.proven)} ago"
+        due_since = record.changed_at if trigger is Trigger.CHANGE else record.grown_at
+        return f"it is due for {duration(now - due_since)}, because {why(trigger, record)}"
+    last_complete_run_began = record.proven
+    if last_complete_run_began:
+        return f"its last complete run began {duration(now - last_complete_run_began)} ago"
     return f"no run is complete after {duration(now - record.scheduled_at)}"
 
 
-def _cause(view: View, record: TriggerRecord) -> str:
-    if waits := view.plan_waits.get(record.plan):
-        return f". It waits: {waits.removeprefix('it waits ')}"
-    if record.open is not None:
-        return f". Run {record.open.number} began {duration(view.at - record.open.began)} ago"
+def _delay_suffix(view: View, record: TriggerRecord) -> str:
+    """Return a further sentence that says what delays the plan, or "" if that is not known."""
+    if wait_reason := view.plan_waits.get(record.plan):
+        return f". It waits: {wait_reason.removeprefix('it waits ')}"
+    open_run = record.open
+    if open_run is not None:
+        return f". Run {open_run.number} began {duration(view.at - open_run.began)} ago"
     return ""
+
+
+def _of_suspended_plan(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
+    """Yield a condition if `plan pause` or `plan stop` has switched the automatic start off."""
+    if record.suspended is None:
+        return
+    subject = _subject(plan)
+    text = f"{subject} does not start automatically, since `holdfast plan {record.suspended}`"
+    if not record.run:
+        # A rebuild of lost scheduler state also leaves a plan suspended, and without any run.
+        text += " or a rebuild of the state"
+    command = f"holdfast plan resume {plan.name}"
+    yield condition(Code.PLAN_SUSPENDED, subject, record.suspended_at, text, command)
+
+
+def _of_timed_out_task(plan: PlanSpec, record: TriggerRecord) -> Iterator[Condition]:
+    """Yield a condition if the run under way has stopped a task that exceeded its `timeout`."""
+    run = record.open
+    if run is None or not run.timed_out:
+        return
+    subject = _subject(plan)
+    text = (
+        f"{subject} has stopped {run.timed_out}, which did not end within its `timeout`, and"
+        " tries it again"
+    )
+    yield condition(Code.PLAN_TIMED_OUT, subject, run.timed_out_at, text, _show_command(plan))
+
+
+def _of_missing_secret(view: View, plan: PlanSpec) -> Iterator[Condition]:
+    """Yield a condition for the first task of the plan whose own secrets cannot be delivered."""
+    for pod_spec, task_spec in tasks_of(view.service, plan):
+        if why_missing := view.shortage.of_own(pod_spec, [task_spec.name]):
+            subject = _subject(plan)
+            text = f"{subject} cannot run: {why_missing}"
+            # No server needs this secret, so the impact on the data is that of a late plan.
+            data = Code.PLAN_LATE.data
+            command = _show_command(plan)
+            yield condition(
+                Code.SECRET_MISSING, subject, view.short_since, text, command, data=data
+            )
+            return
+
+
+def _subject(plan: PlanSpec) -> Subject:
+    return Subject(About.PLAN, plan.name)
+
+
+def _show_command(plan: PlanSpec) -> str:
+    return f"holdfast plan show {plan.name}"

@@ -1,4 +1,11 @@
-"""What the scheduler's process knows of itself, beside the core."""
+"""Defines the vitals: the state of the scheduler process, apart from the state of its services.
+
+The core does no input or output, so it cannot know whether ZooKeeper answers, or whether
+notifications are delivered. `daemon/vitals.py` collects these facts from the process. Then
+`scheduler.py` in this package turns them into conditions, the faults that operators are shown.
+
+All points in time are in seconds since the epoch.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -6,70 +13,86 @@ from typing import NamedTuple
 
 
 class Failing(NamedTuple):
-    """Work in the background that has failed `since` then, and `why` it did last."""
+    """A background job of the scheduler that keeps failing."""
 
     since: float
+    """When the failures began."""
     why: str
+    """The reason for the latest failure."""
 
 
 class RecordsCopy(NamedTuple):
-    """When the records were last copied to a repository, or else when the scheduler began to try;
-    and how that has failed since."""
+    """The state of the job that copies the scheduler's records from ZooKeeper to a repository."""
 
     at: float
+    """When the last copy succeeded. Before the first success, when the scheduler began to try."""
     failing: Failing | None = None
+    """How the job has failed since then, or None if it has not failed."""
 
 
 class FailingLogin(NamedTuple):
-    """A service account has got no new token `since` then. Its last one `ends` then."""
+    """A DC/OS service account that gets no new token."""
 
     since: float
+    """When the failures began."""
     why: str
+    """The reason for the latest failure."""
     ends: float
+    """When the last token expires or has expired. It is 0 if no expiry is known."""
 
 
 class TooFewStandbys(NamedTuple):
-    """Of the `wanted` number, only those at the addresses `waiting` are there, `since` then."""
+    """A lack of standby schedulers, which take over when the leading scheduler fails."""
 
     since: float
+    """Since when too few standbys exist."""
     wanted: int
+    """The number of standbys that `--standbys` asks for."""
     waiting: tuple[str, ...]
+    """The addresses of the standbys that exist."""
 
 
 @dataclass(frozen=True, slots=True)
 class Vitals:
-    """Times are in seconds since the epoch. `now` is the core's time; None if it is not known.
-
-    `store_lost` is since when ZooKeeper does not answer. `api_certificate_ends` is None without a
-    certificate, `records_copy` without a repository for the records. By route, `notifications` has
-    how many wait, and `routes` what keeps them from being sent. `announcements` are the `on-change`
-    commands that fail, by service and endpoint. `tokens` has when those of the API expire, by
-    name. `credentials_invalid` is since when their file is. `login` is that of the service account.
-    """
+    """The state of the scheduler process at one moment. The defaults mean that nothing is wrong."""
 
     now: float | None = None
+    """The time on the core's clock, or None if it is not known."""
     store_lost: float | None = None
+    """Since when ZooKeeper does not answer, or None while it answers."""
     api_certificate_ends: float | None = None
+    """When the TLS certificate of the API expires, or None if the API has no certificate."""
     notifications: Mapping[str, int] = field(default_factory=dict)
+    """By route (a receiver of notifications), the number of notifications that wait to be sent."""
     routes: Mapping[str, Failing] = field(default_factory=dict)
+    """By route, the failure that keeps its notifications from being sent."""
     announcements: Mapping[tuple[str, str], Failing] = field(default_factory=dict)
+    """By (service, endpoint), the failure of the `on-change` shell command, which publishes the
+    addresses of the endpoint."""
     records_copy: RecordsCopy | None = None
+    """The state of the copies of the records, or None if no repository is configured for them."""
     tokens: Mapping[str, float] = field(default_factory=dict)
+    """By name, when each access token of the API expires."""
     credentials_invalid: float | None = None
+    """Since when the file of `--api-credentials` is invalid, or None."""
     login: FailingLogin | None = None
+    """The failure of the service account's login, or None."""
     standbys: TooFewStandbys | None = None
+    """The lack of standby schedulers, or None if enough exist."""
     refused_inputs: Failing | None = None
-    """Why files or variables of this scheduler were refused at its start."""
+    """Why this scheduler has refused its own files or variables at its start, or None."""
     behind_since: float | None = None
-    """Since when the views may lack what the master has told."""
+    """Since when the snapshots that the API reads may lack messages that the master has sent, as
+    when the scheduler has a backlog of events. It is None while the snapshots are current."""
     master_silence: float = 0.0
-    """For so many seconds the master has owed an answer or a heartbeat."""
+    """For how many seconds a response or a heartbeat of the master has been outstanding."""
 
     def is_behind(self, seconds: float) -> bool:
-        """Return whether that has been so for this long."""
-        since, now = self.behind_since, self.now
-        return since is not None and now is not None and now - since >= seconds
+        """Return whether the API's snapshots have lagged for at least this many seconds."""
+        if self.behind_since is None or self.now is None:
+            return False
+        return self.now - self.behind_since >= seconds
 
 
 UNKNOWN = Vitals()
-"""Of a core without a process around it."""
+"""The vitals for a caller that has no scheduler process to ask, such as the core or a test."""

@@ -79,7 +79,7 @@ RULE_PARTS = {
         "api/routes/earlier_releases.py",
         "api/routes/metrics.py",
         "core/conditions/availability.py",
-        "core/conditions/instances.py",
+        "core/conditions/too_many_down.py",
         "core/recovery/decision.py",
         "service/advice.py",
     },

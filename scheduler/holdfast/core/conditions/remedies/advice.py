@@ -1,6 +1,15 @@
-"""Gives the conditions of each instance with a lasting fault its ranked remedies."""
+"""Attaches remedies to the conditions of each pod instance that has a lasting fault.
 
-from collections.abc import Iterator, Sequence
+A condition is a fault that operators are shown, with a severity and a command to type. A lasting
+fault is a fault that restarts will not end. A remedy is one way out of such a fault.
+
+`summary.py` calls `with_remedies` as its last step, with the view (a snapshot of the service) and
+all conditions. A condition that gets remedies also changes in two other ways. Its command becomes
+the command for the best remedy. And an ERROR, which means that Holdfast keeps trying, usually
+becomes CRITICAL, which means that a person must act.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, Code
@@ -14,8 +23,9 @@ from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index
 
 RECOVER = "holdfast recover"
+"""The command that lists the remedies of all failed instances, and asks which to apply."""
 
-_ENDED_BY_REMEDIES = frozenset(
+_CODES_WITH_REMEDIES = frozenset(
     {
         Code.AGENT_UNREACHABLE,
         Code.DECISION_NEEDED,
@@ -37,65 +47,104 @@ _ENDED_BY_REMEDIES = frozenset(
         Code.CLAIM_DAMAGED,
     }
 )
+"""The codes of the conditions that a remedy can end."""
 
 
-def with_remedies(view: View, found: Sequence[Condition]) -> Iterator[Condition]:
-    """Yield the conditions, with remedies for those that do not end by themselves."""
-    by_instance: dict[str, list[Condition]] = {}
-    for each in found:
-        is_reported = each.severity >= WARNING or each.code is Code.INSTANCE_STOPPED
-        if each.instance and is_reported and _has_remedies(view, each):
-            by_instance.setdefault(each.instance, []).append(each)
-    faults = _lasting_faults(view, by_instance)
-    ranking = Ranking(view, faults)
-    remedies = {name: ranking.ways_out(name) for name in faults}
-    for each in found:
-        if each.instance in remedies and _has_remedies(view, each):
-            yield _advised(view, each, remedies[each.instance])
-        elif each.subject.about is About.POD and each.code is Code.TOO_MANY_DOWN:
-            commands = (next_command(remedies.get(name, ())) for name in each.instances)
-            # That of an only instance is shown in place of the instance's own condition.
-            ways = remedies.get(each.instances[0], ()) if len(each.instances) == 1 else ()
-            yield replace(each, command=next(filter(None, commands), each.command), remedies=ways)
+def with_remedies(view: View, conditions: Sequence[Condition]) -> Iterator[Condition]:
+    """Yield all conditions in the same sequence, with remedies where a fault is lasting."""
+    fault_by_instance = _lasting_faults(view, conditions)
+    ranking = Ranking(view, fault_by_instance)
+    remedies_by_instance = {name: ranking.remedies_for(name) for name in fault_by_instance}
+    for condition in conditions:
+        if condition.instance in remedies_by_instance and _can_have_remedies(view, condition):
+            yield _advise_on_instance(view, condition, remedies_by_instance[condition.instance])
+        elif condition.subject.about is About.POD and condition.code is Code.TOO_MANY_DOWN:
+            yield _advise_on_pod_type(condition, remedies_by_instance)
         else:
-            yield each
+            yield condition
 
 
-def _has_remedies(view: View, found: Condition) -> bool:
-    if found.code is Code.INSTANCE_STOPPED:
-        return is_long_drained(view, found.instance or "")
-    return found.code in _ENDED_BY_REMEDIES
+def _can_have_remedies(view: View, condition: Condition) -> bool:
+    if condition.code is Code.INSTANCE_STOPPED:
+        # A stop on purpose needs no remedy, unless the drained agent may never come back.
+        return is_long_drained(view, condition.instance or "")
+    return condition.code in _CODES_WITH_REMEDIES
 
 
-def next_command(remedies: Sequence[Remedy]) -> str:
-    """Return what to type for the best remedy that has a command, or "" if none has one.
-
-    If that remedy needs an operator's consent, `recover` shows the others and asks.
-    """
-    best = next((each for each in remedies if each.words), None)
-    if best is None:
-        return ""
-    return RECOVER if best.way.needs_consent else best.command
-
-
-def _lasting_faults(view: View, by_instance: dict[str, list[Condition]]) -> dict[str, Fault]:
-    counts = {spec.type: spec.count for spec in view.service.pods}
-    faults = {}
-    for name, its in by_instance.items():
-        pod_type, index = type_and_index(name)
+def _lasting_faults(view: View, conditions: Sequence[Condition]) -> dict[str, Fault]:
+    """Return the lasting fault of each instance that has one, by the name of the instance."""
+    count_by_type = {spec.type: spec.count for spec in view.service.pods}
+    fault_by_instance = {}
+    for name, instance_conditions in _relevant_conditions_by_instance(view, conditions).items():
         pod = view.pods.get(name)
-        fault = lasting_fault(view, pod, its) if pod is not None and is_ours(pod) else None
-        is_wanted = index < counts.get(pod_type, 0)
-        if fault is not None and (is_wanted or fault is Fault.CANNOT_LEAVE):
-            faults[name] = fault
-    return faults
+        if pod is None or not is_ours(pod):
+            continue  # The instance has no record, or still belongs to another scheduler.
+        fault = lasting_fault(view, pod, instance_conditions)
+        if fault is None:
+            continue
+        pod_type, index = type_and_index(name)
+        is_being_removed = index >= count_by_type.get(pod_type, 0)
+        # An instance that is being removed only needs a remedy if the removal itself is stuck.
+        if not is_being_removed or fault is Fault.CANNOT_LEAVE:
+            fault_by_instance[name] = fault
+    return fault_by_instance
 
 
-def _advised(view: View, found: Condition, remedies: tuple[Remedy, ...]) -> Condition:
-    """An error becomes critical, because retries do not end it, unless a policy will."""
-    decision = view.verdicts.get(found.instance or "")
-    is_automatic = decision is not None and decision.choice in (Choice.REPLACE, Choice.FAILOVER)
-    waits_for_policy = is_automatic or found.code is Code.AGENT_UNREACHABLE
-    severity = CRITICAL if found.severity is ERROR and not waits_for_policy else found.severity
-    command = next_command(remedies) or found.command
-    return replace(found, severity=severity, command=command, remedies=remedies)
+def _relevant_conditions_by_instance(
+    view: View, conditions: Sequence[Condition]
+) -> dict[str, list[Condition]]:
+    """Group the conditions that may point to a lasting fault by the name of their instance."""
+    conditions_by_instance: dict[str, list[Condition]] = {}
+    for condition in conditions:
+        # The stop for a drained agent is only INFO, but may have a remedy.
+        is_serious = condition.severity >= WARNING or condition.code is Code.INSTANCE_STOPPED
+        if condition.instance and is_serious and _can_have_remedies(view, condition):
+            conditions_by_instance.setdefault(condition.instance, []).append(condition)
+    return conditions_by_instance
+
+
+def _advise_on_instance(
+    view: View, condition: Condition, remedies: tuple[Remedy, ...]
+) -> Condition:
+    """Return the condition with the remedies, and with the resulting command and severity."""
+    severity = condition.severity
+    if severity is ERROR and not _may_end_automatically(view, condition):
+        severity = CRITICAL
+    command = _command_for_best_remedy(remedies) or condition.command
+    return replace(condition, severity=severity, command=command, remedies=remedies)
+
+
+def _may_end_automatically(view: View, condition: Condition) -> bool:
+    """Return whether a policy of svc.yml will replace the instance or fail it over."""
+    if condition.code is Code.AGENT_UNREACHABLE:
+        return True  # Without such a policy, this condition is CRITICAL already.
+    decision = view.verdicts.get(condition.instance or "")
+    return decision is not None and decision.choice in (Choice.REPLACE, Choice.FAILOVER)
+
+
+def _advise_on_pod_type(
+    condition: Condition, remedies_by_instance: Mapping[str, tuple[Remedy, ...]]
+) -> Condition:
+    """Return the condition TOO_MANY_DOWN with the command for the first instance that has one."""
+    command = condition.command
+    for name in condition.instances:
+        if instance_command := _command_for_best_remedy(remedies_by_instance.get(name, ())):
+            command = instance_command
+            break
+    remedies: tuple[Remedy, ...] = ()
+    if len(condition.instances) == 1:
+        # For a single instance, this condition is shown in place of the instance's own condition.
+        remedies = remedies_by_instance.get(condition.instances[0], ())
+    return replace(condition, command=command, remedies=remedies)
+
+
+def _command_for_best_remedy(remedies: Sequence[Remedy]) -> str | None:
+    """Return the command for the first remedy that has one, or None if no remedy has a command.
+
+    If that remedy needs an operator's consent, return `holdfast recover` instead, which shows the
+    alternatives and asks.
+    """
+    for remedy in remedies:
+        if remedy.words:
+            return RECOVER if remedy.way.needs_consent else remedy.command
+    return None

@@ -1,13 +1,28 @@
-"""The remedies that return to earlier data: retired volumes, snapshots and backups."""
+"""Finds the older data that a failed pod instance can return to, and offers it as remedies.
+
+A remedy is one way out of a fault, with the `holdfast` command that takes that way. The remedies of
+this module lose the newest writes. Each has the time up to which it keeps the data, so that
+`ranking.py` can put the newest data first. There are three sources of older data:
+
+- A retired volume. When an instance leaves its volumes, for example in a replacement, the volumes
+  are kept until an operator destroys them.
+- A snapshot of a replicated volume, which is an image in a Ceph storage.
+- A backup.
+
+If svc.yml sets `min-serving-copies`, the instances have copies of each other's data. One instance
+then cannot return to older data alone, so a restore applies to all instances of the pod type.
+
+The code reads the view, a snapshot of the service's state.
+"""
 
 from collections.abc import Iterator
 from functools import cached_property
 from typing import NamedTuple
 
 from holdfast.core.backups.way_back import former_volume
-from holdfast.core.conditions.remedies.faults import MAY_BE_THE_DATA
+from holdfast.core.conditions.damaged_volumes import last_good_snapshot
+from holdfast.core.conditions.remedies.faults import FAILURES_THAT_DATA_MAY_CAUSE
 from holdfast.core.conditions.remedies.remedy import NO_DATA, Remedy, Way
-from holdfast.core.conditions.replicated_volumes import last_good_snapshot
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.ownership import was_never_adopted
 from holdfast.core.placement.constraints import first_refusal
@@ -17,7 +32,7 @@ from holdfast.core.records.contents import is_disposable
 from holdfast.core.records.groups import returns_alone
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.index import Peers
-from holdfast.core.records.pods import Pod, Retired, Volume
+from holdfast.core.records.pods import Pod, Retired, Task, Volume
 from holdfast.core.records.runs import ResultCode
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -26,205 +41,298 @@ from holdfast.service.model import BackupSpec, PodSpec
 from holdfast_executor.contract.stamp import OLDER
 from holdfast_executor.contract.volume_use import NO_SPACE
 
-_LEFT_ON_PURPOSE = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
-"""An operator has left a volume for older data with these reasons, perhaps to undo an accident."""
+_RETIRED_FOR_OLDER_DATA = (CauseCode.FROM_BACKUP, CauseCode.VOLUME_RESTORED, CauseCode.ALL_RETURNED)
+"""With these causes, an operator has left a volume for older data, perhaps to undo an accident."""
 
 
 class _LastBackup(NamedTuple):
+    """The newest backup that can be restored."""
+
     began: float
+    """When the backup began, in seconds since the epoch."""
     spec: BackupSpec
+    """The definition of the backup in svc.yml."""
 
 
 class EarlierData:
-    """Looks at the retired volumes and backups of a view once, for all instances."""
+    """An index of the retired volumes and backups of one view, which all instances share."""
 
     def __init__(self, view: View) -> None:
         self._view = view
-        self._retired: dict[str, list[Retired]] = {}
-        self._removed: dict[str, list[Retired]] = {}
-        for left in view.retired.values():
-            self._retired.setdefault(left.pod, []).append(left)
-            if left.reason.code is CauseCode.DECOMMISSIONED:
-                self._removed.setdefault(left.former.type, []).append(left)
-        self._places_by_type: dict[str, Peers] = {}
-        self._of_types: dict[str, _LastBackup | None] = {}
+        """The snapshot of the service's state."""
+        self._retired_by_instance: dict[str, list[Retired]] = {}
+        """The retired reservations with their volumes, by the instance that has left them."""
+        self._scaled_in_by_type: dict[str, list[Retired]] = {}
+        """The retired reservations of instances that a lower `count` has removed, by pod type."""
+        self._placements_by_type: dict[str, Peers] = {}
+        """A cache of where the instances of each pod type are."""
+        self._shared_backup_by_type: dict[str, _LastBackup | None] = {}
+        """A cache of the newest backup of each pod type whose instances are restored together."""
+        for retired in view.retired.values():
+            self._retired_by_instance.setdefault(retired.pod, []).append(retired)
+            if retired.reason.code is CauseCode.DECOMMISSIONED:
+                self._scaled_in_by_type.setdefault(retired.former.type, []).append(retired)
 
-    def remedies(self, pod: Pod) -> Iterator[Remedy]:
-        """Yield the newest earlier data of each kind that the instance can return to."""
+    def remedies_for(self, pod: Pod) -> Iterator[Remedy]:
+        """Yield a remedy for the newest data of each source that the instance can return to."""
         spec = self._view.service.pod(pod.type)
-        if returns_alone(spec):
-            yield from self._retired_volume(pod)
-            yield from self._snapshots(pod)
-        if spec.min_serving_copies is not None:
-            yield from self._removed_peer(spec)
+        if returns_alone(spec):  # No other instance has a copy of its data.
+            yield from self._return_to_retired_volume(pod)
+            yield from self._return_to_snapshots(pod)
+        if _share_their_data(spec):
+            yield from self._revive_removed_instance(spec)
         yield from self._backup(pod, spec)
 
     def instead_of_restore(self, pod: Pod) -> Iterator[Remedy]:
-        """Yield the data that an instance can have whose restore fails."""
-        view, spec = self._view, self._view.service.pod(pod.type)
-        if volume := former_volume(view, pod, spec):
-            held = (e for e in self._retired.get(pod.name, ()) if volume in e.former.volume_ids)
-            who = pod.name if returns_alone(spec) else f"all instances of {spec.type}"
-            text, until = f"Return {who} to the data from before the restore", view.at
-            if not all(self._is_usable(each) for each in held):
-                text += ", which was faulty or unreachable. That ends the restore"
-                until = NO_DATA
-            yield Remedy(Way.RETURN, text, ("volumes", "restore", volume), volume, until)
-        yield from self._backup_before(pod, spec)
+        """Yield the alternatives to a failing restore: the previous volumes, or another backup."""
+        spec = self._view.service.pod(pod.type)
+        if volume_id := former_volume(self._view, pod, spec):
+            yield self._undo_restore(pod, spec, volume_id)
+        yield self._restore_another_backup(pod, spec)
 
-    def _retired_volume(self, pod: Pod) -> Iterator[Remedy]:
-        usable = [each for each in self._retired.get(pod.name, ()) if self._is_usable(each)]
-        if not usable:
+    def _undo_restore(self, pod: Pod, spec: PodSpec, volume_id: str) -> Remedy:
+        """Return the remedy that goes back to the volume from before the restore."""
+        affected = pod.name if returns_alone(spec) else f"all instances of {spec.type}"
+        text = f"Return {affected} to the data from before the restore"
+        data_until = self._view.at
+        all_retired = self._retired_by_instance.get(pod.name, ())
+        with_volume = (retired for retired in all_retired if volume_id in retired.former.volume_ids)
+        if not all(self._is_usable(retired) for retired in with_volume):
+            text += ", which was faulty or unreachable. That ends the restore"
+            data_until = NO_DATA
+        return _return_to(volume_id, text, data_until)
+
+    def _return_to_retired_volume(self, pod: Pod) -> Iterator[Remedy]:
+        """Yield the remedy that returns to the instance's newest usable retired volume, if any."""
+        retired = self._newest_usable(self._retired_by_instance.get(pod.name, []))
+        if retired is None:
             return
-        left = max(usable, key=lambda each: each.at)
-        id_, host = left.reservation.volumes[0].id, left.reservation.hostname
-        text = f"Return to its retired volume on {host}, and lose the writes of the last"
-        text += f" {self._age(left.at)}"
-        if left.reason.code in _LEFT_ON_PURPOSE:
-            text += ". An operator left it for older data, perhaps to undo an accident"
-        way = Remedy(Way.RETURN, text, ("volumes", "restore", id_), id_, left.at)
-        placement = self._view.service.pod(pod.type).placement
-        peers = self._places(pod.type).without(pod.name)
-        if refusal := first_refusal(placement, left.reservation, peers):
-            first = f"First move the instance that is in the way of its placement ({refusal})"
-            way = Remedy(Way.BY_HAND, f"{first}. {way}", data_until=left.at)
-        yield way
-
-    def _places(self, pod_type: str) -> Peers:
-        if pod_type not in self._places_by_type:
-            pods = (pod for pod in self._view.pods.values() if pod.type == pod_type)
-            places = {pod.name: pod.reservation for pod in pods if pod.reservation is not None}
-            self._places_by_type[pod_type] = Peers(places)
-        return self._places_by_type[pod_type]
-
-    def _removed_peer(self, spec: PodSpec) -> Iterator[Remedy]:
-        """Yield the newest copy that a scale-in has retired. Whether it can lead the others depends
-        on the server, so no command is given."""
-        usable = [each for each in self._removed.get(spec.type, ()) if self._is_usable(each)]
-        if left := max(usable, key=lambda each: each.at, default=None):
-            text = (
-                f"The removed instance {left.pod} has left a copy from {self._age(left.at)} ago. To"
-                " start it on that, raise `count` again and type `holdfast volumes restore"
-                f" {left.reservation.volumes[0].id}`"
-            )
-            yield Remedy(Way.BY_HAND, text, data_until=left.at)
-
-    def _is_usable(self, left: Retired) -> bool:
-        """Return whether the volumes are in reach, and were sound when the instance left them."""
-        view, former, held = self._view, left.former, left.reservation
-        if not held.volumes or not held.confirmed:
-            return False
-        if was_never_adopted(former) or is_half_restored(former):
-            return False
-        if held.agent_id in view.away or held.hostname in view.cordons:
-            return False
-        if left.reason.code is CauseCode.HALF_COPY or former.replaced is not None:
-            return False
-        for volume in held.volumes:
-            if _may_be_damaged(volume) or volume.id in view.intents or is_disposable(left, volume):
-                return False
-        is_out_of_reach = any(
-            task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in left.tasks
+        reservation = retired.reservation
+        text = (
+            f"Return to its retired volume on {reservation.hostname}, and lose the writes of the"
+            f" last {self._age(retired.at)}"
         )
-        crashes = (task.failed for task in left.tasks if task.failures > 1 and not task.run)
-        has_crashed = any(each is None or each.kind in MAY_BE_THE_DATA for each in crashes)
-        return not is_out_of_reach and not has_crashed
+        if retired.reason.code in _RETIRED_FOR_OLDER_DATA:
+            text += ". An operator left it for older data, perhaps to undo an accident"
+        remedy = _return_to(reservation.volumes[0].id, text, retired.at)
 
-    def _snapshots(self, pod: Pod) -> Iterator[Remedy]:
+        # Another instance may have come to that agent or zone in the meantime.
+        constraints = self._view.service.pod(pod.type).placement
+        other_instances = self._placements(pod.type).without(pod.name)
+        if refusal := first_refusal(constraints, reservation, other_instances):
+            first_step = f"First move the instance that is in the way of its placement ({refusal})"
+            yield Remedy(Way.BY_HAND, f"{first_step}. {remedy}", data_until=retired.at)
+        else:
+            yield remedy
+
+    def _placements(self, pod_type: str) -> Peers:
+        """Return where the instances of the pod type are, for a check of placement constraints."""
+        if pod_type not in self._placements_by_type:
+            pods = (pod for pod in self._view.pods.values() if pod.type == pod_type)
+            reservations = {
+                pod.name: pod.reservation for pod in pods if pod.reservation is not None
+            }
+            self._placements_by_type[pod_type] = Peers(reservations)
+        return self._placements_by_type[pod_type]
+
+    def _revive_removed_instance(self, spec: PodSpec) -> Iterator[Remedy]:
+        """Yield a remedy for the newest copy that an instance has left when `count` was lowered.
+
+        It depends on the server whether that copy can lead the other instances. So the remedy has
+        no command that `holdfast recover` could run.
+        """
+        retired = self._newest_usable(self._scaled_in_by_type.get(spec.type, []))
+        if retired is None:
+            return
+        text = (
+            f"The removed instance {retired.pod} has left a copy from {self._age(retired.at)} ago."
+            " To start it on that, raise `count` again and type `holdfast volumes restore"
+            f" {retired.reservation.volumes[0].id}`"
+        )
+        yield Remedy(Way.BY_HAND, text, data_until=retired.at)
+
+    def _newest_usable(self, candidates: list[Retired]) -> Retired | None:
+        usable = [retired for retired in candidates if self._is_usable(retired)]
+        return max(usable, key=lambda retired: retired.at, default=None)
+
+    def _is_usable(self, retired: Retired) -> bool:
+        """Return whether the volumes are reachable, and were intact when the instance left them."""
+        view = self._view
+        reservation = retired.reservation
+        if not reservation.volumes or not reservation.confirmed:
+            return False  # No volumes are known to exist.
+        if was_never_adopted(retired.former):
+            return False  # The volumes belong to dcos-commons or Marathon.
+        if _has_incomplete_data(retired):
+            return False
+        if reservation.agent_id in view.away or reservation.hostname in view.cordons:
+            return False  # The agent is unreachable, or is in maintenance.
+        for volume in reservation.volumes:
+            is_being_destroyed = volume.id in view.intents
+            if is_being_destroyed or _may_be_damaged(volume) or is_disposable(retired, volume):
+                return False
+        return not any(_was_lost(task) or _may_have_crashed_on_data(task) for task in retired.tasks)
+
+    def _return_to_snapshots(self, pod: Pod) -> Iterator[Remedy]:
+        """Yield a remedy for each replicated volume that has a snapshot from before the fault."""
         for volume in replicated_of(self._view, pod):
-            if (snapshot := last_good_snapshot(self._view, volume)) is not None:
-                id_ = f"{volume.id}@{snapshot.name}"
-                text = (
-                    "Return to its newest snapshot from when it worked, and lose the writes of the"
-                    f" last {self._age(snapshot.at)}"
-                )
-                yield Remedy(Way.RETURN, text, ("volumes", "restore", id_), id_, snapshot.at)
+            snapshot = last_good_snapshot(self._view, volume)
+            if snapshot is None:
+                continue
+            text = (
+                "Return to its newest snapshot from when it worked, and lose the writes of the"
+                f" last {self._age(snapshot.at)}"
+            )
+            yield _return_to(f"{volume.id}@{snapshot.name}", text, snapshot.at)
 
     def _backup(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
-        """`latest` lets the command choose from the repository, and skip a damaged backup."""
-        together = spec.min_serving_copies is not None
-        if not together:
-            last = self._last_backup(spec, [pod.name])
-        elif pod.type in self._of_types:
-            last = self._of_types[pod.type]
+        """Yield the remedy that restores the newest backup, if a backup exists."""
+        if _share_their_data(spec):
+            backup = self._shared_backup(spec)
         else:
-            names = [f"{pod.type}-{index}" for index in range(spec.count)]
-            last = self._of_types[pod.type] = self._last_backup(spec, names)
-        if last is None:
+            backup = self._newest_backup(spec, [pod.name])
+        if backup is None:
             return
-        owner = pod.type if together else pod.name
-        text = f"{_restore_verb(spec)} the backup from {self._age(last.began)} ago"
-        words: tuple[str, ...] = ("restore", f"latest:{owner}")
-        until = last.began
-        if last.spec.knows_times:
-            until = self._view.at  # an archive is seldom more than minutes behind
+        target = _restore_target(pod, spec)
+        text = f"{_restore_phrase(spec)} the backup from {self._age(backup.began)} ago"
+        # With `latest`, the command chooses from the repository, and can skip a damaged backup.
+        arguments: tuple[str, ...] = ("restore", f"latest:{target}")
+        if backup.spec.knows_times:
+            # The backup has an archive of later writes, which seldom lags by more than minutes.
             text += " and all that was archived since, and lose later writes"
-            words += ("--time", "latest")
+            arguments += ("--time", "latest")
+            data_until = self._view.at
         else:
             text += ", and lose later writes"
-        yield Remedy(Way.RESTORE, text, words, owner, until)
+            data_until = backup.began
+        yield Remedy(Way.RESTORE, text, arguments, confirm=target, data_until=data_until)
 
-    def _last_backup(self, spec: PodSpec, names: list[str]) -> _LastBackup | None:
-        """Return the newest backup that exists of all these instances."""
-        found = []
+    def _shared_backup(self, spec: PodSpec) -> _LastBackup | None:
+        """Return the newest backup that covers all instances of the pod type, or None."""
+        if spec.type not in self._shared_backup_by_type:
+            names = [f"{spec.type}-{index}" for index in range(spec.count)]
+            self._shared_backup_by_type[spec.type] = self._newest_backup(spec, names)
+        return self._shared_backup_by_type[spec.type]
+
+    def _newest_backup(self, spec: PodSpec, names: list[str]) -> _LastBackup | None:
+        """Return the newest backup that covers all these instances, or None."""
+        candidates = []
         for plan, (owner, backup) in self._view.service.backups.items():
             record = self._view.backups.get(plan)
             if owner.type != spec.type or record is None:
                 continue
-            if backup.member and spec.min_serving_copies is not None:
+            if backup.member and _share_their_data(spec):
+                # With `member`, any one instance makes the backup for all instances.
                 began = max(record.existing.values(), default=0.0)
             else:
-                began = min(record.last_of(name) for name in names)
+                began = min(record.last_of(name) for name in names)  # 0 if an instance has none
             if began:
-                found.append(_LastBackup(began, backup))
-        return max(found, key=lambda each: each.began, default=None)
+                candidates.append(_LastBackup(began, backup))
+        return max(candidates, key=lambda candidate: candidate.began, default=None)
 
-    def _backup_before(self, pod: Pod, spec: PodSpec) -> Iterator[Remedy]:
-        """Yield the backup before the one whose restore fails, if the last runs had one."""
-        together = spec.min_serving_copies is not None
-        made = self._made.get(pod.type if together else pod.name, {})
-        failing = pod.source.snapshot if pod.source else ""
-        limit = made.get(failing, NO_DATA) if failing else self._view.at
-        earlier = {id_: began for id_, began in made.items() if began < limit}
-        if earlier and (pod.source is not None or not together):
-            id_ = max(earlier, key=earlier.__getitem__)
-            text = f"{_restore_verb(spec)} the backup from {self._age(earlier[id_])} ago instead"
-            owner = pod.type if together else pod.name
-            yield Remedy(Way.RESTORE, text, ("restore", id_), owner, earlier[id_])
-        else:
+    def _restore_another_backup(self, pod: Pod, spec: PodSpec) -> Remedy:
+        """Return the remedy that restores the backup before the one whose restore fails.
+
+        The scheduler only knows the backups of its recent runs. If it knows no older backup, the
+        operator must search the repository.
+        """
+        target = _restore_target(pod, spec)
+        began_by_id = self._recent_backups.get(target, {})
+        failing_id = pod.source.snapshot if pod.source else ""
+        # If the failing backup is not a recent backup, no recent backup is known to be older.
+        older_than = began_by_id.get(failing_id, NO_DATA) if failing_id else self._view.at
+        older_ids = [backup_id for backup_id, began in began_by_id.items() if began < older_than]
+        is_filled_by_another_instance = pod.source is None and _share_their_data(spec)
+        if not older_ids or is_filled_by_another_instance:
             text = "If `holdfast backup list` has another backup, restore that one instead"
-            yield Remedy(Way.BY_HAND, text, data_until=0.0)
+            return Remedy(Way.BY_HAND, text, data_until=0.0)
+        newest_id = max(older_ids, key=lambda backup_id: began_by_id[backup_id])
+        began = began_by_id[newest_id]
+        text = f"{_restore_phrase(spec)} the backup from {self._age(began)} ago instead"
+        return Remedy(Way.RESTORE, text, ("restore", newest_id), confirm=target, data_until=began)
 
     @cached_property
-    def _made(self) -> dict[str, dict[str, float]]:
-        """When the backups of the last runs began, by instance and by pod type, and then by id."""
-        found: dict[str, dict[str, float]] = {}
-        for (_, maker), results in self._view.results.items():
-            for result in results.results:
-                if result.code is ResultCode.MADE and result.backup_id:
-                    for owner in (maker, type_of(maker)):
-                        found.setdefault(owner, {})[result.backup_id] = result.began
-        return found
+    def _recent_backups(self) -> dict[str, dict[str, float]]:
+        """When each recent backup began: by instance name or pod type, and then by backup id."""
+        began_by_owner: dict[str, dict[str, float]] = {}
+        for (_plan, name), instance_results in self._view.results.items():
+            for result in instance_results.results:
+                if result.code is not ResultCode.MADE or not result.backup_id:
+                    continue
+                for owner in (name, type_of(name)):
+                    began_by_owner.setdefault(owner, {})[result.backup_id] = result.began
+        return began_by_owner
 
     def _age(self, time: float) -> str:
+        """Return how long ago the time was, as a text such as "12 min"."""
         return duration(max(0.0, self._view.at - time))
 
 
 def accept_wrong_data(pod: Pod) -> Remedy:
-    """Return the remedy that continues with what was found in the place of the volumes."""
-    records = [each.stamp.wrong for each in pod.wrong_volumes if each.stamp.wrong]
-    times = [e.found.time if e.verdict == OLDER and e.found else NO_DATA for e in records]
-    words = ("pod", "restart", pod.name, "--confirm", f"{pod.name}:accept")
+    """Return the remedy that continues with the other or older data that the volumes have.
+
+    The executor has found that data by the stamp of a volume, which has its id and its last time.
+    """
+    data_times: list[float] = []
+    for volume in pod.wrong_volumes:
+        mismatch = volume.stamp.wrong
+        if mismatch is None:
+            continue
+        if mismatch.verdict == OLDER and mismatch.found:
+            data_times.append(mismatch.found.time)
+        else:
+            data_times.append(NO_DATA)  # The directory is not known to have the instance's data.
+    arguments = ("pod", "restart", pod.name, "--confirm", f"{pod.name}:accept")
     text = "Accept what is there, and lose what it lacks"
-    return Remedy(Way.ACCEPT, text, words, data_until=min(times))
+    return Remedy(Way.ACCEPT, text, arguments, data_until=min(data_times))
+
+
+def _return_to(volume_or_snapshot_id: str, text: str, data_until: float) -> Remedy:
+    arguments = ("volumes", "restore", volume_or_snapshot_id)
+    return Remedy(Way.RETURN, text, arguments, confirm=volume_or_snapshot_id, data_until=data_until)
+
+
+def _has_incomplete_data(retired: Retired) -> bool:
+    """Return whether a restore, a copy or a refill of the retired volumes had not finished."""
+    former = retired.former
+    if is_half_restored(former) or retired.reason.code is CauseCode.HALF_COPY:
+        return True
+    return former.replaced is not None  # The instance had replaced another, and had not served yet.
 
 
 def _may_be_damaged(volume: Volume) -> bool:
-    """A volume that was only full has all its data."""
-    has_error = volume.fault is not None and volume.fault[0] != NO_SPACE
-    return has_error or volume.vanished is not None or volume.stamp.wrong is not None
+    """Return whether the volume has vanished, has the wrong data, or had an error."""
+    if volume.vanished is not None or volume.stamp.wrong is not None:
+        return True
+    if volume.fault is None:
+        return False
+    fault_kind, _since = volume.fault
+    return fault_kind != NO_SPACE  # A volume that was only full has all its data.
 
 
-def _restore_verb(spec: PodSpec) -> str:
-    is_alone = returns_alone(spec)
-    return "Restore" if is_alone else f"Stop ALL instances of {spec.type}, restore"
+def _was_lost(task: Task) -> bool:
+    """Return whether the task was last seen on an unreachable agent, or on an agent marked gone."""
+    return task.uncertain or task.state is TaskState.GONE_BY_OPERATOR
+
+
+def _may_have_crashed_on_data(task: Task) -> bool:
+    """Return whether the task failed repeatedly in a way that its data may have caused."""
+    is_job_of_plan = bool(task.run)
+    if task.failures <= 1 or is_job_of_plan:
+        return False
+    return task.failed is None or task.failed.kind in FAILURES_THAT_DATA_MAY_CAUSE
+
+
+def _share_their_data(spec: PodSpec) -> bool:
+    """Return whether the instances of the pod type have copies of each other's data."""
+    return spec.min_serving_copies is not None
+
+
+def _restore_target(pod: Pod, spec: PodSpec) -> str:
+    """Return the name that `holdfast restore` takes: the pod type, or the single instance."""
+    return pod.type if _share_their_data(spec) else pod.name
+
+
+def _restore_phrase(spec: PodSpec) -> str:
+    """Return the phrase that begins the text of a restore."""
+    return "Restore" if returns_alone(spec) else f"Stop ALL instances of {spec.type}, restore"

@@ -1,11 +1,20 @@
-"""Decides which fault an instance has that does not heal by itself."""
+"""Decides whether a pod instance has a lasting fault, and which fault that is.
+
+Most failures end by themselves, because the scheduler restarts the tasks. A lasting fault is a
+fault that is not expected to end until an operator acts. Only such a fault gets remedies, which are
+the ways out that `holdfast recover` offers.
+
+`advice.py` calls `lasting_fault` with the view (a snapshot of the service) and with the instance's
+conditions (the symptoms that operators are shown). An instance can have several conditions, but
+has at most one lasting fault: the first test that applies decides.
+"""
 
 from collections.abc import Sequence
 from enum import Enum, auto
 
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.conditions.crash_loop import crash_loop
+from holdfast.core.conditions.crash_loop import CrashLoop, crash_loop
 from holdfast.core.instances.ownership import may_be_given_back
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod, Task
@@ -15,73 +24,92 @@ from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import STALLED_SECONDS, View
 
 NOT_READY_SECONDS = 300.0
-"""A server that runs, and is not ready for so long, is not expected to become ready."""
+"""A server that runs, but is not ready for this long, is not expected to become ready."""
 
-DRAINED_SECONDS = 900.0
-"""An agent that has been drained for so long may have been wiped or removed since."""
+LONG_DRAINED_SECONDS = 900.0
+"""An agent that has been drained for this long may have been wiped or removed since."""
 
 
 class Fault(Enum):
-    """What keeps an instance from serving until somebody acts."""
+    """A fault that keeps an instance from serving until an operator acts."""
 
     AGENT_LOST = auto()
+    """The agent is unreachable, is gone, or has been drained for a long time."""
     SECOND_WRITER = auto()
-    """A task on an unreachable agent may still write to its external volume."""
+    """A task on an unreachable agent may still write to the instance's external volume."""
     WRONG_DATA = auto()
+    """A volume has other or older data than expected."""
     DISK_FAULTY = auto()
+    """A volume on the agent's disk has vanished, is read-only, or gives I/O errors."""
     IMAGE_UNUSABLE = auto()
-    """Its replicated volume, or the claim on that, is damaged or missing."""
+    """The Ceph image of a replicated volume, or the record of its owner, is damaged or missing."""
     VOLUME_FULL = auto()
+    """A volume is full."""
     RESTORE_FAILS = auto()
+    """The restore from a backup fails."""
     UPDATE_FAILS = auto()
+    """The instance fails with the definition of the update that is under way."""
     CANNOT_START = auto()
-    """Other volumes would not help: it lacks memory, for example, or only a helper fails."""
+    """A task keeps failing, and other volumes would not help. For example, the task lacks memory,
+    or it is only a helper of the server."""
     CRASHES = auto()
+    """The server keeps crashing, and its data may be the cause."""
     NEVER_READY = auto()
+    """The server runs, but has not become ready since its launch."""
     NO_LONGER_READY = auto()
+    """The server was ready, and has been failing its readiness check for a long time."""
     CANNOT_LEAVE = auto()
-    """It is being removed, and its last steps fail."""
+    """The instance is being removed, and its last steps fail."""
 
 
-_OF_IMAGES = (Code.VOLUME_DAMAGED, Code.VOLUME_MISSING, Code.CLAIM_DAMAGED)
+_UNUSABLE_IMAGE_CODES = (Code.VOLUME_DAMAGED, Code.VOLUME_MISSING, Code.CLAIM_DAMAGED)
+"""The codes of a replicated volume that no agent can use."""
 
-_OF_CODES = {
+_FAULT_BY_CODE = {
     Code.VOLUME_MISMATCH: Fault.WRONG_DATA,
     Code.VOLUME_VANISHED: Fault.DISK_FAULTY,
     Code.VOLUME_FULL: Fault.VOLUME_FULL,
     Code.RESTORE_FAILING: Fault.RESTORE_FAILS,
 }
-"""The conditions that never end by themselves. The first one that an instance has is its fault."""
+"""The conditions that never end by themselves. The first that an instance has decides its fault."""
 
-MAY_BE_THE_DATA = (FailureKind.CRASHED, FailureKind.ENDED, FailureKind.HEALTH_CHECK)
+FAILURES_THAT_DATA_MAY_CAUSE = (FailureKind.CRASHED, FailureKind.ENDED, FailureKind.HEALTH_CHECK)
+"""The kinds of task failures whose cause may be the data on the volumes."""
 
 
-def lasting_fault(view: View, pod: Pod, found: Sequence[Condition]) -> Fault | None:
-    """Return the fault of an instance that has these conditions. Return None while it may heal."""
-    by_code = {each.code: each for each in found}
-    if Code.PLAN_STUCK in by_code:
-        return Fault.CANNOT_LEAVE
-    if not by_code.keys().isdisjoint(_OF_IMAGES):  # no other agent could use it either
-        return Fault.IMAGE_UNUSABLE
+def lasting_fault(view: View, pod: Pod, conditions: Sequence[Condition]) -> Fault | None:
+    """Return the lasting fault of the instance, or None while the instance may recover by itself.
+
+    `conditions` are the conditions of this instance.
+    """
+    condition_by_code = {condition.code: condition for condition in conditions}
+    if Code.PLAN_STUCK in condition_by_code:
+        return Fault.CANNOT_LEAVE  # Only a removal reports a stuck plan for a single instance.
+    if any(code in condition_by_code for code in _UNUSABLE_IMAGE_CODES):
+        return Fault.IMAGE_UNUSABLE  # This outranks a lost agent: another agent would not help.
     if _has_lost_its_agent(view, pod):
         return Fault.AGENT_LOST
     if not pod.has_live_tasks and unreachable_writers(view, pod.name, view.away):
         return Fault.SECOND_WRITER
-    if Code.VOLUME_MISMATCH in by_code and _is_checked_again(view, pod):
+    if Code.VOLUME_MISMATCH in condition_by_code and _is_being_retried(view, pod):
         return None
-    for code, fault in _OF_CODES.items():
-        if code in by_code:
+    for code, fault in _FAULT_BY_CODE.items():
+        if code in condition_by_code:
             return fault
-    has_disk_error = Code.VOLUME_READ_ONLY in by_code or Code.VOLUME_IO_ERROR in by_code
+    has_disk_error = (
+        Code.VOLUME_READ_ONLY in condition_by_code or Code.VOLUME_IO_ERROR in condition_by_code
+    )
+    # With a replicated volume, which outlives its agent, such an error ends at the next mount.
     if has_disk_error and not pod.data_outlives_agent:
         return Fault.DISK_FAULTY
-    return _fault_of_server(view, pod, by_code)
+    return _fault_of_tasks(view, pod, condition_by_code)
 
 
-def _is_checked_again(view: View, pod: Pod) -> bool:
-    """Return whether an operator has just had the instance tried again, perhaps elsewhere."""
-    is_fresh = any(view.at - task.since < STALLED_SECONDS for task in pod.tasks)
-    return is_fresh and not any(task.failures or task.running for task in pod.tasks)
+def _is_being_retried(view: View, pod: Pod) -> bool:
+    """Return whether an operator has just restarted the instance, and the result is still open."""
+    has_recent_change = any(view.at - task.since < STALLED_SECONDS for task in pod.tasks)
+    has_result = any(task.failures or task.running for task in pod.tasks)
+    return has_recent_change and not has_result
 
 
 def is_long_drained(view: View, name: str) -> bool:
@@ -89,66 +117,94 @@ def is_long_drained(view: View, name: str) -> bool:
     decision = view.verdicts.get(name)
     if decision is None or decision.cause is not FailureCause.DRAINED:
         return False
-    return view.at - decision.since >= DRAINED_SECONDS
+    return view.at - decision.since >= LONG_DRAINED_SECONDS
 
 
 def _has_lost_its_agent(view: View, pod: Pod) -> bool:
-    """An agent that was drained lately, or is serviced as scheduled, is expected back."""
+    """Return whether the agent of the instance is lost, and is not expected back by itself.
+
+    An agent that was drained recently, or is in a scheduled maintenance, is expected back.
+    """
     if is_long_drained(view, pod.name):
         return True
+    # The recovery has a decision for each failed instance. Its cause is DOWN if only tasks failed.
     decision = view.verdicts.get(pod.name)
+    if decision is not None and decision.cause is FailureCause.MARKED_GONE:
+        # The instance is replaced automatically, unless the recovery asks an operator, or the
+        # instance may still return to the scheduler from which Holdfast has taken it over.
+        return decision.choice is Choice.ASK or may_be_given_back(pod)
     if decision is not None and decision.cause is not FailureCause.DOWN:
-        if decision.cause is FailureCause.MARKED_GONE:
-            # In all other cases it is replaced without a command.
-            return may_be_given_back(pod) or decision.choice is Choice.ASK
         return decision.cause is FailureCause.UNREACHABLE
-    held = pod.reservation
-    is_away = held is not None and held.agent_id in view.away and pod.name not in view.link.silent
-    return is_away and not pod.has_live_tasks and pod.name not in view.upkeep.going
+
+    # The instance may have had no task on the agent, so that no task became unreachable.
+    if pod.reservation is None or pod.reservation.agent_id not in view.away:
+        return False
+    if pod.name in view.link.silent:
+        return False  # The agent has only not yet registered with a new master.
+    is_in_maintenance = pod.name in view.upkeep.going
+    return not pod.has_live_tasks and not is_in_maintenance
 
 
-def _fault_of_server(view: View, pod: Pod, by_code: dict[Code, Condition]) -> Fault | None:
+def _fault_of_tasks(view: View, pod: Pod, condition_by_code: dict[Code, Condition]) -> Fault | None:
+    """Return the fault of tasks that crash or are not ready, or None while they may recover."""
     loop = crash_loop(view, pod)
-    # A task that a plan has started is a matter of that plan.
-    if loop is not None and (loop.is_vital or not loop.task.run) and loop.task.failed is not None:
-        kind = loop.task.failed.kind
-        if _is_tried_with_another_definition(view, pod, loop.task):
-            return None
-        if kind is FailureKind.DISK_FULL:
-            return Fault.VOLUME_FULL
-        if pod.name in view.failing or _runs_unproven_update(view, pod):
-            return Fault.UPDATE_FAILS
-        if not loop.is_lasting(view.at):
-            return None
-        return Fault.CRASHES if loop.is_vital and kind in MAY_BE_THE_DATA else Fault.CANNOT_START
-    if Code.INSTANCE_STALLED in by_code and pod.has_live_tasks:
-        # Earlier launches say nothing about this one, which may have the fix.
-        launched = min((task.since for task in pod.tasks if task.live), default=view.at)
-        waited = view.at - max(launched, view.starting.get(pod.name, launched))
-        if _runs_unproven_update(view, pod):
-            return Fault.UPDATE_FAILS if waited >= STALLED_SECONDS else None
-        return Fault.NEVER_READY if waited >= NOT_READY_SECONDS else None
-    if (lost := by_code.get(Code.READINESS_LOST)) and view.at - lost.since >= NOT_READY_SECONDS:
+    if loop is not None and loop.task.failed is not None:
+        # A failing job of a plan from svc.yml is a fault of that plan, and not of the instance.
+        is_job_of_plan = loop.task.run and not loop.is_vital
+        if not is_job_of_plan:
+            return _fault_of_crash_loop(view, pod, loop, loop.task.failed.kind)
+    if Code.INSTANCE_STALLED in condition_by_code and pod.has_live_tasks:
+        return _fault_of_stalled_start(view, pod)
+    readiness_lost = condition_by_code.get(Code.READINESS_LOST)
+    if readiness_lost is not None and view.at - readiness_lost.since >= NOT_READY_SECONDS:
         return Fault.NO_LONGER_READY
     return None
 
 
-def _is_tried_with_another_definition(view: View, pod: Pod, failed: Task) -> bool:
-    """Return whether the instance has just started with a change that the failed task lacked."""
-    later = (task for task in pod.tasks if task.live and task.launched > failed.launched)
+def _fault_of_crash_loop(
+    view: View, pod: Pod, loop: CrashLoop, failure_kind: FailureKind
+) -> Fault | None:
+    if _is_trying_another_definition(view, pod, loop.task):
+        return None
+    if failure_kind is FailureKind.DISK_FULL:
+        return Fault.VOLUME_FULL
+    has_stopped_the_update = pod.name in view.failing
+    if has_stopped_the_update or _runs_unproven_update(view, pod):
+        return Fault.UPDATE_FAILS
+    if not loop.is_lasting(view.at):
+        return None
+    if loop.is_vital and failure_kind in FAILURES_THAT_DATA_MAY_CAUSE:
+        return Fault.CRASHES
+    return Fault.CANNOT_START
+
+
+def _fault_of_stalled_start(view: View, pod: Pod) -> Fault | None:
+    """Return the fault of an instance whose tasks were launched, but do not become ready."""
+    # Only the time of the present launch counts, because this launch may have the fix.
+    live_since = min((task.since for task in pod.tasks if task.live), default=view.at)
+    waited_seconds = view.at - max(live_since, view.starting.get(pod.name, live_since))
+    if _runs_unproven_update(view, pod):
+        return Fault.UPDATE_FAILS if waited_seconds >= STALLED_SECONDS else None
+    return Fault.NEVER_READY if waited_seconds >= NOT_READY_SECONDS else None
+
+
+def _is_trying_another_definition(view: View, pod: Pod, failed_task: Task) -> bool:
+    """Return whether the instance has just started with another definition than the failed task."""
+    later_tasks = (task for task in pod.tasks if task.live and task.launched > failed_task.launched)
     return any(
-        task.config_id != failed.config_id and view.at - task.launched < STALLED_SECONDS
-        for task in later
+        task.config_id != failed_task.config_id and view.at - task.launched < STALLED_SECONDS
+        for task in later_tasks
     )
 
 
 def _runs_unproven_update(view: View, pod: Pod) -> bool:
-    """Return whether the instance was launched with a change that is not deployed everywhere."""
-    deployed = view.configs.get(view.deployed) if view.deployed else None
-    if deployed is None or view.deployed == view.target_id:
+    """Return whether an unfinished update has added the instance, or changed its failing tasks."""
+    last_deployed = view.configs.get(view.deployed) if view.deployed else None
+    if last_deployed is None or view.deployed == view.target_id:
         return False
-    before = next((each for each in deployed.pods if each.type == pod.type), None)
-    if before is None or pod.index >= before.count:
+    previous_spec = next((spec for spec in last_deployed.pods if spec.type == pod.type), None)
+    if previous_spec is None or pod.index >= previous_spec.count:
         return True
-    failing = (task for task in pod.tasks if not task.available and not task.run)
-    return any(view.launched_as(pod, task).tasks != before.tasks for task in failing)
+    # A task with a `run` was started by a plan of svc.yml, and not by the update.
+    failing_tasks = (task for task in pod.tasks if not task.available and not task.run)
+    return any(view.launched_as(pod, task).tasks != previous_spec.tasks for task in failing_tasks)

@@ -1,7 +1,16 @@
-"""Tells whether the other instances of a pod type can fill an empty volume."""
+"""Checks whether the other instances of a pod type can refill an empty volume.
+
+Many services replicate their data between their instances. With `min-serving-copies: N`, svc.yml
+promises that an empty instance gets all data back while N other instances serve. With
+`lost-majority`, svc.yml also says that a new instance can only join through a majority.
+
+`ranking.py` uses this module to decide whether it may advise an operator to give a failed instance
+an empty volume. The numbers come from the view, a snapshot of the service.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Self
 
 from holdfast.core.conditions.remedies.faults import Fault
 from holdfast.core.disruption.outage import Loss, loss_with, members
@@ -9,46 +18,48 @@ from holdfast.core.instances.copies import has_copy
 from holdfast.core.view import View
 from holdfast.service.model import PodSpec
 
-_WITH_SOUND_DATA = (
+_FAULTS_WITH_INTACT_DATA = (
     Fault.VOLUME_FULL,
     Fault.UPDATE_FAILS,
     Fault.CANNOT_START,
     Fault.NO_LONGER_READY,
     Fault.SECOND_WRITER,
 )
+"""With one of these faults, the data of an instance is neither in doubt nor out of reach."""
 
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """The instances of a pod type that have a copy of its data, and whose data is sound."""
+    """The number of instances of a pod type that have an intact copy of the data."""
 
     spec: PodSpec
-    """The pod type without the instances that an update has yet to add."""
+    """The definition of the pod type, without the instances that an update has yet to add."""
     serving: int
-    """So many serve, and pass their checks."""
-    expected: int
-    """So many serve, or can serve again with all their data."""
+    """The number of instances with a copy that serve now, and pass their checks."""
+    intact: int
+    """The number of instances that serve now, or can serve again with all their data."""
 
     @classmethod
-    def of(cls, view: View, pod_type: str, faults: Mapping[str, Fault]) -> "Peers":
-        """An instance counts unless its fault puts its data in doubt, or out of reach."""
-        deployed = view.configs.get(view.deployed) if view.deployed else None
-        spec = members(view.service.pod(pod_type), deployed, view.pods)
-        serving = expected = 0
+    def count_in(cls, view: View, pod_type: str, faults: Mapping[str, Fault]) -> Self:
+        """Count the copies of the pod type. `faults` has the lasting faults, by instance name."""
+        last_deployed = view.configs.get(view.deployed) if view.deployed else None
+        spec = members(view.service.pod(pod_type), last_deployed, view.pods)
+        serving = 0
+        intact = 0
         for index in range(spec.count):
             name = f"{pod_type}-{index}"
-            pod, fault = view.pods.get(name), faults.get(name)
-            if pod is None or (fault and fault not in _WITH_SOUND_DATA):
+            pod = view.pods.get(name)
+            if pod is None:
                 continue
-            if not has_copy(pod):
-                # A replacement that is ready has been filled, and only has to stay ready.
-                expected += bool(view.upkeep.down.get(name))
+            if name in faults and faults[name] not in _FAULTS_WITH_INTACT_DATA:
                 continue
-            expected += 1
-            is_away = name in view.upkeep.down or name in view.upkeep.going
-            if not is_away and not view.upkeep.doubts(name):
-                serving += 1
-        return cls(spec, serving, expected)
+            if has_copy(pod):
+                intact += 1
+                if _is_reliably_serving(view, name):
+                    serving += 1
+            elif _is_proving_readiness(view, name):
+                intact += 1  # A replacement that is ready has been refilled.
+        return cls(spec, serving, intact)
 
     @property
     def have_copies(self) -> bool:
@@ -57,24 +68,40 @@ class Peers:
 
     @property
     def have_survivor(self) -> bool:
-        """Whether one of them has a sound copy, even if it may lack the last writes."""
-        return bool(self.spec.min_serving_copies) and self.expected > 0
+        """Whether any instance has an intact copy, even if that copy may lack the last writes."""
+        return bool(self.spec.min_serving_copies) and self.intact > 0
 
     @property
     def can_refill(self) -> bool:
-        """Whether enough of them serve to be sure of a whole copy."""
-        return self._are_enough(self.serving)
+        """Whether enough instances serve now to refill an empty volume with all data."""
+        return self._is_enough_to_refill(self.serving)
 
     @property
     def can_refill_later(self) -> bool:
-        """Whether enough of them can serve again with all their data."""
-        return self._are_enough(self.expected)
+        """Whether enough instances can serve again to refill an empty volume with all data."""
+        return self._is_enough_to_refill(self.intact)
 
     @property
     def have_lost_majority(self) -> bool:
-        """Whether svc.yml says that a new member needs a majority, and they are too few."""
-        loss = loss_with(self.spec, self.expected)
-        return bool(self.spec.lost_majority) and loss not in (None, Loss.COPIES)
+        """Whether a new instance needs a majority to join, and too few instances are intact."""
+        if not self.spec.lost_majority:
+            return False
+        # The other kinds of loss are the loss of the majority, and of the last instance.
+        return loss_with(self.spec, self.intact) not in (None, Loss.COPIES)
 
-    def _are_enough(self, count: int) -> bool:
-        return self.have_copies and count >= (self.spec.min_serving_copies or 0)
+    def _is_enough_to_refill(self, instance_count: int) -> bool:
+        return self.have_copies and instance_count >= (self.spec.min_serving_copies or 0)
+
+
+def _is_reliably_serving(view: View, name: str) -> bool:
+    """Return whether the instance serves, passes its checks, and is not about to be stopped."""
+    if name in view.upkeep.down or name in view.upkeep.going:
+        return False
+    is_unready_or_overdue = view.upkeep.doubts(name)
+    return not is_unready_or_overdue
+
+
+def _is_proving_readiness(view: View, name: str) -> bool:
+    """Return whether the instance serves, but still counts as down for `min-ready-secs`."""
+    # The mapping contains only the instances that count as down. Its values say whether they serve.
+    return view.upkeep.down.get(name, False)

@@ -1,17 +1,31 @@
-"""Ranks the ways out of each fault by the data that they keep."""
+"""Selects the remedies for a pod instance's lasting fault, and sorts them by the data they keep.
+
+A lasting fault is a fault that restarts will not end, such as a lost agent. A remedy is one way out
+of the fault, with the `holdfast` command that takes that way. `advice.py` shows the result to
+operators. The code reads the view, a snapshot of the service.
+
+Every fault has repairs that keep all data, such as "bring the agent back". If the fault may lie in
+the instance's volumes, or keeps them out of reach, remedies with other volumes are added:
+
+- If the other instances have the data, they refill an empty volume. Older data is not offered then,
+  because a return to older data would take writes away from those instances.
+- Otherwise the instance can return to a backup, a snapshot, or a retired volume (a volume that it
+  has left before). The newer data comes first.
+- The last resort is an empty volume.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cache, cached_property
 
 from holdfast.core.backups.give_up import can_give_up, give_up_words
-from holdfast.core.conditions.plans import next_leaving_step
+from holdfast.core.conditions.changed_secrets import ChangedSecrets
+from holdfast.core.conditions.plans import next_decommission_step
 from holdfast.core.conditions.remedies.earlier_data import EarlierData, accept_wrong_data
 from holdfast.core.conditions.remedies.faults import Fault
 from holdfast.core.conditions.remedies.peers import Peers
 from holdfast.core.conditions.remedies.remedy import ALL_DATA, NO_DATA, Remedy, Way
-from holdfast.core.conditions.remedies.repairs import is_out_of_reach, repairs
-from holdfast.core.conditions.secret_values import ChangedSecrets
+from holdfast.core.conditions.remedies.repairs import is_agent_unreachable, repairs_for
 from holdfast.core.instances.copies import has_copy
 from holdfast.core.instances.ownership import can_finish_adoption, is_way_back_open
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY, paused_recovery
@@ -20,168 +34,208 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import hosts_of, unreachable_writers
 from holdfast.core.view import View
 
-_OF_THE_VOLUME = (Fault.WRONG_DATA, Fault.DISK_FAULTY, Fault.IMAGE_UNUSABLE)
-_OF_THE_SERVER = (Fault.CRASHES, Fault.NEVER_READY)
-_CHANGE_VOLUMES = (Way.GROW, Way.MOVE, Way.RETURN, Way.RESTORE)
-_ORDER = {way: number for number, way in enumerate(Way)}
+_FAULTS_OF_VOLUMES = (Fault.WRONG_DATA, Fault.DISK_FAULTY, Fault.IMAGE_UNUSABLE)
+"""The faults that certainly lie in the volumes."""
+
+_FAULTS_OF_SERVER = (Fault.CRASHES, Fault.NEVER_READY)
+"""The faults of the server whose cause may be the data on the volumes."""
+
+_KINDS_THAT_CHANGE_VOLUMES = (Way.GROW, Way.MOVE, Way.RETURN, Way.RESTORE)
+"""The kinds of remedies that the scheduler refuses during an adoption."""
+
+_POSITION_OF_KIND = {kind: position for position, kind in enumerate(Way)}
+"""The preference among remedies that keep the same data. A lower position is preferred."""
 
 
 class Ranking:
-    """The remedies for the instances of one view. `faults` has all that do not heal, by name."""
+    """The search for the remedies of all instances in one view, with caches for shared results."""
 
-    def __init__(self, view: View, faults: Mapping[str, Fault]) -> None:
-        self._view, self._faults = view, faults
-        self._earlier = EarlierData(view)
-        self._secrets = ChangedSecrets(view)
-        self._peers = cache(lambda pod_type: Peers.of(view, pod_type, faults))
+    def __init__(self, view: View, fault_by_instance: Mapping[str, Fault]) -> None:
+        self._view = view
+        """The snapshot of the service."""
+        self._fault_by_instance = fault_by_instance
+        """All lasting faults of the service, by the name of the instance."""
+        self._earlier_data = EarlierData(view)
+        """Finds the backups, snapshots and retired volumes that an instance can return to."""
+        self._changed_secrets = ChangedSecrets(view)
+        """Finds the secrets whose change may be the cause of a failure."""
+        self._peers_of_type = cache(
+            lambda pod_type: Peers.count_in(view, pod_type, fault_by_instance)
+        )
+        """Returns how many instances of a pod type have an intact copy of the data."""
 
-    def ways_out(self, name: str) -> tuple[Remedy, ...]:
-        """Return the ways out of the instance's fault, those first that keep the most data.
-
-        With a retired volume or a backup, the newer one comes first. Neither is offered while the
-        other instances have the data, because both would take writes away from those.
-        """
-        pod, fault = self._view.pods[name], self._faults[name]
-        found = repairs(self._view, pod, fault)
-        paused = paused_recovery(self._view.orders.get(RECOVERY), name)
+    def remedies_for(self, name: str) -> tuple[Remedy, ...]:
+        """Return the remedies for the instance's fault. The first remedy keeps the most data."""
+        pod = self._view.pods[name]
+        fault = self._fault_by_instance[name]
+        remedies = repairs_for(self._view, pod, fault)
+        paused_plan_and_phase = paused_recovery(self._view.orders.get(RECOVERY), name)
         if fault is Fault.CANNOT_LEAVE:
-            found.append(self._without_last_steps(pod))
-        elif paused:  # no other command could start the instance
-            found = [each for each in found if not each.words]
-            words = ("plan", "resume", *paused)
-            found.append(Remedy(Way.RESUME, "Resume its recovery, which is paused", words))
+            remedies.append(self._skip_last_steps(pod))
+        elif paused_plan_and_phase:
+            # While the recovery is paused, no other command could start the instance.
+            remedies = [remedy for remedy in remedies if not remedy.words]
+            arguments = ("plan", "resume", *paused_plan_and_phase)
+            remedies.append(Remedy(Way.RESUME, "Resume its recovery, which is paused", arguments))
         elif self._needs_other_volumes(pod, fault):
-            found += self._with_other_volumes(pod, fault)
+            remedies += self._with_other_volumes(pod, fault)
         if is_way_back_open(self._view):
-            found = list(self._during_adoption(pod, found))
-        return tuple(sorted(found, key=lambda each: (-each.data_until, _ORDER[each.way])))
+            remedies = list(self._adapt_to_adoption(pod, remedies))
+        remedies.sort(key=lambda remedy: (-remedy.data_until, _POSITION_OF_KIND[remedy.way]))
+        return tuple(remedies)
 
-    def _during_adoption(self, pod: Pod, found: list[Remedy]) -> Iterator[Remedy]:
-        """While the way back to the old scheduler is open, only force gives a volume up."""
-        is_barred = any(each.way in _CHANGE_VOLUMES for each in found)
-        if is_barred and self._can_finish_adoption:
+    def _adapt_to_adoption(self, pod: Pod, remedies: list[Remedy]) -> Iterator[Remedy]:
+        """Yield the remedies in the form in which they work during an adoption.
+
+        In an adoption, Holdfast takes the instances over from dcos-commons or Marathon. Until the
+        adoption is finished, each instance can be given back, so its volumes must not change. Only
+        a forced replacement gives up a volume.
+        """
+        has_refused_remedy = any(remedy.way in _KINDS_THAT_CHANGE_VOLUMES for remedy in remedies)
+        if has_refused_remedy and self._can_finish_adoption:
             text = "Finish the adoption, which closes the way back. Then there are more ways out"
             yield Remedy(Way.FINISH_ADOPTION, text, ("adopt", "finish"))
-        for each in found:
-            if each.words[:2] == ("pod", "replace"):
-                text = f"{each.text}. It then cannot be given back to its old scheduler"
-                words = (*each.words, "--force", "--confirm", f"{pod.name}:empty")
-                yield replace(each, text=text, words=words, confirm="")
-            elif each.way not in _CHANGE_VOLUMES:
-                yield each
+        for remedy in remedies:
+            if remedy.words[:2] == ("pod", "replace"):
+                text = f"{remedy.text}. It then cannot be given back to its old scheduler"
+                forced = (*remedy.words, "--force", "--confirm", f"{pod.name}:empty")
+                yield replace(remedy, text=text, words=forced, confirm="")
+            elif remedy.way not in _KINDS_THAT_CHANGE_VOLUMES:
+                yield remedy
             elif not self._can_finish_adoption:
-                text = f"After `holdfast adopt finish`: {each.text[0].lower()}{each.text[1:]}"
-                yield Remedy(Way.BY_HAND, text, data_until=each.data_until)
+                # The remedy is not possible yet, so it is only mentioned, without its command.
+                text = f"After `holdfast adopt finish`: {remedy.text[0].lower()}{remedy.text[1:]}"
+                yield Remedy(Way.BY_HAND, text, data_until=remedy.data_until)
 
     @cached_property
     def _can_finish_adoption(self) -> bool:
         return can_finish_adoption(self._view)
 
-    def _without_last_steps(self, pod: Pod) -> Remedy:
-        loses = "Data that only it has stays on its retired volume, and the service lacks it"
-        if is_out_of_reach(self._view, pod):
-            text = f"Remove it without its last steps. {loses}"
+    def _skip_last_steps(self, pod: Pod) -> Remedy:
+        """Return the remedy that removes an instance without the steps that hand its data over."""
+        loss = "Data that only it has stays on its retired volume, and the service lacks it"
+        if is_agent_unreachable(self._view, pod):
+            text = f"Remove it without its last steps. {loss}"
             return self._replacement(pod, Way.SKIP, text, NO_DATA)
-        step = next_leaving_step(self._view)
+        step = next_decommission_step(self._view)
         assert step is not None
-        words = ("plan", "force-complete", DECOMMISSION, pod.name, step.name)
-        return Remedy(Way.SKIP, f"Leave that step out. {loses}", words, data_until=NO_DATA)
+        arguments = ("plan", "force-complete", DECOMMISSION, pod.name, step.name)
+        return Remedy(Way.SKIP, f"Leave that step out. {loss}", arguments, data_until=NO_DATA)
 
     def _needs_other_volumes(self, pod: Pod, fault: Fault) -> bool:
-        """Return whether the fault may lie in the instance's volumes, or keeps them away."""
+        """Return whether the fault may lie in the volumes, or keeps the volumes out of reach."""
         if fault is Fault.AGENT_LOST:
-            return not pod.data_outlives_agent
-        if fault in _OF_THE_SERVER:
-            # An instance that has never served on its volumes does not fail on its own data.
-            return has_copy(pod) and bool(pod.volume_ids) and not self._secrets.of(pod)
-        return fault in _OF_THE_VOLUME or fault is Fault.RESTORE_FAILS
+            return not pod.data_outlives_agent  # Any agent can attach a replicated volume.
+        if fault in _FAULTS_OF_SERVER:
+            # An instance that has never served on its volumes does not fail because of its data.
+            has_served_on_volumes = has_copy(pod) and bool(pod.volume_ids)
+            # A changed secret is a more likely cause than the data.
+            return has_served_on_volumes and not self._changed_secrets.hints_for(pod)
+        return fault in _FAULTS_OF_VOLUMES or fault is Fault.RESTORE_FAILS
 
     def _with_other_volumes(self, pod: Pod, fault: Fault) -> Iterator[Remedy]:
-        peers = self._peers(pod.type)
+        """Yield the remedies that give the instance other volumes or other data."""
+        peers = self._peers_of_type(pod.type)
         if fault is Fault.RESTORE_FAILS:
             yield from self._instead_of_restore(pod, peers)
-            return
-        if pod.source is not None and pod.source.snapshot:
+        elif _is_restoring_known_backup(pod):
             yield self._replacement(pod, Way.RELOCATE, "Begin its restore anew on other volumes")
-            return
-        if not pod.volume_ids or has_only_a_part(pod):
-            yield from self._without_volumes(pod, peers)
-            return
+        elif not pod.volume_ids or has_only_a_part(pod):
+            # The instance has no volumes, or they have nothing but a part of a backup.
+            yield self._without_own_data(pod, peers)
+        else:
+            yield from self._instead_of_own_data(pod, fault, peers)
+
+    def _without_own_data(self, pod: Pod, peers: Peers) -> Remedy:
+        """Return the remedy for an instance that has no data on its agent that is worth keeping."""
+        if peers.have_lost_majority:
+            return _lost_majority_remedy(peers)
+        kept = "with the same external volumes" if peers.spec.external_volumes else ""
+        text = f"Start it on another agent {kept}".strip()
+        return self._replacement(pod, Way.RELOCATE, text)
+
+    def _instead_of_own_data(self, pod: Pod, fault: Fault, peers: Peers) -> Iterator[Remedy]:
+        """Yield the remedies for an instance whose own data is lost, unreachable or suspect."""
+        # A server that never becomes ready may be in a long recovery of the only copy. So no remedy
+        # that loses writes is offered for it.
+        may_lose_writes = fault is not Fault.NEVER_READY
         if fault is Fault.WRONG_DATA:
             yield accept_wrong_data(pod)
         if peers.have_lost_majority:
-            yield _lost_majority(peers)
-            if fault is not Fault.NEVER_READY:
-                yield from self._earlier_data(pod, peers)
+            yield _lost_majority_remedy(peers)
+            if may_lose_writes:
+                yield from self._with_earlier_data(pod, peers)
         elif peers.can_refill:
             text = "Give it an EMPTY volume, which the instances that serve refill"
             yield self._replacement(pod, Way.REFILL, text)
         elif peers.can_refill_later:
-            yield Remedy(Way.WAIT, _refill_later(peers))
-        elif fault is not Fault.NEVER_READY:  # it may be in a long recovery of the only copy
-            yield from self._without_enough_peers(pod, peers)
+            text = (
+                f"Wait until {peers.spec.min_serving_copies} other instances serve, which can then"
+                f" refill it. Now {peers.serving} serve"
+            )
+            yield Remedy(Way.WAIT, text)
+        elif may_lose_writes:
+            yield self._empty_volume_without_enough_peers(pod, peers)
+            yield from self._with_earlier_data(pod, peers)
 
-    def _without_volumes(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
-        if peers.have_lost_majority:
-            yield _lost_majority(peers)
-            return
-        kept = "with the same external volumes" if peers.spec.external_volumes else ""
-        text = f"Start it on another agent {kept}".strip()
-        yield self._replacement(pod, Way.RELOCATE, text)
-
-    def _without_enough_peers(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
+    def _empty_volume_without_enough_peers(self, pod: Pod, peers: Peers) -> Remedy:
         if peers.have_survivor:
             text = (
                 f"Give it an EMPTY volume, and let the others refill it. Only {peers.serving} of"
                 " them serve, so writes may be lost"
             )
-            yield self._replacement(pod, Way.REFILL, text, self._view.at)
-        else:
-            text = "Start it with an EMPTY volume, without any of its data"
-            yield self._replacement(pod, Way.EMPTY, text, NO_DATA)
-        yield from self._earlier_data(pod, peers)
+            return self._replacement(pod, Way.REFILL, text, data_until=self._view.at)
+        text = "Start it with an EMPTY volume, without any of its data"
+        return self._replacement(pod, Way.EMPTY, text, NO_DATA)
 
-    def _earlier_data(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
-        """While another instance may have all writes, `recover` takes nobody back in time."""
-        for each in self._earlier.remedies(pod):
-            if peers.have_survivor and each.words:
-                text = f"Only if the data of the surviving instances cannot be used: {each}"
-                yield Remedy(Way.BY_HAND, text, data_until=min(each.data_until, self._view.at - 1))
+    def _with_earlier_data(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
+        """Yield the remedies that return to a backup, a snapshot or a retired volume.
+
+        While another instance may have all writes, `holdfast recover` must not return to older
+        data. Such a remedy is then only described, and ranks below a refill from that instance.
+        """
+        for remedy in self._earlier_data.remedies_for(pod):
+            if peers.have_survivor and remedy.words:
+                text = f"Only if the data of the surviving instances cannot be used: {remedy}"
+                just_below_refill = self._view.at - 1
+                data_until = min(remedy.data_until, just_below_refill)
+                yield Remedy(Way.BY_HAND, text, data_until=data_until)
             else:
-                yield each
+                yield remedy
 
     def _instead_of_restore(self, pod: Pod, peers: Peers) -> Iterator[Remedy]:
+        """Yield the alternatives to a restore that fails."""
         if pod.source is not None and pod.source.service:
-            return  # a copy of another service has no data of its own to return to
-        if peers.can_refill and not (pod.source and pod.source.snapshot):
+            return  # The backup is of another service, so this instance has no earlier data.
+        if peers.can_refill and not _is_restoring_known_backup(pod):
             yield self._replacement(pod, Way.REFILL, "Let the instances that serve refill it")
             return
-        yield from self._earlier.instead_of_restore(pod)
+        yield from self._earlier_data.instead_of_restore(pod)
         if can_give_up(self._view.service.pod(pod.type), pod):
             text = "Give the restore up, and start it without the backup"
             yield Remedy(Way.EMPTY, text, give_up_words(pod.name), data_until=NO_DATA)
 
-    def _replacement(self, pod: Pod, way: Way, text: str, data_until: float = ALL_DATA) -> Remedy:
-        """Return a remedy that is carried out by `pod replace`."""
-        confirm = pod.name
-        if data_until != ALL_DATA or pod.data_outlives_agent:
-            confirm = f"{pod.name}:empty"
-        if writers := unreachable_writers(self._view, pod.name, self._view.away):
+    def _replacement(self, pod: Pod, kind: Way, text: str, data_until: float = ALL_DATA) -> Remedy:
+        """Return a remedy that `holdfast pod replace` applies: the instance gets empty volumes."""
+        view = self._view
+        # The longer confirmation is needed to give up writes, or to give up a replicated volume.
+        gives_up_data = data_until != ALL_DATA or pod.data_outlives_agent
+        confirmation = f"{pod.name}:empty" if gives_up_data else pod.name
+        if writers := unreachable_writers(view, pod.name, view.away):
             hosts = hosts_of(writers)
             text = f"Turn {hosts} off, so that it cannot write to the external volumes. {text}"
-        specs = (each for each in self._view.service.pods if each.type == pod.type)
-        if any(each.disruption_check for each in specs):  # it is asked about a failed one, too
+        # The scheduler asks this external check before each replacement, even of a failed instance.
+        if any(spec.type == pod.type and spec.disruption_check for spec in view.service.pods):
             text += " (with --force if its disruption check refuses)"
-        return Remedy(way, text, ("pod", "replace", pod.name), confirm, data_until)
+        return Remedy(kind, text, ("pod", "replace", pod.name), confirmation, data_until)
 
 
-def _refill_later(peers: Peers) -> str:
-    return (
-        f"Wait until {peers.spec.min_serving_copies} other instances serve, which can then refill"
-        f" it. Now {peers.serving} serve"
-    )
+def _is_restoring_known_backup(pod: Pod) -> bool:
+    """Return whether the instance is being restored, and its record has the id of the backup."""
+    return pod.source is not None and bool(pod.source.snapshot)
 
 
-def _lost_majority(peers: Peers) -> Remedy:
+def _lost_majority_remedy(peers: Peers) -> Remedy:
+    """Return the manual steps that svc.yml gives under `lost-majority`."""
     steps = peers.spec.lost_majority.rstrip(".")
     return Remedy(Way.BY_HAND, f"No replacement can join without a majority. To go on, {steps}")

@@ -1,4 +1,9 @@
-"""A remedy: one way out of a fault, with the command that takes it."""
+"""Defines a remedy: one way out of a pod instance's fault, with the command that takes that way.
+
+For example, an instance on a lost agent can have these remedies: bring the agent back, let the
+other instances refill an empty volume, or restore a backup. `ranking.py` sorts the remedies by how
+much data they keep, and `holdfast recover` offers them to the operator.
+"""
 
 import shlex
 from dataclasses import dataclass
@@ -6,44 +11,66 @@ from enum import StrEnum
 from math import inf
 
 ALL_DATA = inf
+"""The value of `Remedy.data_until` for a remedy that loses no write."""
+
 NO_DATA = -inf
+"""The value of `Remedy.data_until` for a remedy that keeps none of the instance's data."""
 
 
 class Way(StrEnum):
-    """The kinds of remedies. Of two that keep the same data, the earlier one is preferred.
+    """The kind of a remedy. Of two remedies that keep the same data, the earlier kind is preferred.
 
-    Programs rely on the values, and `holdfast recover --confirm POD:WAY` takes them.
+    Do not change the values: programs rely on them, and `holdfast recover --confirm POD:WAY` takes
+    them as WAY.
     """
 
     WAIT = "wait"
+    """Wait for something, such as the return of an agent."""
     BY_HAND = "by-hand"
-    """A step for a person outside Holdfast."""
+    """A person takes a step for which Holdfast has no single command."""
     RESUME = "resume"
+    """Resume the paused instance, or its paused recovery."""
     ROLL_BACK = "rollback"
+    """Return to the last definition that ran on all instances."""
     GROW = "grow"
+    """Make a full volume larger."""
     MOVE = "move"
+    """Copy the data to another agent, and start the instance there."""
     RESTART = "restart"
+    """Restart the instance on its volumes."""
     CONFIRM_STOPPED = "stopped"
+    """Confirm that a task on an unreachable agent no longer writes to an external volume."""
     USE_DUPLICATE = "duplicate"
+    """Start the instance on another host that offers its volumes, such as a renamed machine."""
     FINISH_ADOPTION = "finish"
+    """Finish the takeover from dcos-commons or Marathon, which permits further remedies."""
     FAIL_OVER = "failover"
+    """Start the instance on another agent with its replicated volumes, which are in Ceph."""
     RELOCATE = "relocate"
-    """The instance has no data on its agent, so it can start on any other."""
+    """Start the instance on any other agent, because it has no data on its own agent."""
     REFILL = "refill"
+    """Give the instance an empty volume, which the other instances fill with their copy."""
     RETURN = "return"
+    """Return to a volume that the instance had before, or to a snapshot."""
     RESTORE = "restore"
+    """Restore a backup."""
     ACCEPT = "accept"
+    """Continue with the other or older data that was found on the volume."""
     SKIP = "skip"
-    """An instance that is being removed leaves without handing its data over."""
+    """Let an instance that is being removed leave without handing its data over."""
     EMPTY = "empty"
+    """Start the instance without any of its data."""
 
     @property
     def needs_consent(self) -> bool:
-        """Whether it leaves data behind, or rests on something that only a person can know."""
-        return self not in _HARMLESS
+        """Whether the remedy may give up data, or relies on a fact that only a person can know."""
+        return self not in _HARMLESS_KINDS
 
 
-_HARMLESS = frozenset({Way.RESUME, Way.ROLL_BACK, Way.GROW, Way.MOVE, Way.RESTART, Way.FAIL_OVER})
+_HARMLESS_KINDS = frozenset(
+    {Way.RESUME, Way.ROLL_BACK, Way.GROW, Way.MOVE, Way.RESTART, Way.FAIL_OVER}
+)
+"""The kinds of remedies that need no consent of an operator."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,17 +78,19 @@ class Remedy:
     """One way out of a fault."""
 
     way: Way
+    """The kind of the remedy."""
     text: str
-    """What it does and what that means for the data, as a sentence without the last period."""
+    """What the remedy does and what that means for the data. The last sentence has no period."""
     words: tuple[str, ...] = ()
-    """The arguments of `holdfast`. A remedy without any is not carried out by a command."""
+    """The arguments of the `holdfast` command. They are empty if no command applies the remedy."""
     confirm: str = ""
-    """If the command asks a question, the name for `--confirm` that answers it."""
+    """If the command asks for a confirmation, the value of `--confirm` that gives it."""
     data_until: float = ALL_DATA
-    """The time of the newest write that it keeps, in seconds since the epoch."""
+    """The time of the newest write that the remedy keeps, in seconds since the epoch."""
 
     @property
     def command(self) -> str:
+        """The complete command line, or "" if no command applies the remedy."""
         return shlex.join(("holdfast", *self.words)) if self.words else ""
 
     def __str__(self) -> str:

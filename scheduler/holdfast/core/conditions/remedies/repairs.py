@@ -1,4 +1,13 @@
-"""The remedies that keep all data of an instance, for each kind of fault."""
+"""Lists, for each lasting fault of a pod instance, the remedies that keep all of its data.
+
+A lasting fault is a fault that restarts will not end, such as a lost agent or a full volume. A
+remedy is one way out of the fault: a text for the operator, and the arguments of a `holdfast`
+command if a command applies the remedy. This module has one function for each kind of fault, and
+the table at its end connects them.
+
+`ranking.py` calls `repairs_for` with the view, a snapshot of the service. It then adds the remedies
+that give up volumes or lose writes.
+"""
 
 from collections.abc import Callable, Iterator
 
@@ -6,10 +15,10 @@ from holdfast.core.conditions.crash_loop import failed_tasks
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.remedies.faults import Fault
 from holdfast.core.conditions.remedies.remedy import Remedy, Way
-from holdfast.core.conditions.volume_room import growth_command
+from holdfast.core.conditions.volume_space import growth_arguments
 from holdfast.core.evidence.volumes import Short
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.volumes import volumes_of
+from holdfast.core.instances.volumes import AnyVolume, volumes_of
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.moves import ENDED
 from holdfast.core.records.pods import Pod
@@ -21,45 +30,30 @@ from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract.stamp import MOVED_AWAY
 
 RECENT_UPDATE_SECONDS = 24 * 3600.0
-"""A finished update is named as a possible cause of crashes for so long."""
+"""An update is mentioned as a possible cause of crashes for this long."""
 
 
-def repairs(view: View, pod: Pod, fault: Fault) -> list[Remedy]:
-    """Return the remedies for that fault which lose no write."""
-    return list(_OF_FAULTS[fault](view, pod))
+def repairs_for(view: View, pod: Pod, fault: Fault) -> list[Remedy]:
+    """Return the remedies for the instance's fault that lose no write."""
+    find_repairs = _REPAIRS_BY_FAULT[fault]
+    return list(find_repairs(view, pod))
 
 
-def _host(pod: Pod) -> str:
-    return pod.reservation.hostname if pod.reservation else "its agent"
-
-
-def _is_marked_gone(pod: Pod) -> bool:
-    return any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
-
-
-def _use_duplicate(duplicate_id: str, text: str) -> Remedy:
-    return Remedy(Way.USE_DUPLICATE, text, ("volumes", "restore", duplicate_id), duplicate_id)
-
-
-def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
-    name = pod.name
-    kept = " with all its data" if pod.volume_ids else ""
-    if not _is_marked_gone(pod):
-        yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {name} restarts there{kept}")
+def _for_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
+    if not _is_agent_marked_gone(pod):
+        kept = " with all its data" if pod.volume_ids else ""
+        yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {pod.name} restarts there{kept}")
     if pod.data_outlives_agent:
-        if why := why_unusable(view.replicas, pod):
-            yield Remedy(Way.BY_HAND, f"Repair its storage, so that it can fail over: {why}")
-        elif not unreachable_writers(view, name, view.away):
-            text = "Start it on another agent with its replicated volumes"
-            yield Remedy(Way.FAIL_OVER, text, ("pod", "failover", name))
-        else:
-            yield from _of_second_writer(view, pod)
+        yield from _failover(view, pod)
         return
-    if pod.local_volumes and unreachable_writers(view, name, view.away):
-        yield from _of_second_writer(view, pod)  # its agent may be back with another id
+    if pod.local_volumes and unreachable_writers(view, pod.name, view.away):
+        # The machine may be back under another agent id, while its old task is still unreachable.
+        yield from _for_second_writer(view, pod)
+    # A duplicate is a reservation of the instance that another host than the recorded host offers.
     for duplicate in view.duplicates.values():
-        is_its = duplicate.volumes and duplicate.may_replace_agent_of(pod)
-        if is_its and duplicate.is_worth_trying and duplicate.id not in view.intents:
+        has_its_volumes = duplicate.volumes and duplicate.may_replace_agent_of(pod)
+        is_being_destroyed = duplicate.id in view.intents
+        if has_its_volumes and duplicate.is_worth_trying and not is_being_destroyed:
             text = (
                 f"If {duplicate.where} is {duplicate.recorded_where} under a new name or address,"
                 " or has its disk, start it on its volumes there"
@@ -67,20 +61,37 @@ def _of_lost_agent(view: View, pod: Pod) -> Iterator[Remedy]:
             yield _use_duplicate(duplicate.id, text)
 
 
-def _of_second_writer(view: View, pod: Pod) -> Iterator[Remedy]:
+def _failover(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the failover, or else the step that must come before it.
+
+    A failover starts the instance on another agent with its replicated volumes, which are in Ceph.
+    """
+    if why := why_unusable(view.replicas, pod):
+        yield Remedy(Way.BY_HAND, f"Repair its storage, so that it can fail over: {why}")
+    elif unreachable_writers(view, pod.name, view.away):
+        yield from _for_second_writer(view, pod)
+    else:
+        text = "Start it on another agent with its replicated volumes"
+        yield Remedy(Way.FAIL_OVER, text, ("pod", "failover", pod.name))
+
+
+def _for_second_writer(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the confirmation that no task on an unreachable agent writes to an external volume."""
     hosts = hosts_of(unreachable_writers(view, pod.name, view.away))
     text = (
         f"Make sure that nothing on {hosts} has its external volumes mounted, for example by"
         " turning that machine off. Then confirm it"
     )
     verb = "replace" if pod.reservation is None else "restart"
-    words = ("pod", verb, pod.name, "--confirm", f"{pod.name}:stopped")
-    yield Remedy(Way.CONFIRM_STOPPED, text, words)
+    arguments = ("pod", verb, pod.name, "--confirm", f"{pod.name}:stopped")
+    yield Remedy(Way.CONFIRM_STOPPED, text, arguments)
 
 
-def _of_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
-    verdicts = {each.stamp.wrong.verdict for each in pod.wrong_volumes if each.stamp.wrong}
-    if MOVED_AWAY in verdicts:
+def _for_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the ways to get the right data back when a volume has other or older data."""
+    mismatches = (volume.stamp.wrong for volume in pod.wrong_volumes)
+    if any(mismatch and mismatch.verdict == MOVED_AWAY for mismatch in mismatches):
+        # The data was moved to another volume, and the scheduler's outdated records lack that move.
         yield Remedy(Way.BY_HAND, f"To keep the newer data, {WAY_BACK}")
     else:
         text = (
@@ -88,113 +99,154 @@ def _of_wrong_data(view: View, pod: Pod) -> Iterator[Remedy]:
             f" {pod.name}`"
         )
         yield Remedy(Way.BY_HAND, text)
+    # The recorded host may be a clone, while another host offers the original volumes.
     for duplicate in view.duplicates.values():
-        is_its = duplicate.pod == pod.name and duplicate.may_be_the_original(view.pods)
-        if is_its and duplicate.is_worth_trying:
-            text = f"Try the other copy, which {duplicate.where} has"
-            yield _use_duplicate(duplicate.id, text)
+        may_be_original = duplicate.pod == pod.name and duplicate.may_be_the_original(view.pods)
+        if may_be_original and duplicate.is_worth_trying:
+            yield _use_duplicate(duplicate.id, f"Try the other copy, which {duplicate.where} has")
 
 
-def _of_faulty_disk(view: View, pod: Pod) -> Iterator[Remedy]:
+def _use_duplicate(duplicate_id: str, text: str) -> Remedy:
+    arguments = ("volumes", "restore", duplicate_id)
+    return Remedy(Way.USE_DUPLICATE, text, arguments, confirm=duplicate_id)
+
+
+def _for_faulty_disk(view: View, pod: Pod) -> Iterator[Remedy]:
     yield Remedy(Way.BY_HAND, f"Repair or mount the disk on {_host(pod)}, which keeps its data")
 
 
-def _of_unusable_image(view: View, pod: Pod) -> Iterator[Remedy]:
+def _for_unusable_image(view: View, pod: Pod) -> Iterator[Remedy]:
     text = "Repair or bring back the volume in its storage, as the runbook says"
     if running_since(pod) is not None:
         text += f". {pod.name} still runs: copy its data out before you take another way"
     yield Remedy(Way.BY_HAND, text)
 
 
-def _of_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
-    failures = (task.failed for _, task in failed_tasks(view, pod) if task.failures)
-    full = [each for each in failures if each and each.kind is FailureKind.DISK_FULL]
-    paths = {path for failure in full for path in failure.full_volumes}
-    for volume in volumes_of(view, pod):
-        known = view.evidence.volumes.get(volume.id)
-        short = known.short if known is not None else {}
-        # An agent that enforces sizes may not say which volume was too large.
-        is_suspect = bool(full) and not paths and Short.SIZE in short
-        is_full = volume.path in paths or Short.FULL in short or is_suspect
-        if is_full and (words := growth_command(view, pod.name, volume)):
-            yield Remedy(Way.GROW, f"Make volume {volume.path} larger, with its data", words)
+def _for_full_volume(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the growth of a full volume if it can grow, or else other ways to get space."""
+    for volume in _full_volumes(view, pod):
+        if arguments := growth_arguments(view, pod.name, volume):
+            yield Remedy(Way.GROW, f"Make volume {volume.path} larger, with its data", arguments)
             return
     yield Remedy(Way.BY_HAND, f"Free space on the disk of {_host(pod)}, or make that disk larger")
     move = view.moves.get(pod.name)
     if move is not None and move.phase not in ENDED:
         yield Remedy(Way.WAIT, "Wait for its move, which is under way")
-    elif pod.reservation is not None and all(each.can_grow for each in pod.local_volumes):
+    elif pod.reservation is not None and all(volume.can_grow for volume in pod.local_volumes):
         text = "Move it with its data to another agent, if `holdfast agents` shows one with space"
         yield Remedy(Way.MOVE, text, ("pod", "move", pod.name))
 
 
-def _of_failing_restore(view: View, pod: Pod) -> Iterator[Remedy]:
-    if pod.source is None or pod.source.snapshot:
+def _full_volumes(view: View, pod: Pod) -> Iterator[AnyVolume]:
+    """Yield the volumes that are full, according to a task's failure or to their measurement."""
+    has_failed_on_full_disk = False
+    paths_in_failures: set[str] = set()
+    for _spec, task in failed_tasks(view, pod):
+        if task.failures and task.failed and task.failed.kind is FailureKind.DISK_FULL:
+            has_failed_on_full_disk = True
+            paths_in_failures.update(task.failed.full_volumes)
+    # An agent that enforces the sizes of volumes may not say which volume was too large.
+    is_full_volume_unnamed = has_failed_on_full_disk and not paths_in_failures
+    for volume in volumes_of(view, pod):
+        measurement = view.evidence.volumes.get(volume.id)
+        measured_shortages = measurement.short if measurement is not None else {}
+        is_suspect = is_full_volume_unnamed and Short.SIZE in measured_shortages
+        if volume.path in paths_in_failures or Short.FULL in measured_shortages or is_suspect:
+            yield volume
+
+
+def _for_failing_restore(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the advice to fix the cause. A restore whose backup is not known cannot continue."""
+    backup_is_unknown = pod.source is not None and not pod.source.snapshot
+    if not backup_is_unknown:
         text = f"Fix the cause that `holdfast explain {pod.name}` shows, and the restore goes on"
         yield Remedy(Way.BY_HAND, text)
 
 
-def _of_failing_update(view: View, pod: Pod) -> Iterator[Remedy]:
+def _for_failing_update(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield a corrected update, and a rollback to the last revision that ran on all instances."""
     yield Remedy(Way.BY_HAND, "Correct the definition or setting, and start that as an update")
-    # The previous revision may be a failed attempt, too.
-    deployed = [each for each in view.revisions if each.config == view.deployed and each.recipe]
-    if deployed:
-        number = deployed[-1].number
-        named = () if number == view.revisions[-1].number - 1 else (str(number),)
-        text = f"Return to revision {number}, the last one that ran everywhere"
-        yield Remedy(Way.ROLL_BACK, text, ("update", "rollback", *named))
+    # The previous revision may be a failed attempt, too. A revision without its `recipe`, the
+    # stored inputs of the definition, cannot be restored.
+    good_revisions = [
+        revision
+        for revision in view.revisions
+        if revision.config == view.deployed and revision.recipe
+    ]
+    if not good_revisions:
+        return
+    number = good_revisions[-1].number
+    arguments: tuple[str, ...] = ("update", "rollback")
+    is_previous_revision = number == view.revisions[-1].number - 1
+    if not is_previous_revision:
+        arguments += (str(number),)
+    text = f"Return to revision {number}, the last one that ran everywhere"
+    yield Remedy(Way.ROLL_BACK, text, arguments)
 
 
-def _of_failing_server(view: View, pod: Pod) -> Iterator[Remedy]:
-    worst = max(pod.tasks, key=lambda task: task.failures)
-    logs = f"holdfast logs {pod.name} {worst.name}"
-    text = f"Fix the cause that `{logs}` shows, which keeps all data"
-    last = view.revisions[-1] if view.revisions[1:] else None
-    if last and last.at and view.at - last.at < RECENT_UPDATE_SECONDS:
-        text += f". The last update was {duration(view.at - last.at)} ago: see `holdfast update"
-        text += " history`"
+def _for_failing_task(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the advice to read the log of the task with the most failures."""
+    worst_task = max(pod.tasks, key=lambda task: task.failures)
+    logs_command = f"holdfast logs {pod.name} {worst_task.name}"
+    text = f"Fix the cause that `{logs_command}` shows, which keeps all data"
+    # The first revision is the installation, and no update.
+    updated_at = view.revisions[-1].at if len(view.revisions) > 1 else None
+    if updated_at and view.at - updated_at < RECENT_UPDATE_SECONDS:
+        age = duration(view.at - updated_at)
+        text += f". The last update was {age} ago: see `holdfast update history`"
     yield Remedy(Way.BY_HAND, text)
 
 
-def _of_server_that_is_not_ready(view: View, pod: Pod) -> Iterator[Remedy]:
+def _for_server_never_ready(view: View, pod: Pod) -> Iterator[Remedy]:
     text = f"Wait if `holdfast logs {pod.name}` shows that it is still loading or copying data"
     yield Remedy(Way.WAIT, text)
 
 
-def _of_server_that_was_ready(view: View, pod: Pod) -> Iterator[Remedy]:
-    yield from _of_server_that_is_not_ready(view, pod)
+def _for_server_no_longer_ready(view: View, pod: Pod) -> Iterator[Remedy]:
+    yield from _for_server_never_ready(view, pod)
     yield Remedy(Way.RESTART, "Restart it on its volumes", ("pod", "restart", pod.name))
 
 
-def _of_leaving_instance(view: View, pod: Pod) -> Iterator[Remedy]:
-    if is_out_of_reach(view, pod):
+def _for_stuck_removal(view: View, pod: Pod) -> Iterator[Remedy]:
+    """Yield the way, if any, to let an instance that is being removed finish its last steps."""
+    if is_agent_unreachable(view, pod):
         yield Remedy(Way.WAIT, f"Bring {_host(pod)} back, and {pod.name} finishes its steps there")
     elif pod.name in view.paused:
         yield Remedy(Way.RESUME, "Resume it", ("pod", "resume", pod.name))
-    elif not _is_marked_gone(pod):
-        yield from _of_failing_server(view, pod)
+    elif not _is_agent_marked_gone(pod):
+        yield from _for_failing_task(view, pod)
 
 
-def is_out_of_reach(view: View, pod: Pod) -> bool:
+def is_agent_unreachable(view: View, pod: Pod) -> bool:
     """Return whether the agent of the instance is unreachable, and not marked gone."""
-    if _is_marked_gone(pod):
+    if _is_agent_marked_gone(pod):
         return False
-    is_away = pod.reservation is not None and pod.reservation.agent_id in view.away
-    return is_away or any(task.uncertain for task in pod.tasks)
+    if pod.reservation is not None and pod.reservation.agent_id in view.away:
+        return True
+    return any(task.uncertain for task in pod.tasks)
 
 
-_OF_FAULTS: dict[Fault, Callable[[View, Pod], Iterator[Remedy]]] = {
-    Fault.AGENT_LOST: _of_lost_agent,
-    Fault.SECOND_WRITER: _of_second_writer,
-    Fault.WRONG_DATA: _of_wrong_data,
-    Fault.DISK_FAULTY: _of_faulty_disk,
-    Fault.IMAGE_UNUSABLE: _of_unusable_image,
-    Fault.VOLUME_FULL: _of_full_volume,
-    Fault.RESTORE_FAILS: _of_failing_restore,
-    Fault.UPDATE_FAILS: _of_failing_update,
-    Fault.CANNOT_START: _of_failing_server,
-    Fault.CRASHES: _of_failing_server,
-    Fault.NEVER_READY: _of_server_that_is_not_ready,
-    Fault.NO_LONGER_READY: _of_server_that_was_ready,
-    Fault.CANNOT_LEAVE: _of_leaving_instance,
+def _is_agent_marked_gone(pod: Pod) -> bool:
+    return any(task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
+
+
+def _host(pod: Pod) -> str:
+    return pod.reservation.hostname if pod.reservation else "its agent"
+
+
+_REPAIRS_BY_FAULT: dict[Fault, Callable[[View, Pod], Iterator[Remedy]]] = {
+    Fault.AGENT_LOST: _for_lost_agent,
+    Fault.SECOND_WRITER: _for_second_writer,
+    Fault.WRONG_DATA: _for_wrong_data,
+    Fault.DISK_FAULTY: _for_faulty_disk,
+    Fault.IMAGE_UNUSABLE: _for_unusable_image,
+    Fault.VOLUME_FULL: _for_full_volume,
+    Fault.RESTORE_FAILS: _for_failing_restore,
+    Fault.UPDATE_FAILS: _for_failing_update,
+    Fault.CANNOT_START: _for_failing_task,
+    Fault.CRASHES: _for_failing_task,
+    Fault.NEVER_READY: _for_server_never_ready,
+    Fault.NO_LONGER_READY: _for_server_no_longer_ready,
+    Fault.CANNOT_LEAVE: _for_stuck_removal,
 }
+"""For each kind of fault, the function that yields its repairs."""
