@@ -1,4 +1,10 @@
-"""Makes the launch of a task that backs up its pod instance, restores it, or checks before that."""
+"""Turns the launch of a task into one that backs up its instance, restores it, or checks a backup.
+
+Each section of `backups` in svc.yml adds one task to its pod. That task runs Holdfast's *backup
+program*, which gets a `Work` as its argument: what to do, where in the repository, and the shell
+commands of the section. To the executor this is an ordinary command, so the executors of earlier
+releases can run it too.
+"""
 
 from __future__ import annotations
 
@@ -26,42 +32,58 @@ from holdfast_executor.contract.encryption import ENV_SCRATCH, SCRATCH
 from holdfast_executor.contract.launch import TaskLaunch
 
 MOST_STEPS = 100
-"""So many steps of a command are watched for a failure that the shell passes over."""
+"""How many steps of one shell command are monitored for a failure that `set -e` would miss."""
 
 CLEAN_UP_SECONDS = 8
-"""The time in which a test restore that is stopped deletes its copy of the data."""
+"""The least grace period of a test restore, in which it deletes its copy of the data."""
 
 SYSTEM_PATH = ("/usr/local/bin", "/usr/bin", "/bin")
 """Added to a PATH that the service sets, so that Python and tar are found."""
 
-_PYTHON = ("exec", "python3", "-IS", "-c")
+_RUN_PYTHON = ("exec", "python3", "-IS", "-c")
 
 
 @dataclass(frozen=True, slots=True)
 class BackupFacts:
-    """What the launch needs of other records than the instance's own; see `Work`.
+    """What the backup program must know from records other than its own instance's.
 
-    `source` is what a check is about. `replicated` are the instance's replicated volumes.
-    A `client_of_encrypted` has no volumes, so it backs up those of others, and some are encrypted.
+    A *run* is one numbered execution of a backup for all instances of a pod type.
     """
 
     count: int = 0
+    """The number of instances of the pod type."""
     data: Sequence[str] = ()
+    """The ids of the volumes whose data the backup has."""
     witnesses: Sequence[str] = ()
+    """Other folders of the service in the repository. A new folder must have their password."""
     timeout: float = 0.0
+    """The seconds that are left for the task, or 0 for no limit."""
     source: BackupSource | None = None
+    """For a check before a restore: the backup that is checked."""
     external: bool = False
+    """Whether the pod can also write to host volumes or external volumes."""
     whole_runs: Sequence[int] = ()
+    """The runs in which all instances have made a backup. Retention must not delete those."""
     killed: Sequence[str] = ()
+    """The tasks that did not end cleanly when they were stopped for this backup."""
     servers: Sequence[str] = ()
+    """The tasks without which the instance does not serve."""
     last_run: int = 0
+    """The run of the instance's last backup, which should be in the repository. 0 for none."""
     sections: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    """The `keep` setting of each other section of `backups` for this pod, by its name."""
     replicated: Sequence[SavedVolume] = ()
+    """The instance's volumes in Ceph."""
     leaving: Sequence[str] = ()
+    """Instances that are being decommissioned. They make no backup, but may still have data."""
     data_class: str = ""
+    """The service's class of data in the site's policy. A new backup is tagged with it."""
     readable: tuple[str, ...] | None = None
+    """The classes of data whose backups the service may read. None stands for all."""
     client_of_encrypted: bool = False
+    """Whether this pod has no volumes, and backs up other pods of which some are encrypted."""
     has_agents_hostname: bool = False
+    """Whether the pod's image has the agent's host name, which the program must then find out."""
 
 
 NO_FACTS = BackupFacts()
@@ -72,30 +94,30 @@ def as_backup(
     task: TaskSpec,
     service: str,
     pod: Pod,
-    servers: Mapping[str, str],
+    server_environment: Mapping[str, str],
     program: str,
     others: Iterable[str] = (),
     requires: Sequence[str] = (),
     facts: BackupFacts = NO_FACTS,
 ) -> TaskLaunch:
-    """Return the launch of a backup's task in an instance of the `service`: `program` runs, and is
-    told what to do. `others` are the instances that have the same data, `requires` the features
-    that a reader of the backup must know.
+    """Return the launch with the backup program as its command.
 
-    Its commands find the variables of the instance's other tasks, `servers`, in their environment.
+    `server_environment` has the variables of the instance's other tasks, which the backup's shell
+    commands also get. `program` is the Python text that starts the backup program. `others` are the
+    instances that have the same data, if one instance backs up for all. `requires` are the features
+    that a release must have to read the backup.
     """
-    backup, launched = task.backup, pod.task(task.name)
+    backup = task.backup
     assert backup is not None
-    environment = {**servers, **launch.environment}
-    if facts.client_of_encrypted:
-        environment[ENV_SCRATCH] = SCRATCH
-    if "PATH" in environment:
-        folders = dict.fromkeys((*environment["PATH"].split(":"), *SYSTEM_PATH))
-        environment["PATH"] = ":".join(folders)
-    mode = Mode.RESTORE if pod.source else Mode.BACK_UP
-    if launched is not None:
-        mode = mode_of(pod, launched, backup)
-    local = (SavedVolume(each.id, each.path, each.size_mb) for each in pod.local_volumes)
+    record = pod.task(task.name)
+    environment = _environment(launch, server_environment, facts)
+    if record is not None:
+        mode = mode_of(pod, record, backup)
+    else:
+        mode = Mode.RESTORE if pod.source else Mode.BACK_UP  # `source` is a pending restore
+    local_volumes = [
+        SavedVolume(volume.id, volume.path, volume.size_mb) for volume in pod.local_volumes
+    ]
     work = Work(
         mode=mode,
         service=service,
@@ -114,12 +136,12 @@ def as_backup(
             verify=backup.verify,
             prune=backup.prune,
         ),
-        run=RunId.of(launched).number if launched is not None else 0,
+        run=RunId.of(record).number if record is not None else 0,
         snapshot=backup.snapshot.value,
         for_all=bool(backup.member),
         others=tuple(backup_folder(service, name, backup.name) for name in others),
         witnesses=tuple(facts.witnesses),
-        volumes=(*local, *facts.replicated),
+        volumes=(*local_volumes, *facts.replicated),
         replicated=bool(facts.replicated),
         external=facts.external,
         data=tuple(facts.data),
@@ -140,48 +162,68 @@ def as_backup(
         hostname=launch.hostname,
         has_agents_hostname=facts.has_agents_hostname,
     )
+
+    # A restore, and the check before it, read a backup that another service may have made.
     source = pod.source if mode is Mode.RESTORE else facts.source
     if source is not None:
-        maker = source.service or service
+        source_service = source.service or service
+        # The command `new-identity` runs only on the data of another service.
         new_identity = backup.new_identity if source.service else ""
         work = work._replace(
-            folder=backup_folder(maker, source.instance or pod.name, source.backup),
+            folder=backup_folder(source_service, source.instance or pod.name, source.backup),
             commands=work.commands._replace(new_identity=new_identity),
             backup_id=source.snapshot,
-            source_service=maker,
+            source_service=source_service,
             time=source.time,
         )
-        environment |= {RESTORE_TIME: source.time, RESTORE_FROM: maker}
+        environment |= {RESTORE_TIME: source.time, RESTORE_FROM: source_service}
+
     work = work._replace(unsure=unsure_in(work.commands))
     return launch._replace(
-        command=shlex.join((*_PYTHON, program, work.encode())),
+        command=shlex.join((*_RUN_PYTHON, program, work.encode())),
         environment=environment,
         repository=backup.repository,
-        reports=True,
-        beside=launch.container is not None,
+        reports=True,  # the task reports its progress
+        beside=launch.container is not None,  # the program is mounted into the image
     )
 
 
+def _environment(
+    launch: TaskLaunch, server_environment: Mapping[str, str], facts: BackupFacts
+) -> dict[str, str]:
+    """Return the variables of the backup task, whose own ones win over the servers'."""
+    environment = {**server_environment, **launch.environment}
+    if facts.client_of_encrypted:
+        environment[ENV_SCRATCH] = SCRATCH  # temporary files must be encrypted too
+    if "PATH" in environment:
+        directories = dict.fromkeys((*environment["PATH"].split(":"), *SYSTEM_PATH))
+        environment["PATH"] = ":".join(directories)
+    return environment
+
+
 def unsure_in(commands: Commands) -> dict[str, list[tuple[int, int, str]]]:
-    """Return `Work.unsure`, for the commands that write or read the data."""
-    texts = {
+    """Return the steps whose failure `set -e` would miss, in the commands that handle the data.
+
+    The keys are those of svc.yml. Each step has its first line, its last line, and its beginning.
+    """
+    scripts = {
         "before": commands.before,
         "command": commands.command,
         "restore": commands.restore,
         "new-identity": commands.new_identity,
         "verify": commands.verify,
     }
-    return {
-        key: [(step.line, step.last, step.begins) for step in steps[:MOST_STEPS]]
-        for key, text in texts.items()
-        if (steps := unsure_steps(text))
-    }
+    unsure = {}
+    for key, script in scripts.items():
+        if steps := unsure_steps(script):
+            unsure[key] = [(step.line, step.last, step.begins) for step in steps[:MOST_STEPS]]
+    return unsure
 
 
 def work_of(command: str) -> Work | None:
-    """Return what the command of a launch asks of a backup's task; None for another task."""
-    if not command.startswith(shlex.join(_PYTHON)):
+    """Return the `Work` in the command of a backup task's launch, or None for any other command."""
+    if not command.startswith(shlex.join(_RUN_PYTHON)):
         return None
-    # Only the last word is split: the program before it is long.
-    _, found, rest = command.rpartition(""" '{"mode": """)
-    return Work.decode(shlex.split(found + rest)[0]) if found else None
+    # Only the last argument is parsed, because the program before it is long.
+    _, work_start, rest = command.rpartition(""" '{"mode": """)
+    return Work.decode(shlex.split(work_start + rest)[0]) if work_start else None

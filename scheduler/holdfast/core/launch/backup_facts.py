@@ -1,8 +1,16 @@
-"""Finds what the launch of a backup's task needs of other records than the instance's own."""
+"""Collects the facts that a backup task needs from records other than its own instance's.
+
+The backup program runs on an agent, and cannot read the scheduler's records. So its launch carries
+a `BackupFacts`, which this module fills from the ledger (the service's records in memory).
+
+A *run* is one numbered execution of a backup for a pod type, and a *turn* is one instance's part in
+it. The instances of a pod with `min-serving-copies` share their data, so they can only be restored
+together, from one run.
+"""
 
 import hashlib
 from collections.abc import Iterable, Iterator
-from itertools import chain, islice
+from itertools import islice
 
 from holdfast.agent.backup.rules.manifest import SavedVolume
 from holdfast.core.instances.volumes import volumes_of
@@ -10,7 +18,7 @@ from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.runs import InstanceResults, whole_runs
 from holdfast.core.records.turns import Turn
 from holdfast.mesos.messages import TaskState
@@ -23,158 +31,191 @@ from holdfast.service.model import PodSpec, SnapshotMode
 from holdfast_executor.contract.replicated import replicated_ids
 
 MOST_VOLUMES = 50
-"""A longer list of volumes is replaced by its digest."""
+"""A longer list of volume ids is replaced by its digest, to keep the launch small."""
 
 WITNESSES = 4
+"""How many other folders of the repository are named for the check of the password."""
+
 MOST_LEAVING = 3
+"""How many of the instances that are being decommissioned are named."""
 
 REPORT_SECONDS = 3.0
-"""The task is told to end so long before its deadline: it knows better what has hindered it."""
+"""The task ends itself this long before its deadline, so that it can report what held it up."""
 
 
 def backup_facts(
     ledger: Ledger, spec: PodSpec, pod: Pod, tasks: Iterable[str], now: float
 ) -> BackupFacts:
-    """Return the facts for a launch of these tasks, of which at most one is that of a backup."""
+    """Return the facts for a launch of these tasks, of which at most one is a backup task."""
     task = next((task for task in map(spec.task, tasks) if task.backup is not None), None)
     if task is None or task.backup is None:
         return NO_FACTS
-    launched, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
-    if turn is not None and (launched is None or launched.run != turn.run):
-        turn = None
-    of_all = bool(task.backup.member) or spec.min_serving_copies is not None
-    own = backup_folder(ledger.service.name, pod.name, task.backup.name)
+    backup, service = task.backup, ledger.service
+
+    record, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
+    if turn is not None and (record is None or record.run != turn.run):
+        turn = None  # the turn is for another launch than this one
+
+    # With a `member` command, one instance makes the backup for all.
+    is_for_all = bool(backup.member)
+    covers_all_instances = is_for_all or spec.min_serving_copies is not None
+    own_folder = backup_folder(service.name, pod.name, backup.name)
+    other_folders = (folder for folder in _expected_folders(ledger) if folder != own_folder)
+    target_counts = (other.count for other in service.pods if other.type == pod.type)
     return BackupFacts(
         last_run=_last_run(ledger, BackupOf(task.name, pod.name)),
-        count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
-        data=_data(ledger, spec, pod, of_all),
-        witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
+        count=next(target_counts, spec.count),
+        data=_covered_volumes(ledger, spec, pod, covers_all_instances),
+        witnesses=_first_distinct(other_folders, WITNESSES),
         timeout=_seconds_left(turn, now) if turn else 0.0,
         source=turn.source if turn else None,
         external=bool(writable_mounts(spec)),
-        whole_runs=() if task.backup.member else _whole_runs(ledger, spec, pod, task.name),
-        killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
+        whole_runs=() if is_for_all else _complete_runs(ledger, spec, pod, task.name),
+        killed=_killed(spec, pod) if backup.snapshot is SnapshotMode.STOP else (),
         servers=sorted(spec.vital_tasks),
         sections={
-            other.name: dict(other.keep)
-            for of, other in ledger.service.backups.values()
-            if of.type == pod.type and other.name != task.backup.name
+            section.name: dict(section.keep)
+            for section_pod, section in service.backups.values()
+            if section_pod.type == pod.type and section.name != backup.name
         },
-        replicated=_replicated(ledger, spec, pod),
-        leaving=() if task.backup.member else _leaving(ledger, spec),
+        replicated=_replicated_volumes(ledger, spec, pod),
+        leaving=() if is_for_all else _leaving(ledger, spec),
         data_class=ledger.guardrails.class_name,
         readable=ledger.guardrails.readable,
-        client_of_encrypted=not spec.volume_paths and any(map(is_encrypted, ledger.service.pods)),
+        client_of_encrypted=not spec.volume_paths and any(map(is_encrypted, service.pods)),
         has_agents_hostname=has_agents_hostname(spec),
     )
 
 
+def _is_in_definition(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether svc.yml still asks for the instance."""
+    return ledger.rank(pod.name) is not None
+
+
 def _leaving(ledger: Ledger, spec: PodSpec) -> list[str]:
-    """Return the instances that are being removed, if all can only be restored together."""
+    """Return the instances that are being decommissioned, if the instances share their data."""
     if spec.min_serving_copies is None:
         return []
-    launched = (each for each in ledger.pods.values() if each.type == spec.type and each.tasks)
-    return sorted(each.name for each in launched if ledger.rank(each.name) is None)[:MOST_LEAVING]
+    launched = (pod for pod in ledger.pods.values() if pod.type == spec.type and pod.tasks)
+    return sorted(pod.name for pod in launched if not _is_in_definition(ledger, pod))[:MOST_LEAVING]
 
 
-def _replicated(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:
-    """Return the replicated volumes that the executor of the instance has.
+def _replicated_volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:
+    """Return the volumes in Ceph that the instance's executor has.
 
-    After `--rebuild` one has no record until its storage has answered.
+    After the records were rebuilt, such a volume has no record until Ceph has responded. It then
+    gets the size in svc.yml.
     """
-    sizes = {v.path: v.size_mb for v in spec.all_volumes}
-    known = {v.id: v.size_mb for v in volumes_of(ledger, pod)}
+    size_by_path = {volume.path: volume.size_mb for volume in spec.all_volumes}
+    size_by_id = {volume.id: volume.size_mb for volume in volumes_of(ledger, pod)}
     return [
-        SavedVolume(id_, path, float(known.get(id_, sizes.get(path, 0))))
+        SavedVolume(id_, path, float(size_by_id.get(id_, size_by_path.get(path, 0))))
         for path, id_ in sorted(replicated_ids(pod.executor or {}).items())
     ]
 
 
-def _last_run(ledger: Ledger, of: BackupOf) -> int:
-    """Return the run whose backup the task should find in its repository; 0 for none."""
-    known, record = ledger.results.get(of), ledger.backups.get(of.plan)
-    elsewhere = ledger.observed.elsewhere
-    if record and of in elsewhere and elsewhere[of] == record.made.get(of.owner):
-        return 0
-    return known.good.run if known and known.good and known.good.backup_id else 0
+def _last_run(ledger: Ledger, backup_of: BackupOf) -> int:
+    """Return the run whose backup the task should find in its repository, or 0 for none."""
+    record = ledger.backups.get(backup_of.plan)
+    in_former_repository = ledger.observed.elsewhere.get(backup_of)
+    if record and in_former_repository is not None:
+        last_made = record.made.get(backup_of.owner)
+        if in_former_repository == last_made:
+            return 0  # svc.yml names another repository by now
+    results = ledger.results.get(backup_of)
+    if results and results.good and results.good.backup_id:
+        return results.good.run
+    return 0
 
 
 def _killed(spec: PodSpec, pod: Pod) -> list[str]:
-    """Return the tasks that were stopped for this backup before they had ended: jobs, and servers
-    that outlasted their grace period, or that a failover has cut off. A server without one is meant
-    to be killed."""
-    patient = {each.name for each in spec.tasks if each.kill_grace_period}
-    # A job that is not launched again keeps the reason of an earlier stop.
-    since = max((each.launched for each in pod.tasks if not spec.ends(each.name)), default=0.0)
-    return [
-        each.name
-        for each in pod.tasks
-        if has_code(each.stopping, CauseCode.FOR_BACKUP) and _has_not_ended(each)
-        if (spec.ends(each.name) and each.since >= since)
-        or (each.name in patient and Sign.CUT_SHORT in signs_in(each.message.text))
-        or (not spec.ends(each.name) and each.message.code is CauseCode.FAILED_OVER)
-    ]
+    """Return the tasks that were stopped for this backup, and did not end cleanly.
+
+    Their files may be inconsistent. These are jobs that were still running, servers that outlasted
+    their grace period, and servers that a failover has cut off. A server without a grace period is
+    meant to be killed.
+    """
+    with_grace_period = {task.name for task in spec.tasks if task.kill_grace_period}
+    server_launches = (task.launched for task in pod.tasks if not spec.ends(task.name))
+    last_server_launch = max(server_launches, default=0.0)
+    names = []
+    for task in pod.tasks:
+        was_cut_off = task.message.code is CauseCode.FAILED_OVER
+        if not has_code(task.stopping, CauseCode.FOR_BACKUP):
+            continue
+        if task.state is not TaskState.KILLED and not was_cut_off:
+            continue
+        # A job that was not launched again still has the reason of an earlier backup's stop.
+        is_job = spec.ends(task.name)
+        was_interrupted = task.since >= last_server_launch if is_job else was_cut_off
+        outlasted_grace_period = task.name in with_grace_period and (
+            Sign.CUT_SHORT in signs_in(task.message.text)
+        )
+        if was_interrupted or outlasted_grace_period:
+            names.append(task.name)
+    return names
 
 
-def _has_not_ended(task: Task) -> bool:
-    return task.state is TaskState.KILLED or task.message.code is CauseCode.FAILED_OVER
-
-
-def _whole_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[int]:
-    """Return the runs that `keep` must spare, since the instances can only be restored together."""
+def _complete_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[int]:
+    """Return the runs that retention must keep, because the instances are restored together."""
     log = ledger.runs.get(plan)
     if spec.min_serving_copies is None or log is None:
         return []
     results = {
-        each.name: ledger.results.get((plan, each.name)) or InstanceResults(plan, each.name)
-        for each in ledger.pods.values()
-        if each.type == pod.type and ledger.rank(each.name) is not None
+        other.name: ledger.results.get((plan, other.name)) or InstanceResults(plan, other.name)
+        for other in ledger.pods.values()
+        if other.type == pod.type and _is_in_definition(ledger, other)
     }
-    own = results.pop(pod.name, InstanceResults(plan, pod.name))
-    return whole_runs(log, own, list(results.values()))
+    own_results = results.pop(pod.name, InstanceResults(plan, pod.name))
+    return whole_runs(log, own_results, list(results.values()))
 
 
 def _seconds_left(turn: Turn, now: float) -> float:
-    left = turn.deadline - now if turn.deadline else turn.seconds
-    return max(1.0, left - REPORT_SECONDS)
+    """Return the task's time limit. A turn whose clock has not started has no deadline yet."""
+    seconds = turn.deadline - now if turn.deadline else turn.seconds
+    return max(1.0, seconds - REPORT_SECONDS)
 
 
-def _data(ledger: Ledger, spec: PodSpec, pod: Pod, of_all: bool) -> list[str]:
-    """Return the volumes whose data a backup of the instance has. They are those `of_all`
-    instances also if it is a part of a run that is restored as a whole."""
-    ids = set(_volumes(ledger, spec, pod))
-    if of_all or not ids:  # a pod without a volume is a client of the others
+def _covered_volumes(
+    ledger: Ledger, spec: PodSpec, pod: Pod, covers_all_instances: bool
+) -> list[str]:
+    """Return the ids of the volumes whose data this backup stands for."""
+    volume_ids = set(_volume_ids(ledger, spec, pod))
+    is_client = not volume_ids  # a pod without a volume backs up the data of all other pods
+    if covers_all_instances or is_client:
         specs = {
-            each.type: each for each in ledger.service.pods if not ids or each.type == pod.type
+            other.type: other
+            for other in ledger.service.pods
+            if is_client or other.type == pod.type
         }
         for other in ledger.pods.values():
-            if ledger.rank(other.name) is not None and other.type in specs:
-                ids.update(_volumes(ledger, specs[other.type], other))
-    if len(ids) <= MOST_VOLUMES:
-        return sorted(ids)
-    return [f"sha256:{hashlib.sha256(' '.join(sorted(ids)).encode()).hexdigest()}"]
+            if _is_in_definition(ledger, other) and other.type in specs:
+                volume_ids.update(_volume_ids(ledger, specs[other.type], other))
+    if len(volume_ids) <= MOST_VOLUMES:
+        return sorted(volume_ids)
+    return [f"sha256:{hashlib.sha256(' '.join(sorted(volume_ids)).encode()).hexdigest()}"]
 
 
-def _volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
-    # After a rollback it may own a volume that it does not attach.
+def _volume_ids(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
+    """Yield the volumes that the instance mounts, with its writable external ones."""
+    # After a rollback, the instance may own a volume that its definition does not mount.
     unused = {volume.id for volume in volumes_of(ledger, pod) if not volume.is_mounted_under(spec)}
     yield from (id_ for id_ in pod.volume_ids if id_ not in unused)
     yield from writable_volumes(ledger.service.name, spec, pod.index)
 
 
-def _folders(ledger: Ledger) -> Iterator[str]:
-    """Yield folders of the service that should exist, the surest first."""
+def _expected_folders(ledger: Ledger) -> Iterator[str]:
+    """Yield the service's folders that should exist in the repository, the most certain first."""
     service = ledger.service
-    made = (
-        (name, backup.name)
-        for plan, (_, backup) in service.backups.items()
-        if plan in ledger.backups
-        for name in ledger.backups[plan].made
-    )
-    first = ((f"{pod.type}-0", backup.name) for pod, backup in service.backups.values())
     yield index_folder(service.name)
-    yield from (backup_folder(service.name, name, backup) for name, backup in chain(made, first))
+    for plan, (_, backup) in service.backups.items():
+        if plan in ledger.backups:
+            for instance in ledger.backups[plan].made:
+                yield backup_folder(service.name, instance, backup.name)
+    for pod, backup in service.backups.values():
+        yield backup_folder(service.name, f"{pod.type}-0", backup.name)
 
 
-def _first(names: Iterable[str], most: int) -> list[str]:
-    return list(dict.fromkeys(islice(names, 2 * most)))[:most]
+def _first_distinct(names: Iterable[str], count: int) -> list[str]:
+    """Return the first distinct names. No name occurs more than twice, so few need to be read."""
+    return list(dict.fromkeys(islice(names, 2 * count)))[:count]

@@ -1,7 +1,8 @@
-"""Builds the ContainerInfo of a pod instance's executor and tasks.
+"""Builds the ContainerInfo of a pod instance's executor and of its tasks.
 
-The tasks of a pod without an image are processes in the container of its executor, so that the
-executor's is theirs. With an image each task has a container of its own inside that one.
+Without an image, a pod's tasks are plain processes in the executor's container, so that container
+gets all settings of the pod. With an image, each task runs in a nested container of its own. The
+executor's container then has only what the tasks share, such as the network.
 """
 
 from collections.abc import Sequence
@@ -28,32 +29,36 @@ from holdfast.service.model.pods import INDEX
 Json = dict[str, Any]
 
 MESOS = "MESOS"
-"""The containerizer that is meant, not Docker's (ContainerInfo.Type)."""
+"""The ContainerInfo.Type of Mesos' own containerizer. Holdfast does not use Docker's."""
 
 
 def executor_container(
     service: str, pod: PodSpec, index: int, ports: Sequence[Port], replicated: Sequence[Json] = ()
 ) -> Json:
-    """ContainerInfo of the executor; empty when the agent's own surroundings will do.
+    """Return the executor's ContainerInfo. It is empty if the agent's defaults will do.
 
-    `ports` are those of all tasks of the instance. The executor watches its `replicated` volumes,
-    so it has them also under an image.
+    `ports` are those of all tasks of the instance. `replicated` are the mounts of its volumes in
+    Ceph. The executor monitors those, so it has them even if the tasks have an image.
     """
-    info: Json = {
-        "network_infos": [_network(pod, network, ports) for network in pod.networks],
-        # What is under an image is the tasks' to see: their paths need not exist on the agent.
-        "volumes": [*([] if pod.image else foreign_volumes(service, pod, index)), *replicated],
-        "linux_info": _linux_info(*pod.ipc, SeccompSpec() if pod.image else pod.seccomp),
-        "rlimit_info": _rlimit_info(raised_limits(pod)),
-    }
-    return _container(info)
+    # With an image, these volumes go to the tasks. Their paths need not exist on the agent.
+    volumes = [] if pod.image else foreign_volumes(service, pod, index)
+    seccomp = SeccompSpec() if pod.image else pod.seccomp
+    ipc_mode, shm_size_mb = pod.ipc
+    return _container(
+        {
+            "network_infos": [_network_info(pod, network, ports) for network in pod.networks],
+            "volumes": [*volumes, *replicated],
+            "linux_info": _linux_info(ipc_mode, shm_size_mb, seccomp),
+            "rlimit_info": _rlimit_info(raised_limits(pod)),
+        }
+    )
 
 
 def task_container(service: str, pod: PodSpec, index: int, task: TaskSpec) -> Json | None:
-    """ContainerInfo of a task with an image; None without, when it is a process of the executor.
+    """Return the ContainerInfo of a task with an image, or None for a task without.
 
-    It joins the networks of its executor, as every nested container does, and has the cpus and
-    memory of its own. The executor adds the sandbox with the instance's volumes.
+    Like every nested container, it joins the networks of its executor. It has cgroups of its own
+    for CPUs and memory. The executor adds the sandbox with the instance's persistent volumes.
     """
     if pod.image is None:
         return None
@@ -77,22 +82,24 @@ def task_container(service: str, pod: PodSpec, index: int, task: TaskSpec) -> Js
 
 
 def foreign_volumes(service: str, pod: PodSpec, index: int) -> list[Json]:
-    """Return the host's paths and the external volumes, as mesos.v1.Volume."""
+    """Return the pod's host volumes and external volumes, each as a mesos.v1.Volume."""
     return [
         *map(_host_volume, pod.host_volumes),
         *(_external_volume(service, pod, index, volume) for volume in pod.external_volumes),
     ]
 
 
-def _container(parts: Json) -> Json:
-    given = {key: part for key, part in parts.items() if part}
-    return {"type": MESOS, **given} if given else {}
+def _container(fields: Json) -> Json:
+    """Return a ContainerInfo with the fields that are not empty. Without any, it is empty too."""
+    present = {key: value for key, value in fields.items() if value}
+    return {"type": MESOS, **present} if present else {}
 
 
 def _linux_info(ipc_mode: IpcMode | None, shm_size: int | None, seccomp: SeccompSpec) -> Json:
+    """Return the LinuxInfo for IPC and seccomp. `shm_size` is in MB."""
     info: Json = {}
     if ipc_mode is not None or shm_size is not None:
-        # A /dev/shm of a size of its own is one of its own.
+        # Only a private /dev/shm can have a size.
         info["ipc_mode"] = (ipc_mode or IpcMode.PRIVATE).value
     if shm_size is not None:
         info["shm_size"] = shm_size
@@ -108,7 +115,7 @@ def _rlimit_info(limits: Sequence[RLimitSpec]) -> Json:
 
 
 def _rlimit(limit: RLimitSpec) -> Json:
-    """Mesos says RLMT_NOFILE for RLIMIT_NOFILE; without soft and hard there is no limit."""
+    """Return one limit. Mesos writes RLMT_NOFILE for RLIMIT_NOFILE. No amounts means unlimited."""
     info: Json = {"type": limit.name.replace("RLIMIT_", "RLMT_", 1)}
     for key, amount in (("soft", limit.soft), ("hard", limit.hard)):
         if amount is not None:
@@ -116,7 +123,7 @@ def _rlimit(limit: RLimitSpec) -> Json:
     return info
 
 
-def _network(pod: PodSpec, network: NetworkSpec, ports: Sequence[Port]) -> Json:
+def _network_info(pod: PodSpec, network: NetworkSpec, ports: Sequence[Port]) -> Json:
     info: Json = {"name": network.name}
     if network.labels:
         info["labels"] = as_labels(network.labels)
@@ -134,20 +141,24 @@ def _host_volume(volume: HostVolumeSpec) -> Json:
 
 
 def _external_volume(service: str, pod: PodSpec, index: int, volume: ExternalVolumeSpec) -> Json:
+    """Return the mesos.v1.Volume of a volume that a CSI plugin or a Docker driver provides."""
     name = external_volume_name(service, pod.type, index, volume)
+    if volume.csi:
+        source = _csi_source(volume, volume.csi, name, index)
+    else:
+        source = _docker_source(volume, name)
     return {
         "container_path": volume.container_path,
         "mode": volume.mode.value if volume.mode else "RW",
-        "source": _of_plugin(volume, volume.csi, name, index)
-        if volume.csi
-        else _of_driver(volume, name),
+        "source": source,
     }
 
 
-def _of_plugin(volume: ExternalVolumeSpec, csi: CsiSpec, id_: str, index: int) -> Json:
+def _csi_source(volume: ExternalVolumeSpec, csi: CsiSpec, volume_id: str, index: int) -> Json:
+    """Return the Volume.Source of an existing CSI volume. Options get the instance's index."""
     mount = {"fs_type": csi.fs_type, "mount_flags": list(csi.mount_flags)}
     existing: Json = {
-        "volume_id": id_,
+        "volume_id": volume_id,
         "volume_capability": {
             "mount": {key: value for key, value in mount.items() if value},
             "access_mode": {"mode": csi.access.value},
@@ -161,10 +172,11 @@ def _of_plugin(volume: ExternalVolumeSpec, csi: CsiSpec, id_: str, index: int) -
     return {"type": "CSI_VOLUME", "csi_volume": plugin}
 
 
-def _of_driver(volume: ExternalVolumeSpec, name: str) -> Json:
+def _docker_source(volume: ExternalVolumeSpec, name: str) -> Json:
+    """Return the Volume.Source of a volume of a Docker volume driver."""
     options = dict(volume.driver_options)
     if volume.driver_name == PORTWORX and not volume.exact:
-        options["nodes"] = "LocalNode"
+        options["nodes"] = "LocalNode"  # as dcos-commons does: keep a replica on the agent
     docker: Json = {"driver": volume.driver_name, "name": name}
     if options:
         pairs = [{"key": key, "value": value} for key, value in options.items()]

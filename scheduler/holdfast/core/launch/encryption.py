@@ -1,4 +1,13 @@
-"""Tells a launch which keys it needs. The engine adds them just before it is sent."""
+"""Lists the keys that a launch needs for the encrypted volumes of its instance.
+
+The executor unlocks each encrypted volume before it starts a task. The core never has the value of
+a key. It puts a *reference* into the launch, and the engine replaces that with the value just
+before it sends the launch. A reference has the form `VOLUME_ID[@ORIGIN]:[SECRET]`:
+
+- ORIGIN is given for a clone, and is the id of the volume that the key was made for.
+- SECRET is the path of the secret that the key is derived from. Without it, the scheduler has made
+  and stored the key.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -12,48 +21,56 @@ from holdfast_executor.contract.encryption import VolumeKey, disk_path
 from holdfast_executor.contract.replicated import replicated_ids
 
 UNPROVEN = "0" * 32
-"""Stands for the identifier of a key until an executor has found it on the volume."""
+"""Stands for the kernel's identifier of a key until an executor has reported the real one."""
 
 
 def volume_keys(
-    held: Reservation, spec: PodSpec | None, known: Replicas, executor: Mapping[str, Any]
+    reservation: Reservation, spec: PodSpec | None, replicas: Replicas, executor: Mapping[str, Any]
 ) -> tuple[VolumeKey, ...]:
-    """Return the keys that a launch needs for its volumes of either kind, without their values.
+    """Return references to the keys of the instance's encrypted volumes.
 
-    The reservation `held` has the local volumes. The ExecutorInfo names the replicated volumes.
+    The `reservation` has the local volumes. The ExecutorInfo names the replicated volumes (images
+    in Ceph), whose records are in `replicas`.
     """
-    keys = [_key(volume.id, volume.path, its) for volume, its in to_unlock(held.volumes, spec)]
-    if known.volumes:
-        mounted = known.encrypted(replicated_ids(executor).values())
-        keys += [_key(volume.id, volume.path, its) for volume, its in mounted]
+    local = to_unlock(reservation.volumes, spec)
+    keys = [_key(volume.id, volume.path, encryption) for volume, encryption in local]
+    if replicas.volumes:
+        replicated = replicas.encrypted(replicated_ids(executor).values())
+        keys += [_key(volume.id, volume.path, encryption) for volume, encryption in replicated]
     return tuple(keys)
 
 
-def _key(volume_id: str, path: str, its: Encryption) -> VolumeKey:
-    name = f"{volume_id}@{its.origin}" if its.origin else volume_id
-    return VolumeKey(path, f"{name}:{its.secret}", its.identifier or UNPROVEN, its.new)
+def _key(volume_id: str, path: str, encryption: Encryption) -> VolumeKey:
+    name = f"{volume_id}@{encryption.origin}" if encryption.origin else volume_id
+    reference = f"{name}:{encryption.secret}"
+    return VolumeKey(path, reference, encryption.identifier or UNPROVEN, encryption.new)
 
 
 def referred_to(key: VolumeKey) -> tuple[str, str, str]:
-    """Return the id of the volume; and the path of the secret and the key's origin, if any."""
+    """Return the volume id, the secret and the origin in a reference. A missing part is ""."""
     name, _, secret = key.reference.partition(":")
     volume_id, _, origin = name.partition("@")
     return volume_id, secret, origin
 
 
 def as_mounted(
-    volumes: Iterable[Mapping[str, Any]], held: Reservation, spec: PodSpec | None
+    volumes: Iterable[Mapping[str, Any]], reservation: Reservation, spec: PodSpec | None
 ) -> list[dict[str, Any]]:
-    """Return the volumes for an ExecutorInfo. An encrypted whole disk is mounted at another path,
-    and the executor links a folder on it."""
-    paths = {
-        v.id: disk_path(v.path)
-        for v, _ in to_unlock(held.volumes, spec)
-        if v.kind is VolumeKind.MOUNT
+    """Return the instance's persistent volumes as the resources of its ExecutorInfo.
+
+    The root directory of a file system cannot be encrypted. So an encrypted MOUNT disk gets another
+    `container_path`, and the executor links the usual path to a directory on that disk.
+    """
+    other_paths = {
+        volume.id: disk_path(volume.path)
+        for volume, _ in to_unlock(reservation.volumes, spec)
+        if volume.kind is VolumeKind.MOUNT
     }
-    mounted = [dict(volume) for volume in volumes]
-    for each in mounted if paths else ():
-        disk = each["disk"]
-        if path := paths.get(disk["persistence"]["id"]):
-            each["disk"] = {**disk, "volume": {**disk["volume"], "container_path": path}}
-    return mounted
+    resources = [dict(volume) for volume in volumes]
+    if not other_paths:
+        return resources
+    for resource in resources:
+        disk = resource["disk"]
+        if path := other_paths.get(disk["persistence"]["id"]):
+            resource["disk"] = {**disk, "volume": {**disk["volume"], "container_path": path}}
+    return resources

@@ -1,4 +1,9 @@
-"""Tells the executor how a task enters its image."""
+"""Decides how a task is started inside its Docker image.
+
+Mesos can run a plain shell command in an image. For more, Holdfast's executor starts the task
+itself: to run the image's own entrypoint, to change the user, to mount volumes at absolute paths,
+or to set the host name. The launch then has an `Entry` with the facts that the executor needs.
+"""
 
 from holdfast.core.launch.paused import SLEEP
 from holdfast.mesos.messages import AgentFeatures
@@ -7,33 +12,49 @@ from holdfast_executor.contract.entry import ENV_OWNER, Entry
 
 
 def entry_of(pod: PodSpec, task: TaskSpec, agent: AgentFeatures | None = None) -> Entry | None:
-    """Return None for a `cmd` without `user`, mounts and `hostname`. Mesos starts it by itself."""
-    if task.backup is not None:  # it stays root, but the image may have no shell
-        is_needed = pod.hostnames or any(each.runs_image for each in pod.tasks)
+    """Return the task's `Entry`, or None if Mesos can start the task by itself.
+
+    `agent` says where the agent keeps its images, if that is known.
+    """
+    if task.backup is not None:
+        # A backup task stays root and ignores the image's config, but the image may have no shell.
+        is_needed = pod.hostnames or any(other.runs_image for other in pod.tasks)
         return Entry(config={}) if is_needed else None
+    # A task `runs_image` if it has no `cmd`, and so runs the image's entrypoint.
     if not (task.runs_image or task.user or pod.mounts_into_image or pod.hostnames):
         return None
-    signal = str(task.kill_signal or "")
-    user = task.user or ("" if task.runs_image else "root")  # any other `scheduler.user` stays
-    entry = Entry(task.entrypoint, task.args, user, signal, paused=task.cmd == SLEEP)
+
+    # "" selects the image's own user. "root" changes nothing, so the service's `user` remains.
+    user = task.user or ("" if task.runs_image else "root")
+    stop_signal = str(task.kill_signal or "")
+    entry = Entry(task.entrypoint, task.args, user, stop_signal, paused=task.cmd == SLEEP)
     if agent is not None:
         entry = entry._replace(store=agent.image_store, archives=agent.registry)
-    if pod.pin is None or (known := pod.pin.config) is None:
+
+    # The *pin* is what the scheduler has read of the image in its registry. Without it, the
+    # executor reads the image's config on the agent.
+    if pod.pin is None or pod.pin.config is None:
         return entry
+    image = pod.pin.config
     config = {
-        "Entrypoint": known.entrypoint,
-        "Cmd": known.cmd,
-        "User": known.user,
-        "WorkingDir": known.workdir,
-        "StopSignal": known.stop_signal,
-        "Env": [f"LD_PRELOAD={known.preload}"],
+        "Entrypoint": image.entrypoint,
+        "Cmd": image.cmd,
+        "User": image.user,
+        "WorkingDir": image.workdir,
+        "StopSignal": image.stop_signal,
+        "Env": [f"LD_PRELOAD={image.preload}"],
     }
     return entry._replace(config=config)
 
 
 def owner_variables(pod: PodSpec) -> dict[str, str]:
-    """Return the variable that names the user of the pod's servers, if they all have the same."""
-    of_image = pod.pin.config.user if pod.pin and pod.pin.config else ""
+    """Return the variable that names the user of the pod's servers, for its backup tasks.
+
+    The result is empty unless all long-running tasks have the same, known user.
+    """
+    image_user = pod.pin.config.user if pod.pin and pod.pin.config else ""
     servers = (task for task in pod.tasks if task.goal is Goal.RUNNING)
-    users = {task.user or (of_image if task.runs_image else "") for task in servers}
-    return {ENV_OWNER: users.pop()} if len(users) == 1 and all(users) else {}
+    users = {task.user or (image_user if task.runs_image else "") for task in servers}
+    if len(users) != 1 or "" in users:
+        return {}
+    return {ENV_OWNER: users.pop()}

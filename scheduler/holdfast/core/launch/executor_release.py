@@ -1,6 +1,11 @@
-"""Tells the release of a running executor from its ExecutorInfo, and what it lacks for a task.
+"""Finds the release of a running executor, and the features that it lacks for a task.
 
-The ExecutorInfo is stored with the instance, and Mesos keeps it, so it survives lost records.
+An upgrade of the scheduler restarts no task, so executors of earlier releases keep running. A new
+task that joins such an executor may need a *feature* that the executor does not have. The instance
+must then restart first.
+
+Each ExecutorInfo has labels with the executor's version and features. It is stored with the
+instance, and Mesos keeps it too, so it survives the loss of the scheduler's records.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -17,11 +22,12 @@ from holdfast_executor.contract import features
 from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch, Volume
 from holdfast_executor.contract.pull import ENV_LOGIN, Pull
 
-VERSION_LABEL, FEATURES_LABEL = "holdfast_version", "holdfast_features"
+VERSION_LABEL = "holdfast_version"
+FEATURES_LABEL = "holdfast_features"
 
+# These two releases set no labels. They are recognized by the command that starts their executors.
 _START_OF_0_1_0 = "exec python3 -SE holdfast-executor.pyz"
 _START_OF_0_2_0 = "exec python3 -IS -c "
-"""These releases set no labels, and start their executors with different commands."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,19 +35,22 @@ class ExecutorRelease:
     """The version and the features of an executor."""
 
     version: str
+    """Such as "0.17.0", or "unknown"."""
     features: frozenset[str]
 
     @property
     def is_older(self) -> bool:
-        """Whether a restart would give the instance a later executor."""
-        return _numbers(self.version) < _numbers(__version__) or not self.lacks_nothing
+        """Whether a restart would give the instance a later version or more features."""
+        is_earlier_version = _version_numbers(self.version) < _version_numbers(__version__)
+        return is_earlier_version or not self.lacks_nothing
 
     @property
     def lacks_nothing(self) -> bool:
+        """Whether it has all features of this release's executor."""
         return self.features >= features.FEATURES
 
     def lacks(self, required: Iterable[str]) -> list[str]:
-        """Return those of the features that it does not have."""
+        """Return those of the required features that it does not have."""
         return sorted(set(required) - self.features)
 
 
@@ -50,20 +59,20 @@ RELEASE_0_2_0 = ExecutorRelease("0.2.0", features.OF_0_2_0)
 
 def release_labels() -> dict[str, str]:
     """Return the labels of an executor that this scheduler starts."""
-    return {VERSION_LABEL: __version__, FEATURES_LABEL: _listed(features.FEATURES)}
+    return {VERSION_LABEL: __version__, FEATURES_LABEL: _join_features(features.FEATURES)}
 
 
 @lru_cache(maxsize=1)
-def _listed(names: frozenset[str]) -> str:
+def _join_features(names: frozenset[str]) -> str:
     return ",".join(sorted(names))
 
 
 def release_of(executor: Json | None) -> ExecutorRelease:
-    """Return the release of an executor. Without evidence it has no features."""
+    """Return the release in an ExecutorInfo. An unknown release counts as having no features."""
     info = executor or {}
     labels = parse_labels(info.get("labels"))
     if VERSION_LABEL in labels:
-        return _labelled(labels[VERSION_LABEL], labels.get(FEATURES_LABEL, ""))
+        return _parse_release(labels[VERSION_LABEL], labels.get(FEATURES_LABEL, ""))
     command = info.get("command", {}).get("value", "")
     if command.startswith(_START_OF_0_2_0):
         return RELEASE_0_2_0
@@ -71,21 +80,24 @@ def release_of(executor: Json | None) -> ExecutorRelease:
 
 
 @lru_cache(maxsize=32)
-def _labelled(version: str, names: str) -> ExecutorRelease:
-    return ExecutorRelease(version, frozenset(filter(None, names.split(","))))
+def _parse_release(version: str, feature_names: str) -> ExecutorRelease:
+    return ExecutorRelease(version, frozenset(name for name in feature_names.split(",") if name))
 
 
-def _numbers(version: str) -> tuple[int, ...]:
+def _version_numbers(version: str) -> tuple[int, ...]:
     return tuple(int(part) for part in version.split(".") if part.isdecimal())
 
 
 def checks_stamps(executor: Json | None) -> bool:
-    """Return whether an executor checks and writes the stamps of volumes."""
+    """Return whether the executor checks and writes *stamps*.
+
+    A stamp is an id and a counter in a volume, which reveal a wrong or older directory.
+    """
     return features.STAMPS in release_of(executor).features
 
 
 def running_releases(pods: Mapping[str, Pod]) -> dict[str, ExecutorRelease]:
-    """Return the release of each executor that runs or may run, by instance."""
+    """Return the release of each executor that runs or may run, by instance name."""
     return {
         name: release_of(pod.executor)
         for name, pod in pods.items()
@@ -94,56 +106,71 @@ def running_releases(pods: Mapping[str, Pod]) -> dict[str, ExecutorRelease]:
 
 
 def launch_volumes(spec: PodSpec) -> tuple[Volume, ...]:
-    """Return the volumes of a pod as each launch of its tasks has them."""
+    """Return the pod's volumes with the settings that the executor applies to them."""
     return tuple(Volume(volume.path, volume.settings) for volume in spec.volumes_with_settings)
 
 
 def pull_of(spec: PodSpec, task: TaskSpec, store: str = "") -> Pull | None:
-    """Return how the executor pulls the image; None for a task that earlier executors can run."""
-    if spec.pin and spec.pin.source:
+    """Return instructions for the executor's own pull of the image, or None if it needs none.
+
+    None keeps the launch acceptable to executors that lack this feature. `store` is the agent's
+    --docker_store_dir.
+    """
+    if spec.pin and spec.pin.source:  # the scheduler has found the image's layers in its registry
         return Pull(store, spec.pin.source, spec.pin.blobs, bool(spec.networks))
-    logs_in = any(secret.env_key == ENV_LOGIN for secret in spec.secrets)
-    is_new = logs_in or spec.mounts_into_image or entry_of(spec, task) is not None
-    return Pull(store) if spec.image and is_new else None
+    has_registry_login = any(secret.env_key == ENV_LOGIN for secret in spec.secrets)
+    needs_newer_executor = (
+        has_registry_login or spec.mounts_into_image or entry_of(spec, task) is not None
+    )
+    return Pull(store) if spec.image and needs_newer_executor else None
 
 
 def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
-    """Return the features that a launch of the task can require."""
-    backs_up = task.backup is not None
-    owners = spec.tasks if backs_up else (task,)  # a restore gets the files of all tasks
-    configs = (config for owner in owners for config in owner.configs)
-    return TaskLaunch(
+    """Return the features that any launch of the task can require.
+
+    A launch computes its own requirements, so this builds a sample with all that the task may use.
+    """
+    is_backup = task.backup is not None
+    config_owners = spec.tasks if is_backup else (task,)  # a restore gets the files of all tasks
+    templates = tuple(
+        ConfigTemplate(config.name, config.content, config.dest, config.render)
+        for owner in config_owners
+        for config in owner.configs
+    )
+    sample = TaskLaunch(
         command=task.cmd,
         entry=entry_of(spec, task),
         hostname=spec.hostname(0),
         environment={},
-        templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
+        templates=templates,
         kill_signal=str(task.kill_signal or "SIGTERM"),
         pull=pull_of(spec, task),
-        reports=backs_up,
+        reports=is_backup,
         mounts=() if spec.mounts_into_image else None,
-        beside=backs_up and spec.image is not None,
+        beside=is_backup and spec.image is not None,
         volumes=launch_volumes(spec),
-    ).requires.union([features.PORT_CHECKS] if task.port_checks else [])
+    )
+    return sample.requires.union([features.PORT_CHECKS] if task.port_checks else [])
 
 
-def lacks_for(pod: Pod, former: PodSpec | None, spec: PodSpec, task: str) -> list[str]:
-    """Return the features that the running executor lacks to launch a task of `spec`.
+def lacks_for(pod: Pod, running_spec: PodSpec | None, spec: PodSpec, task: str) -> list[str]:
+    """Return the features that the instance's running executor lacks to launch a task of `spec`.
 
-    `former` is the pod as the live tasks were launched. A changed pod needs the features of all its
-    tasks: the update is the moment for a restart, and a later backup or recovery is not.
+    `running_spec` is the definition with which the live tasks were launched. If `spec` differs from
+    it, the features of all tasks count. An update is a good moment to restart the executor, and a
+    later backup or recovery is not.
     """
     release = release_of(pod.executor)
     if release.lacks_nothing:
         return []
-    if former is None or not pod_changed(former, spec):
+    if running_spec is None or not pod_changed(running_spec, spec):
         return release.lacks(required_by(spec, spec.task(task)))
-    of_all = (name for each in spec.tasks for name in required_by(spec, each))
-    return release.lacks((features.BASH, *of_all))
+    of_all_tasks = (name for other in spec.tasks for name in required_by(spec, other))
+    return release.lacks((features.BASH, *of_all_tasks))
 
 
 def lacks_in_words(pod: Pod, lacking: Iterable[str]) -> str:
-    """Return what the executor of an instance lacks, and the remedy."""
+    """Return a message that names the features which the executor lacks, and the remedy."""
     return (
         f"the executor of {pod.name} (release {release_of(pod.executor).version}) lacks"
         f" {', '.join(lacking)}. To start a new executor, type `holdfast pod restart {pod.name}`"
@@ -151,14 +178,17 @@ def lacks_in_words(pod: Pod, lacking: Iterable[str]) -> str:
 
 
 def unmeasured(service: ServiceSpec, pods: Mapping[str, Pod]) -> Iterator[str]:
-    """Yield a note for each pod type with volumes whose `grow` cannot act."""
+    """Yield a message for each pod type with a `grow` rule whose executors measure no volumes."""
     for spec in service.pods:
         if not any(volume.grow for volume in spec.volumes):
             continue
-        of_type = {name: pod for name, pod in pods.items() if pod.type == spec.type}
-        releases = running_releases(of_type)
+        releases = running_releases(
+            {name: pod for name, pod in pods.items() if pod.type == spec.type}
+        )
         names = sorted(name for name in releases if releases[name].lacks([features.VOLUME_USE]))
-        if names:
-            more = f". `holdfast version` lists {len(names) - 1} more" if names[1:] else ""
-            why = lacks_in_words(pods[names[0]], [features.VOLUME_USE])
-            yield f"volumes of {spec.type} are not measured, so `grow` does nothing: {why}{more}"
+        if not names:
+            continue
+        why = lacks_in_words(pods[names[0]], [features.VOLUME_USE])
+        if len(names) > 1:
+            why += f". `holdfast version` lists {len(names) - 1} more"
+        yield f"volumes of {spec.type} are not measured, so `grow` does nothing: {why}"

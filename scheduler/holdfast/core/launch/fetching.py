@@ -1,8 +1,10 @@
-"""Decides who fetches each of a pod's `uris`: the agent's fetcher, or the executor with its cache.
+"""Decides who fetches each of a pod's `uris`: the agent's fetcher, or Holdfast's executor.
 
-The executor may not reach a server that the agent reaches: its pod may have a network of its own,
-and only the agent may know the proxy or the certificate authority. So the agent gets the files that
-the executor has failed to get. The executor proves and caches a file whoever has fetched it.
+A URI with a checksum is a *download*. The executor normally fetches a download itself, because it
+keeps a cache and knows the mirrors. But the executor may not reach a server that the agent reaches:
+the pod may have a network of its own, and only the agent may know the proxy or the certificate
+authority. So after the executor has failed to get a file, the agent fetches it at the next launch.
+The executor verifies and caches a download whoever has fetched it.
 """
 
 from collections.abc import Collection
@@ -18,36 +20,45 @@ from holdfast_executor.contract import DOWNLOADS_LABEL, FETCHED_FOLDER, download
 
 
 def handed_to_agent(pod: Pod, spec: PodSpec) -> set[str]:
-    """Return the cached `uris` that the agent fetches for the next executor.
+    """Return the downloads that the agent fetches for the instance's next executor.
 
-    The agent knows neither the cache nor the mirrors, so it gets no more files than it must. If it
-    has failed, or has fetched a wrong file, the executor tries all again.
+    The agent gets only the files that the executor has failed to get. If the agent has failed too,
+    or has fetched a wrong file, the result is empty and the executor tries all of them again.
     """
-    told = _failure_of_executor(pod) if spec.downloads else ""
-    if not told:
+    error = _executor_fetch_error(pod) if spec.downloads else ""
+    if not error:
         return set()
-    own = _of_executor(spec)
-    named = {uri for uri in spec.uris if told.startswith(downloads.cannot_fetch(fetched_name(uri)))}
-    # No file is named if the program has crashed, or if a secret's value is part of the name.
-    lacking, had = own & (named or own), own.intersection(fetched_by_agent(pod))
-    return lacking | had if lacking - had else set()
+    candidates = _executor_downloads(spec)
+    named_in_error = {
+        uri for uri in spec.uris if error.startswith(downloads.cannot_fetch(fetched_name(uri)))
+    }
+    # The error names no file if the program has crashed, or if a secret is part of the name.
+    failed = candidates & (named_in_error or candidates)
+    handed_last_time = candidates.intersection(fetched_by_agent(pod))
+    if failed <= handed_last_time:
+        return set()
+    return failed | handed_last_time
 
 
 def failed_to_fetch(pod: Pod) -> bool:
-    """Return whether the last failure was that of a download. Then the agent fetches the runtimes:
-    it may lack curl, or only the agent may reach the scheduler."""
+    """Return whether a task's present failure is that something could not be fetched.
+
+    The agent then also fetches the *runtimes* (packaged programs, such as Python, that the
+    scheduler serves). The executor's start script may lack curl, or may not reach the scheduler.
+    """
     failures = (task.failed for task in pod.tasks if task.failures and task.failed)
-    return any(failed.kind is FailureKind.FETCH for failed in failures)
+    return any(failure.kind is FailureKind.FETCH for failure in failures)
 
 
 def agent_uris(spec: PodSpec, handed: Collection[str]) -> list[Json]:
-    """Return the CommandInfo.URI of each file of the pod that the agent fetches.
+    """Return a CommandInfo.URI for each file that the agent fetches, with the `handed` downloads.
 
-    The agent leaves them packed: it would unpack them over the volumes. The executor does it.
+    The agent must not extract archives, because it could overwrite the persistent volumes in the
+    sandbox. The executor extracts them.
     """
     if not spec.uris:
         return []
-    own = _of_executor(spec).difference(handed)
+    for_executor = _executor_downloads(spec).difference(handed)
     return [
         {
             "value": uri,
@@ -55,24 +66,25 @@ def agent_uris(spec: PodSpec, handed: Collection[str]) -> list[Json]:
             "extract": False,
         }
         for number, uri in enumerate(spec.uris)
-        if uri not in own
+        if uri not in for_executor
     ]
 
 
 def download_labels(spec: PodSpec) -> dict[str, str]:
-    """Return the label that tells the executor what to prove and cache."""
+    """Return the ExecutorInfo label that lists the downloads with their checksums."""
     return {DOWNLOADS_LABEL: downloads.encode(downloads_of(spec.uris, spec.downloads))}
 
 
-def _of_executor(spec: PodSpec) -> set[str]:
-    return {each.uri for each in spec.downloads if downloads.is_http(each.uri)}
+def _executor_downloads(spec: PodSpec) -> set[str]:
+    """Return the downloads that the executor can fetch, which are those by HTTP or HTTPS."""
+    return {download.uri for download in spec.downloads if downloads.is_http(download.uri)}
 
 
-def _failure_of_executor(pod: Pod) -> str:
-    """Return the executor's words if the last launch has failed to fetch; else ""."""
-    launched = max((task.launched for task in pod.tasks), default=0.0)
+def _executor_fetch_error(pod: Pod) -> str:
+    """Return the executor's message if it failed to fetch a file in the last launch, else ""."""
+    last_launch = max((task.launched for task in pod.tasks), default=0.0)
     for task in pod.tasks:
-        failed = task.failed if task.failures else None
-        if failed and failed.kind is FailureKind.FETCH and failed.at >= launched:
-            return "" if ended_by_agent(task) else failed.text
+        failure = task.failed if task.failures else None
+        if failure and failure.kind is FailureKind.FETCH and failure.at >= last_launch:
+            return "" if ended_by_agent(task) else failure.text
     return ""

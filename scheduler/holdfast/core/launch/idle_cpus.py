@@ -1,8 +1,11 @@
-"""Gives the idle CPUs of an instance to a restore, and to a backup that stops the instance.
+"""Lends the idle CPUs of an instance to a restore, or to a backup that stops the instance.
 
-An agent limits a container to the CPUs of its executor and of its running tasks. The executor of
-such work takes the idle CPUs, and ends with the work. If the backup's task took them and could not
-be killed, the server could not start. This way the server joins the executor, and uses its CPUs.
+An agent limits a container to the CPUs of its executor and of its running tasks. While the server
+is stopped, its reserved CPUs would be unused, and the restore would be throttled. So such work gets
+an executor of its own that takes those CPUs, and that ends with the work.
+
+The executor takes them, and not the backup's task, for the case that the task cannot be killed.
+The server can then still start: it joins this executor with a minimal share, and uses its CPUs.
 """
 
 from collections.abc import Mapping
@@ -17,42 +20,51 @@ from holdfast.mesos.parse import parse_labels
 from holdfast.service.model import PodSpec, ResourceSetSpec, TaskSpec
 
 LABEL = "holds_idle_cpus"
+"""The label of an executor that has the CPUs of its instance's tasks."""
+
 LEAST_CPUS = 0.001
-"""Each task keeps the smallest amount. Mesos refuses a limit or a cgroup without any CPUs."""
+"""What each of those tasks keeps. Mesos refuses a limit or a cgroup without any CPUs."""
 
-_Part = TypeVar("_Part", TaskSpec, ResourceSetSpec)
+_HasCpus = TypeVar("_HasCpus", TaskSpec, ResourceSetSpec)
 
 
-def with_idle_cpus(executor: Json, wanted: Requirement, pod: Pod) -> Json:
-    """Return a new executor, with the CPUs of the other tasks if these wait for its work."""
-    spec = wanted.spec
-    restores = wanted.tasks == (pod.restore_task,)
-    if not restores and not spec.stops_for((wanted.run or "").rpartition("/")[0]):
+def with_idle_cpus(executor: Json, requirement: Requirement, pod: Pod) -> Json:
+    """Return a new executor's ExecutorInfo, with the idle CPUs if it is launched for such work.
+
+    `requirement` names the tasks that are launched with the executor.
+    """
+    spec = requirement.spec
+    is_restore = requirement.tasks == (pod.restore_task,)
+    plan_name = (requirement.run or "").rpartition("/")[0]  # a run's id is PLAN/NUMBER
+    if not is_restore and not spec.stops_for(plan_name):
         return executor
+
     labels = operations.as_labels({**parse_labels(executor["labels"]), LABEL: "true"})
     labelled = {**executor, "labels": labels}
-    idle = _cpus(spec) - _cpus(as_run_by(labelled, spec))
-    resources = [
-        operations.portion(each, each["scalar"]["value"] + idle) if each["name"] == "cpus" else each
-        for each in executor["resources"]
-    ]
+    idle_cpus = _reserved_cpus(spec) - _reserved_cpus(as_run_by(labelled, spec))
+    resources = []
+    for resource in executor["resources"]:
+        if resource["name"] == "cpus":
+            resource = operations.portion(resource, resource["scalar"]["value"] + idle_cpus)
+        resources.append(resource)
     return {**labelled, "resources": resources}
 
 
 def as_run_by(executor: Mapping[str, Any] | None, spec: PodSpec) -> PodSpec:
-    """Return the pod with the CPUs that this executor leaves to its tasks."""
+    """Return the pod's definition with the CPUs that this executor leaves to the tasks."""
     if executor is None or LABEL not in parse_labels(executor.get("labels")):
         return spec
 
-    def reduced(part: _Part) -> _Part:
-        limits = part.limits
-        if spec.image is not None and part.cpus and limits.cpus is None:
-            limits = replace(limits, cpus=part.cpus)  # a task with an image has its own quota
-        return replace(part, cpus=min(part.cpus, LEAST_CPUS), limits=limits)
+    def with_least_cpus(owner: _HasCpus) -> _HasCpus:
+        limits = owner.limits
+        if spec.image is not None and owner.cpus and limits.cpus is None:
+            # A task with an image has its own cgroup. Its limit keeps the usual CPUs available.
+            limits = replace(limits, cpus=owner.cpus)
+        return replace(owner, cpus=min(owner.cpus, LEAST_CPUS), limits=limits)
 
-    tasks = tuple(task if task.backup else reduced(task) for task in spec.tasks)
-    return replace(spec, tasks=tasks, resource_sets=tuple(map(reduced, spec.resource_sets)))
+    tasks = tuple(task if task.backup else with_least_cpus(task) for task in spec.tasks)
+    return replace(spec, tasks=tasks, resource_sets=tuple(map(with_least_cpus, spec.resource_sets)))
 
 
-def _cpus(spec: PodSpec) -> float:
-    return sum(each.cpus for each in spec.reserved_sets)
+def _reserved_cpus(spec: PodSpec) -> float:
+    return sum(resource_set.cpus for resource_set in spec.reserved_sets)

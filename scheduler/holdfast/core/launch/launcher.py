@@ -1,4 +1,11 @@
-"""Launches pod instances: makes their records, and the operations that start them."""
+"""Launches a pod instance for which the offer evaluator has found resources on an agent.
+
+A launch has two results. The instance's record in the ledger (the service's stored state) gets the
+new tasks, in the state STAGING. And the caller gets the offer operations for an ACCEPT call. The
+engine stores the record before it sends that call, so no task ever runs without a record.
+
+The tasks either start with a new executor, or *join* the instance's running executor.
+"""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
@@ -8,11 +15,13 @@ from holdfast.core.instances.encryption import as_launched, keys_to_make
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.backup_facts import backup_facts
+from holdfast.core.launch.executor_info import executor_info
 from holdfast.core.launch.executor_release import checks_stamps
 from holdfast.core.launch.fetching import failed_to_fetch, handed_to_agent
 from holdfast.core.launch.idle_cpus import as_run_by, with_idle_cpus
+from holdfast.core.launch.inputs import Launch, LaunchSettings
 from holdfast.core.launch.secrets import certified
-from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
+from holdfast.core.launch.task_info import task_infos
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.records.backups_in_use import why_spared
 from holdfast.core.records.causes import VACANT
@@ -28,83 +37,81 @@ from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
 from holdfast.mesos.messages import AgentFeatures, TaskState
 from holdfast.service.instance_names import executor_id, task_id
+from holdfast.service.model import TaskSpec
 from holdfast.service.task_env import asked_peers
 
 
 class Launcher:
-    """Launches what has found a place, with the settings of this scheduler."""
+    """Records the launches of one service, and builds their offer operations."""
 
     def __init__(self, ledger: Ledger, settings: LaunchSettings, new_id: Callable[[], str]) -> None:
         self._ledger = ledger
         self._settings = settings
         self._new_id = new_id
+        """Returns the unique part of a new task id or executor id."""
         self.signer: Signer | None = None
-        """The signer of the certificates of launched tasks."""
+        """The authority that signs the certificates of launched tasks, if there is one."""
 
     def launch(
         self,
-        wanted: Requirement,
+        requirement: Requirement,
         placement: Placement,
         how: str,
         now: float,
         agent: AgentFeatures | None,
     ) -> tuple[list[Json], list[str]]:
-        """Put the instance into the records as it is once its tasks are launched.
+        """Record the launch of the requirement's tasks. Return its operations and its log lines.
 
-        Returns the operations that launch them, and the decision in words, which end with `how`.
+        `placement` says what to reserve, create and use on the agent. `how` ends the first log
+        line, such as "again on its volumes". `agent` has the agent's settings, if they are known.
         """
-        ledger, name, spec = self._ledger, wanted.name, wanted.spec
-        service = ledger.configs[wanted.config_id]
-        old = ledger.pods.get(name) or Pod(spec.type, wanted.index, hook=CREATE)
-        finished = ledger.configs.finished(old)
-        executor = old.executor
-        if not wanted.join:
-            id_ = executor_id(service.name, name, self._new_id())
-            executor = executor_info(
-                service,
-                spec,
-                placement.reservation,
-                wanted.index,
-                id_,
-                ledger.framework.current or "",
-                placement.holding,
-                self._settings,
-                cached=not any(task.failures for task in old.tasks),
-                replicated=mounts_for(ledger, old, spec, placement, id_),
-                for_agent=handed_to_agent(old, spec),
-                agent_fetches_runtimes=failed_to_fetch(old),
-            )
-            executor = with_idle_cpus(executor, wanted, old)
-        spec = as_run_by(executor, spec)
-        tasks = self._tasks(wanted, _on_agent(ledger, old, placement.reservation.agent_id), now)
-        held, stamps = as_launched(old, placement.reservation, spec), None
+        ledger, name = self._ledger, requirement.name
+        service = ledger.configs[requirement.config_id]
+        # A new instance runs the hook `create` before its first task.
+        previous = ledger.pods.get(name) or Pod(
+            requirement.spec.type, requirement.index, hook=CREATE
+        )
+        finished = ledger.configs.finished(previous)  # the one-off tasks that have completed
+
+        if requirement.join:
+            executor = previous.executor
+        else:
+            executor = self._new_executor(requirement, placement, previous)
+        spec = as_run_by(executor, requirement.spec)
+        on_agent = _for_launch_on(ledger, previous, placement.reservation.agent_id)
+        tasks = self._task_records(requirement, on_agent, now)
+
+        reservation = as_launched(previous, placement.reservation, spec)
+        stamps = None
         if checks_stamps(executor):
-            held, stamps = count_launch(ledger, held, now)
+            # Each launch raises a counter in the volumes, by which an older copy is recognized.
+            reservation, stamps = count_launch(ledger, reservation, now)
         pod = replace(
-            old,
-            reservation=held,
+            previous,
+            reservation=reservation,
             tasks=tasks,
             executor=executor,
-            spared=_spared(wanted, old, finished, tasks),
-            restart=old.restart if wanted.join else None,
+            spared=_done_without_record(requirement, previous, finished, tasks),
+            restart=previous.restart if requirement.join else None,  # a new executor is a restart
         )
         ledger.put_pod(pod)
-        ledger.key_orders += keys_to_make(
-            ledger.service.name, old.reservation, placement.reservation
+        ledger.key_orders += keys_to_make(  # the keys of new encrypted volumes
+            ledger.service.name, previous.reservation, placement.reservation
         )
-        spared = self._spare_backups(wanted, pod)
+        retention_lines = self._suspend_retention(requirement, pod)
+
         launch = Launch(
             service=service,
             spec=spec,
-            identity=ledger.configs.pod_identity(wanted.config_id, spec.type),
+            identity=ledger.configs.pod_identity(requirement.config_id, spec.type),
             pod=pod,
-            tasks=tuple(task for task in spec.tasks if task.name in wanted.tasks),
+            tasks=tuple(task for task in spec.tasks if task.name in requirement.tasks),
             holding=placement.holding,
             peers=ledger.addresses[pod.type].without(pod),
-            parameters=wanted.parameters,
-            backup=backup_facts(ledger, spec, pod, wanted.tasks, now),
+            parameters=requirement.parameters,
+            backup=backup_facts(ledger, spec, pod, requirement.tasks, now),
             paused=ledger.paused.get(name, frozenset()),
-            spares=bool(spared),
+            spares=bool(retention_lines),
             replicas=ledger.replicas,
             agent=agent,
             stamps=stamps,
@@ -113,108 +120,161 @@ class Launcher:
                 for variable, pod_type in asked_peers(service, spec).items()
             },
         )
-        what = f"{', '.join(wanted.tasks)} of {name}" if wanted.join else name
-        again = [task for task in finished if task in wanted.tasks and not wanted.run]
-        start = operations.accepting(
+        offer_operations = operations.accepting(
             unreserve=placement.unreserve,
             reserve=placement.reserve,
             create=placement.create,
             infos=task_infos(launch, self._settings),
         )
-        return start, [
-            f"starting {what} on {placement.reservation.hostname} {how}",
-            *(f"{task} of {name} runs again on existing data" for task in again),
-            *spared,
-        ]
 
-    def _spare_backups(self, wanted: Requirement, pod: Pod) -> list[str]:
-        """Note the launch of a backup that must remove nothing, and return that in words."""
-        told = []
-        for spec in map(wanted.spec.task, wanted.tasks):
+        started = f"{', '.join(requirement.tasks)} of {name}" if requirement.join else name
+        log_lines = [f"starting {started} on {placement.reservation.hostname} {how}"]
+        for task_name in finished:
+            if task_name in requirement.tasks and not requirement.run:
+                log_lines.append(f"{task_name} of {name} runs again on existing data")
+        return offer_operations, log_lines + retention_lines
+
+    def _new_executor(self, requirement: Requirement, placement: Placement, previous: Pod) -> Json:
+        """Return the ExecutorInfo of a new executor for the instance."""
+        ledger, spec = self._ledger, requirement.spec
+        service = ledger.configs[requirement.config_id]
+        id_ = executor_id(service.name, requirement.name, self._new_id())
+        executor = executor_info(
+            service,
+            spec,
+            placement.reservation,
+            requirement.index,
+            id_,
+            ledger.framework.current or "",
+            placement.holding,
+            self._settings,
+            # After a failure, bypass the fetcher's cache, whose copy may be the cause.
+            cached=not any(task.failures for task in previous.tasks),
+            replicated=mounts_for(ledger, previous, spec, placement, id_),
+            for_agent=handed_to_agent(previous, spec),
+            agent_fetches_runtimes=failed_to_fetch(previous),
+        )
+        return with_idle_cpus(executor, requirement, previous)
+
+    def _suspend_retention(self, requirement: Requirement, pod: Pod) -> list[str]:
+        """Record the launched backup tasks that must delete no old backup. Return a line for each.
+
+        That is the case while a restore may need one of the instance's backups.
+        """
+        log_lines = []
+        for spec in map(requirement.spec.task, requirement.tasks):
             task, backup = pod.task(spec.name), spec.backup
             if task is None or backup is None or mode_of(pod, task, backup) is not Mode.BACK_UP:
                 continue
             if why := why_spared(self._ledger, pod.name, backup):
                 self._ledger.observed.restores.sparing[pod.name, task.name] = task.id
-                told.append(f"{task.name} of {pod.name} runs without `keep` and `prune`: {why}")
-        return told
+                log_lines.append(
+                    f"{task.name} of {pod.name} runs without `keep` and `prune`: {why}"
+                )
+        return log_lines
 
-    def _tasks(self, wanted: Requirement, old: Pod, now: float) -> tuple[Task, ...]:
-        """All tasks of the record: those launched now are staging, the others as they were."""
-        # A new executor starts only where the whole place is on offer: nothing else runs there.
-        lost = set() if wanted.join else {t.name for t in old.tasks if not t.dead}
-        if lost:  # should one show up all the same, it is not to live beside its successor
-            self._ledger.give_up(t.id for t in old.tasks if t.name in lost)
-        tasks = {
-            task.name: replace(task, state=TaskState.GONE, ready=False, since=now, message=VACANT)
-            if task.name in lost
-            else task
-            for task in old.tasks
-        }
-        same = self._ledger.configs.asks_the_same(wanted.spec.type, wanted.config_id)
-        vital = wanted.spec.vital_tasks
-        for spec in wanted.spec.tasks:
-            name = spec.name
-            if name not in wanted.tasks:
-                continue
-            before = tasks.get(name)
-            tried = before if before and same(before.config_id) else None
-            if tried and now - tried.not_before > STEADY_SECONDS:
-                tried = None  # it failed long ago, if ever
-            reached = before.reached if before and not wanted.run else None
-            if (
-                before
-                and name in vital
-                and reached
-                and same(reached)
-                and not same(before.config_id)
-            ):
-                reached = None  # it goes back to what it was, and has to get there again
-            run = wanted.run
-            if run is None:
-                run = before.run if before and before.run != RESTART else ""
-            tasks[name] = Task(
-                name=name,
-                id=task_id(self._ledger.service.name, wanted.name, name, self._new_id()),
-                config_id=wanted.config_id,
-                state=TaskState.STAGING,
-                since=now,
-                launched=now,
-                # A new run of a custom plan has its goal before it, whatever was before.
-                reached=reached,
-                run=run,
-                failures=tried.failures if tried else 0,
-                not_before=tried.not_before if tried else 0.0,
-                proving=now if name in vital and _has_run(old, before) else None,
-                paused=name in self._ledger.paused.get(wanted.name, ()),
-                certified=certified(self.signer, now) if spec.transport_encryption else None,
-                failed=before.failed if before else None,
-                mount=Mount.FAILED if before and _left_mounted(before) else None,
-            )
-        order = [task.name for task in wanted.spec.tasks]
-        known = [name for name in order if name in tasks]
-        # A task the configuration no longer has stays known for as long as it may run.
-        extra = [name for name, task in tasks.items() if name not in order and not task.dead]
-        return tuple(tasks[name] for name in (*known, *extra))
+    def _task_records(self, requirement: Requirement, pod: Pod, now: float) -> tuple[Task, ...]:
+        """Return all task records of the instance after the launch, in the order of svc.yml."""
+        tasks = {task.name: task for task in pod.tasks}
+        if not requirement.join:
+            # A new executor starts only where the entire reservation is offered, which proves that
+            # no previous task runs. If Mesos reports one all the same, the scheduler kills it.
+            vanished = [task for task in pod.tasks if not task.dead]
+            if vanished:
+                self._ledger.give_up(task.id for task in vanished)
+            for task in vanished:
+                tasks[task.name] = replace(
+                    task, state=TaskState.GONE, ready=False, since=now, message=VACANT
+                )
+
+        is_same_definition = self._ledger.configs.asks_the_same(
+            requirement.spec.type, requirement.config_id
+        )
+        for spec in requirement.spec.tasks:
+            if spec.name in requirement.tasks:
+                tasks[spec.name] = self._staging_task(
+                    requirement, spec, pod, tasks.get(spec.name), is_same_definition, now
+                )
+
+        names = [spec.name for spec in requirement.spec.tasks]
+        in_definition = [tasks[name] for name in names if name in tasks]
+        # A task that svc.yml no longer has keeps its record for as long as it may run.
+        removed = [task for task in tasks.values() if task.name not in names and not task.dead]
+        return (*in_definition, *removed)
+
+    def _staging_task(
+        self,
+        requirement: Requirement,
+        spec: TaskSpec,
+        pod: Pod,
+        previous: Task | None,
+        is_same_definition: Callable[[str], bool],
+        now: float,
+    ) -> Task:
+        """Return the record of a task that is launched now, with what it inherits from `previous`.
+
+        `is_same_definition` takes a config id, and returns whether that version of svc.yml has the
+        same pod as the one that is launched.
+        """
+        name = spec.name
+        is_vital = name in requirement.spec.vital_tasks  # the instance cannot serve without it
+        is_retry = previous is not None and is_same_definition(previous.config_id)
+
+        # The crash backoff continues only after a recent failure under the same definition.
+        failures, not_before = 0, 0.0
+        if previous is not None and is_retry and now - previous.not_before <= STEADY_SECONDS:
+            failures, not_before = previous.failures, previous.not_before
+
+        # `reached` is the config id under which the task last reached its goal. A new run of a plan
+        # must reach the goal again, and so must a vital task that returns to that definition.
+        reached = previous.reached if previous is not None and not requirement.run else None
+        if reached and is_vital and not is_retry and is_same_definition(reached):
+            reached = None
+
+        run = requirement.run
+        if run is None:  # a relaunch continues the plan's run that the task was part of
+            run = previous.run if previous is not None and previous.run != RESTART else ""
+
+        return Task(
+            name=name,
+            id=task_id(self._ledger.service.name, requirement.name, name, self._new_id()),
+            config_id=requirement.config_id,
+            state=TaskState.STAGING,
+            since=now,
+            launched=now,
+            reached=reached,
+            run=run,
+            failures=failures,
+            not_before=not_before,
+            # A restarted server counts as down until it has been ready for min-ready-secs.
+            proving=now if is_vital and _has_served_before(pod, previous) else None,
+            paused=name in self._ledger.paused.get(requirement.name, ()),
+            certified=certified(self.signer, now) if spec.transport_encryption else None,
+            failed=previous.failed if previous else None,
+            mount=Mount.FAILED if previous and _may_still_be_mounted(previous) else None,
+        )
 
 
-def _spared(
-    wanted: Requirement, old: Pod, finished: Mapping[str, str], tasks: Iterable[Task]
+def _done_without_record(
+    requirement: Requirement, previous: Pod, finished: Mapping[str, str], tasks: Iterable[Task]
 ) -> dict[str, str]:
-    """Return what counts as done in the instance although it has no record of its launch.
+    """Return the one-off tasks that count as done but have no task record, with their config ids.
 
-    A task that svc.yml no longer has loses its record. If it ended as it should, the instance
-    remembers that: the task may come back, as in a rollback, and the data is still there.
+    A task that svc.yml no longer has loses its record. If it had finished, the instance remembers
+    that: the task may come back, as in a rollback, and its work is still on the volumes.
     """
-    kept = {task.name for task in tasks}
-    gone = {name: config for name, config in finished.items() if name not in kept}
-    spared = {name: config for name, config in old.spared.items() if name not in wanted.tasks}
-    return {**spared, **gone}
+    recorded = {task.name for task in tasks}
+    done = {name: id_ for name, id_ in previous.spared.items() if name not in requirement.tasks}
+    done |= {name: id_ for name, id_ in finished.items() if name not in recorded}
+    return done
 
 
-def _on_agent(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
-    """Return the record for a launch there. Under another id, its machine does not know the
-    container that it had yet to destroy, and never unmounts its external volumes."""
+def _for_launch_on(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
+    """Return the instance's record as it is for a launch on that agent.
+
+    An agent that has registered with a new id does not know the containers that it had yet to
+    destroy. So it never unmounts their external volumes, and a pending unmount counts as failed.
+    """
     if pod.reservation is None or pod.reservation.agent_id == agent_id:
         return pod
     tasks = (
@@ -226,16 +286,15 @@ def _on_agent(ledger: Ledger, pod: Pod, agent_id: str) -> Pod:
     return replace(pod, tasks=tuple(tasks))
 
 
-def _left_mounted(task: Task) -> bool:
-    """Return whether a container that the agent could not destroy may outlast the next one."""
+def _may_still_be_mounted(task: Task) -> bool:
+    """Return whether the task's container was not destroyed, and its end is not confirmed."""
     return task.mount is Mount.FAILED and not task.confirmed_stopped
 
 
-def _has_run(pod: Pod, before: Task | None) -> bool:
-    """Return whether the task is launched into an instance that served before, and not to install
-    it."""
+def _has_served_before(pod: Pod, previous: Task | None) -> bool:
+    """Return whether this launch restarts a task, and is not part of the first installation."""
     if pod.was_installed or (pod.data_outlives_agent and pod.moved):
         return True
-    return before is not None and (
-        before.reached is not None or before.run == RESTART or before.proving is not None
+    return previous is not None and (
+        previous.reached is not None or previous.run == RESTART or previous.proving is not None
     )

@@ -1,4 +1,9 @@
-"""Adds to a launch what its task sees at absolute paths of its image."""
+"""Adds to a launch the mounts that put volumes and files at absolute paths of a task's image.
+
+Mesos puts persistent volumes into the sandbox, and Holdfast's executor writes config files and
+secrets there. A server in an image expects them at paths such as /var/lib/postgresql. So the launch
+lists *mounts*, and the executor bind-mounts each one from the sandbox into the image.
+"""
 
 import json
 from posixpath import isabs
@@ -7,13 +12,15 @@ from holdfast.service.model import AccessMode, PodSpec
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.mounts import ENV_MOUNTS, FILES, Mount, clean
 
-_ASIDE = "/.holdfast-volumes"
+_PARKING_DIRECTORY = "/.holdfast-volumes"
+"""Where the container of a backup task gets the volumes that belong at absolute paths."""
 
 
 def in_sandbox(path: str, task: str = "_agent") -> str:
-    """Return where a config file or a secret is written.
+    """Return the path in the sandbox where a config file or a secret with this `path` is written.
 
-    Each task has its own copy of a mounted file, so no launch rewrites it under a running task.
+    A file with an absolute path is mounted from there. Each task has its own copy, so that no
+    launch rewrites the file under a running task. The default is for files that the agent writes.
     """
     return f"{FILES}/{task}{clean(path)}" if isabs(path) else path
 
@@ -22,25 +29,40 @@ def with_mounts(launch: TaskLaunch, pod: PodSpec, task: str) -> TaskLaunch:
     """Return the launch with the pod's mounts, and with one for each file at an absolute path."""
     if not pod.mounts_into_image:
         return launch
-    files = {each.destination: True for each in launch.templates}
-    files |= {each.file: False for each in launch.secrets}
-    mounts = [Mount(each.source, each.target, each.mode is AccessMode.RW) for each in pod.mounts]
-    mounts += (Mount(in_sandbox(f, task), clean(f), files[f]) for f in filter(isabs, files))
-    templates = (t._replace(destination=in_sandbox(t.destination, task)) for t in launch.templates)
-    secrets = (each._replace(file=in_sandbox(each.file, task)) for each in launch.secrets)
-    return launch._replace(mounts=tuple(mounts), templates=tuple(templates), secrets=tuple(secrets))
+    mounts = [Mount(spec.source, spec.target, spec.mode is AccessMode.RW) for spec in pod.mounts]
+
+    # Config files are mounted writable, and secrets read-only.
+    is_writable = {template.destination: True for template in launch.templates}
+    is_writable |= {secret.file: False for secret in launch.secrets}
+    for path, writable in is_writable.items():
+        if isabs(path):
+            mounts.append(Mount(in_sandbox(path, task), clean(path), writable))
+
+    templates = tuple(
+        template._replace(destination=in_sandbox(template.destination, task))
+        for template in launch.templates
+    )
+    secrets = tuple(
+        secret._replace(file=in_sandbox(secret.file, task)) for secret in launch.secrets
+    )
+    return launch._replace(mounts=tuple(mounts), templates=templates, secrets=secrets)
 
 
 def left_to_backup(launch: TaskLaunch) -> TaskLaunch:
-    """Return a launch whose container has nothing at the absolute paths.
+    """Return the launch of a backup task with nothing mounted at the absolute paths.
 
-    The backup program mounts them for each command, so a test restore never has live data there.
+    The backup program gets the list of mounts in a variable, and makes them itself for each command
+    that it runs. So a test restore can have a scratch copy at those paths, and never the live data.
     """
-    container, mounts, volumes = launch.container or {}, list(launch.mounts or ()), []
+    container = launch.container or {}
+    mounts = list(launch.mounts or ())
+    volumes = []
     for number, volume in enumerate(container.get("volumes", ())):
-        if isabs(path := volume["container_path"]):
-            mounts.append(Mount(f"{_ASIDE}/{number}", clean(path), volume["mode"] == "RW"))
-            path = mounts[-1].source
+        path = volume["container_path"]
+        if isabs(path):
+            parked_path = f"{_PARKING_DIRECTORY}/{number}"
+            mounts.append(Mount(parked_path, clean(path), volume["mode"] == "RW"))
+            path = parked_path
         volumes.append({**volume, "container_path": path})
     if not mounts:
         return launch

@@ -1,7 +1,12 @@
-"""Lists the secrets and certificates that a launch needs, by name: values never come here.
+"""Lists the secrets and TLS certificates that launches need. The core knows them only by name.
 
-A service's secrets are delivered in one of two ways. The agents resolve references that stand in
-the ExecutorInfo; or the scheduler puts the values into TaskInfo.data when it sends the launch.
+A pod's secrets reach its tasks in one of two ways:
+
+- On DC/OS with a secret store, the ExecutorInfo has references, and the agent resolves them.
+- Otherwise the launch names the secrets in `TaskInfo.data`, and the scheduler's engine fills in the
+  values when it sends the launch.
+
+The engine also creates and signs the certificates that a launch describes.
 """
 
 from collections.abc import Collection, Mapping
@@ -22,69 +27,81 @@ VALIDITY_SECONDS = 365 * 86400.0
 """How long a task's certificate is valid, from its launch on."""
 
 AUTHORITY_PATH = "certificate-authority"
-"""The record of the scheduler's own authority, whose key is encrypted in it."""
+"""The record of the scheduler's own certificate authority, which has its key in encrypted form."""
 
 COMMON_NAME_MAX = 64
-"""RFC 5280 ub-common-name; dcos-commons keeps the end of what is longer."""
+"""The longest common name (RFC 5280). Like dcos-commons, Holdfast keeps the end of a longer one."""
+
+_SPACE_LABEL = "DCOS_SPACE"
+"""The label by which the secret store of DC/OS decides which secrets an executor may read."""
 
 
 @dataclass(frozen=True, slots=True)
 class Needs:
-    """The secrets of each pod that has any, and whether certificates are needed, all over a
-    service. A change of a `watched` secret starts a plan. Keys of volumes are derived from the
-    `key_secrets`, where "" stands for the scheduler's own keys. `tool_folders` has the services
-    with such a folder, each with its repository."""
+    """The confidential material that the engine must have ready for a set of services."""
 
     secrets: frozenset[PodSecrets] = frozenset()
+    """The secrets of each pod that has any, and those of single tasks."""
     certificates: bool = False
+    """Whether any task needs a TLS certificate."""
     watched: frozenset[str] = frozenset()
+    """The paths of the secrets whose change makes a task run again."""
     key_secrets: frozenset[str] = frozenset()
+    """The paths of the secrets from which the keys of encrypted volumes are derived. "" stands for
+    keys that the scheduler makes itself."""
     tool_folders: frozenset[tuple[str, str]] = frozenset()
+    """Pairs of a service's name and a backup repository. The service's own backup tool has a
+    directory in that repository, and its tasks need the credentials for it."""
 
 
 def needs(services: Collection[ServiceSpec]) -> Needs:
-    """Return what any pod of the services needs."""
-    pods = [pod for service in services for pod in service.pods]
-    reruns = [(pod, task) for pod in pods for task in pod.rerun_tasks]
-    own = [PodSecrets.of_task(pod, task) for pod, task in reruns if task.secrets]
-    encrypted = (each for pod in pods for each in pod.encryptions.values() if each is not None)
-    tools = ((s.name, f.repository) for s in services for pod in s.pods for f in pod.tool_folders)
+    """Return what the pods of all these services need."""
+    secrets: set[PodSecrets] = set()
+    has_certificates = False
+    watched: set[str] = set()
+    key_secrets: set[str] = set()
+    folders: set[tuple[str, str]] = set()
+    for service in services:
+        for pod in service.pods:
+            if pod.secrets:
+                secrets.add(PodSecrets.of(pod))
+            for task in pod.rerun_tasks:  # the tasks that run again when their inputs change
+                if task.secrets:
+                    secrets.add(PodSecrets.of_task(pod, task))
+                watched.update(spec.secret for spec in pod.secrets_of(task))
+            if any(task.transport_encryption for task in pod.tasks):
+                has_certificates = True
+            key_secrets.update(spec.secret for spec in pod.encryptions.values() if spec is not None)
+            folders.update((service.name, folder.repository) for folder in pod.tool_folders)
     return Needs(
-        frozenset([*(PodSecrets.of(pod) for pod in pods if pod.secrets), *own]),
-        any(task.transport_encryption for pod in pods for task in pod.tasks),
-        frozenset(each.secret for pod, task in reruns for each in pod.secrets_of(task)),
-        frozenset(each.secret for each in encrypted),
-        frozenset(tools),
+        frozenset(secrets),
+        has_certificates,
+        frozenset(watched),
+        frozenset(key_secrets),
+        frozenset(folders),
     )
 
 
-def with_references(executor: Json, spec: PodSpec, space: str) -> dict[str, Any]:
-    """Return the ExecutorInfo with references to the pod's secrets, and the label that says whose
-    it is.
+# -- secrets that the agent resolves --------------------------------------------------------------
 
-    The secret store of DC/OS gives a service what is at or above its `space`.
+
+def with_references(executor: Json, spec: PodSpec, space: str) -> dict[str, Any]:
+    """Return the ExecutorInfo with references to the pod's secrets in the store of DC/OS.
+
+    `space` is the service's path. The store gives a service the secrets at or above that path.
     """
     info = dict(executor)
     if not spec.secrets:
         return info
-    labels = {"labels": [*info.get("labels", {}).get("labels", ())]}
-    labels["labels"].append({"key": "DCOS_SPACE", "value": space})
-    info["labels"] = labels
-    command = dict(info["command"])
-    variables = [*command.get("environment", {}).get("variables", ())]
-    variables += (
-        {"name": secret.env_key, "type": "SECRET", "secret": _reference(secret.secret)}
-        for secret in spec.secrets
-        if secret.env_key
-    )
-    for name, values in (
-        (ENV_SECRET_VARIABLES, [secret.env_key for secret in spec.secrets if secret.env_key]),
-        (ENV_SECRET_FILES, [in_sandbox(secret.file) for secret in spec.secrets if secret.file]),
-    ):
-        if values:
-            variables.append({"name": name, "type": "VALUE", "value": ",".join(values)})
-    info["command"] = {**command, "environment": {"variables": variables}}
-    volumes = [  # absolute paths are those of the image, which only tasks have
+    labels = info.get("labels", {}).get("labels", ())
+    info["labels"] = {"labels": [*labels, {"key": _SPACE_LABEL, "value": space}]}
+
+    variables = info["command"].get("environment", {}).get("variables", ())
+    environment = {"variables": [*variables, *_reference_variables(spec)]}
+    info["command"] = {**info["command"], "environment": environment}
+
+    # An absolute path is meant for the tasks' image, so the executor gets the file in its sandbox.
+    volumes = [
         {**volume, "container_path": in_sandbox(volume["container_path"])}
         for volume in reference_volumes(spec)
     ]
@@ -95,8 +112,23 @@ def with_references(executor: Json, spec: PodSpec, space: str) -> dict[str, Any]
     return info
 
 
+def _reference_variables(spec: PodSpec) -> list[Json]:
+    """Return the secrets that are variables, and two lists of all secrets for the executor."""
+    variables: list[Json] = [
+        {"name": secret.env_key, "type": "SECRET", "secret": _reference(secret.secret)}
+        for secret in spec.secrets
+        if secret.env_key
+    ]
+    names = [secret.env_key for secret in spec.secrets if secret.env_key]
+    files = [in_sandbox(secret.file) for secret in spec.secrets if secret.file]
+    for name, values in ((ENV_SECRET_VARIABLES, names), (ENV_SECRET_FILES, files)):
+        if values:
+            variables.append({"name": name, "type": "VALUE", "value": ",".join(values)})
+    return variables
+
+
 def reference_volumes(spec: PodSpec) -> list[Json]:
-    """Return the secrets' files that the agent makes in a container, as mesos.v1.Volume."""
+    """Return a mesos.v1.Volume for each secret that the agent provides as a file."""
     return [
         {
             "mode": "RO",
@@ -113,23 +145,31 @@ def _reference(path: str) -> dict[str, Any]:
 
 
 def has_references(executor: Json) -> bool:
-    """Return whether the agent resolves the secrets of this executor."""
+    """Return whether the agent resolves the secrets of this ExecutorInfo."""
     labels = executor.get("labels", {}).get("labels", ())
-    return any(label["key"] == "DCOS_SPACE" for label in labels)
+    return any(label["key"] == _SPACE_LABEL for label in labels)
+
+
+# -- secrets and certificates that the engine fills in --------------------------------------------
 
 
 def secrets(spec: PodSpec, task: TaskSpec, executor: Json) -> tuple[Secret, ...]:
-    """Return what the scheduler hands to a task: its own secrets, and those of the pod unless the
-    agent does."""
+    """Return the task's own secrets, and those of its pod unless the agent resolves them."""
     of_pod = () if has_references(executor) else PodSecrets.of(spec).handed()
     return (*of_pod, *PodSecrets.of_task(spec, task).handed())
 
 
 def tool_folders(spec: PodSpec, service: str) -> tuple[Secret, ...]:
-    """Return the pod's tool folders as secrets, which executors of all releases can take."""
+    """Return the credentials of the pod's directories in backup repositories, by name.
+
+    They have the form of secrets, because the executors of all releases accept those.
+    """
     return tuple(
-        Secret(f"{TOOL_FOLDER}{f.repository}/{service_key(f.service or service)}", f.variable)
-        for f in spec.tool_folders
+        Secret(
+            f"{TOOL_FOLDER}{folder.repository}/{service_key(folder.service or service)}",
+            folder.variable,
+        )
+        for folder in spec.tool_folders
     )
 
 
@@ -138,81 +178,85 @@ def certificates(
     pod: PodSpec,
     index: int,
     task: TaskSpec,
-    held: Reservation,
+    reservation: Reservation,
     expires: float,
     domains: Domains | None = None,
 ) -> tuple[Certificate, ...]:
-    """Return the certificates of a task, named as by dcos-commons (CertificateNamesGenerator).
+    """Describe a task's certificates, with the names of dcos-commons' CertificateNamesGenerator.
 
-    The agent's host name and address are added, since the others resolve on DC/OS only. Tasks of
-    the pod with the same entry share its files: a certificate is then good for each of them.
+    Those names resolve only on DC/OS, so the agent's host name and address are added. Tasks of the
+    pod with the same entry in `transport-encryption` share its files, so such a certificate has the
+    names of all of them.
     """
     domains = domains or Domains()
-    own = task_instance_name(pod, index, task)
-    made = []
-    for wanted in task.transport_encryption:
-        sharing = [each for each in pod.tasks if wanted in each.transport_encryption]
-        # Its own names come first: what reads only one of them finds the task that was launched.
-        sharing.sort(key=lambda each: each.name != task.name)
-        names = [name for each in sharing for name in _names(service, pod, index, each, domains)]
-        names += [held.hostname, held.ip]
-        made.append(
+    task_name = task_instance_name(pod, index, task)
+    common_name = f"{_dns_label(task_name)}.{_dns_label(service.name)}"[-COMMON_NAME_MAX:]
+    described = []
+    for entry in task.transport_encryption:
+        sharing = [other for other in pod.tasks if entry in other.transport_encryption]
+        # The task's own names come first, for programs that read only the first name.
+        sharing.sort(key=lambda other: other.name != task.name)
+        names = []
+        for other in sharing:
+            names += _dcos_names(service, pod, index, other, domains)
+        names += [reservation.hostname, reservation.ip]
+        described.append(
             Certificate(
-                name=wanted.name,
-                form=wanted.type.value,
-                common_name=f"{_label(own)}.{_dashed(service)}"[-COMMON_NAME_MAX:],
+                name=entry.name,
+                form=entry.type.value,
+                common_name=common_name,
                 names=tuple(dict.fromkeys(name for name in names if name)),
                 expires=expires,
             )
         )
-    return tuple(made)
+    return tuple(described)
 
 
-def _names(
+def _dcos_names(
     service: ServiceSpec, pod: PodSpec, index: int, task: TaskSpec, domains: Domains
 ) -> list[str]:
-    """Return what a task is found by on DC/OS: its name there, and those of its VIPs."""
-    flat = service.name.replace("/", "")
+    """Return the DNS names of a task on DC/OS: its own, and those of its virtual IPs."""
+    service_label = service.name.replace("/", "")
     return [
         task_host(service, pod, index, task, domains),
         *(
-            f"{port.vip.prefix}.{flat}.{domains.vips}"
+            f"{port.vip.prefix}.{service_label}.{domains.vips}"
             for port in pod.resources(task).ports
             if port.vip
         ),
     ]
 
 
-def _dashed(service: ServiceSpec) -> str:
-    return _label(service.name)
+def _dns_label(name: str) -> str:
+    return name.replace(".", "-").replace("/", "")
 
 
 def certificate_expiry(
     configs: Mapping[str, ServiceSpec], pod_type: str, task: Task
 ) -> float | None:
-    """Return when the certificates of a launched task expire; None of one that has none."""
+    """Return when the certificates of a launched task expire, or None if it has none.
+
+    `configs` has the versions of svc.yml by id, among them the one that the task was launched with.
+    """
     service = configs.get(task.config_id)
-    encrypted = any(
-        spec.transport_encryption
-        for pod in (service.pods if service else ())
-        if pod.type == pod_type
-        for spec in pod.tasks
-        if spec.name == task.name
-    )
-    return certificates_end(task) if encrypted else None
+    if service is None:
+        return None
+    specs = (spec for pod in service.pods if pod.type == pod_type for spec in pod.tasks)
+    if any(spec.name == task.name and spec.transport_encryption for spec in specs):
+        return certificates_end(task)
+    return None
 
 
 def certificates_end(task: Task) -> float:
-    """When the certificates end that a task was, or is to be, launched with."""
+    """Return the recorded expiry of the task's certificates, or else the usual one."""
     return task.certified.ends if task.certified else task.launched + VALIDITY_SECONDS
 
 
 def certified(signer: Signer | None, launched: float) -> Certified | None:
-    """Return what is noted of the certificates of a task that is launched now."""
+    """Return the record of the certificates of a task that is launched at that time.
+
+    They expire no later than the certificate of their `signer`. Without a signer, return None.
+    """
     if signer is None:
         return None
     return Certified(min(launched + VALIDITY_SECONDS, signer.ends), signer.id)
-
-
-def _label(name: str) -> str:
-    return name.replace(".", "-").replace("/", "")

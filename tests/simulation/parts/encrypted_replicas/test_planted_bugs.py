@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.core.effects import DropKey
-from holdfast.core.launch import task_info
+from holdfast.core.launch import task_data
 from holdfast.core.launch.encryption import volume_keys
 from holdfast.core.moves import launch
 from holdfast.core.records.replicated import NO_REPLICAS
@@ -26,7 +26,7 @@ def local_keys(held, spec, known, executor):
 
 
 def mounts_without_keys(patch):
-    patch.setattr(task_info, "volume_keys", local_keys)
+    patch.setattr(task_data, "volume_keys", local_keys)
 
 
 def converts_without_keys(patch):
@@ -38,7 +38,7 @@ def takes_every_mount_for_new(patch):
         local = local_keys(*at)
         return tuple(key if key in local else key._replace(new=True) for key in volume_keys(*at))
 
-    patch.setattr(task_info, "volume_keys", keys)
+    patch.setattr(task_data, "volume_keys", keys)
 
 
 def ignores_the_key_in_the_claim(patch):

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from holdfast.core.disruption import gate
-from holdfast.core.launch import task_info
+from holdfast.core.launch import task_data
 from holdfast.core.moves import launch
 from holdfast.core.tasks import encryption
 from holdfast.core.volumes import shred
@@ -18,12 +18,12 @@ from tests.simulation.parts.moves.stories import assert_is_found, one_in
 
 def follows_the_definition(patch):
     """It leaves the keys out once svc.yml no longer asks for encryption."""
-    keys = task_info.volume_keys
+    keys = task_data.volume_keys
 
     def volume_keys(held, spec, *rest):
         return keys(held, spec, *rest) if any(each.encryption for each in spec.volumes) else ()
 
-    patch.setattr(task_info, "volume_keys", volume_keys)
+    patch.setattr(task_data, "volume_keys", volume_keys)
 
 
 def copies_without_keys(patch):
@@ -34,9 +34,9 @@ def copies_without_keys(patch):
 
 
 def takes_every_volume_for_new(patch):
-    keys = task_info.volume_keys
+    keys = task_data.volume_keys
     patch.setattr(
-        task_info, "volume_keys", lambda *at: tuple(k._replace(new=True) for k in keys(*at))
+        task_data, "volume_keys", lambda *at: tuple(k._replace(new=True) for k in keys(*at))
     )
 
 

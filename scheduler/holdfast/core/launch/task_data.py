@@ -1,0 +1,271 @@
+"""Builds the instructions that Holdfast's executor gets for one task, in `TaskInfo.data`.
+
+Mesos passes this data on without reading it. It has the task's shell command, environment, config
+files, container, and the names of its secrets. Its format, `TaskLaunch`, is a contract with the
+executors of all releases.
+"""
+
+import json
+from collections.abc import Mapping
+from dataclasses import replace
+
+from holdfast.core.launch import secrets as confidential
+from holdfast.core.launch.backup import as_backup
+from holdfast.core.launch.containers import task_container
+from holdfast.core.launch.encryption import volume_keys
+from holdfast.core.launch.entry import entry_of, owner_variables
+from holdfast.core.launch.executor_release import (
+    RELEASE_0_2_0,
+    launch_volumes,
+    pull_of,
+    release_of,
+)
+from holdfast.core.launch.inputs import Launch, LaunchSettings
+from holdfast.core.launch.mounts import left_to_backup, with_mounts
+from holdfast.core.launch.ports import port_checks
+from holdfast.core.placement.difference import Json
+from holdfast.core.records.half_restored import made_for, source_to_text
+from holdfast.core.records.pods import Pod, Reservation, Task
+from holdfast.service.encode import backup_features
+from holdfast.service.model import (
+    Goal,
+    TaskSpec,
+    backup_task,
+)
+from holdfast.service.task_env import Domains, task_environment
+from holdfast_executor.contract.confidential import Certificate, Secret
+from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.replicated import replicated_mounts
+from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
+from holdfast_executor.contract.stamp import JOB, PAUSED, SERVER
+from holdfast_executor.contract.volume_use import ENV_VANISHED
+
+
+def task_data(
+    launch: Launch, spec: TaskSpec, task: Task, ports: Mapping[str, int], settings: LaunchSettings
+) -> TaskLaunch:
+    """Return the instructions for a task, given its definition `spec` and its record `task`.
+
+    `ports` has the task's port numbers by name.
+    """
+    pod_spec, executor = launch.spec, launch.pod.executor or {}
+    container = _container(launch, spec)
+    # A container has its rlimits in its ContainerInfo.
+    rlimits = () if container else pod_spec.rlimits
+    secrets: tuple[Secret, ...] = ()
+    if pod_spec.secrets or spec.secrets or pod_spec.tool_folders:
+        secrets = confidential.secrets(pod_spec, spec, executor)
+        secrets += confidential.tool_folders(pod_spec, launch.service.name)
+    # The only task of a pod writes to the sandbox's stdout and stderr, where operators expect it.
+    ordinary_tasks = [other for other in pod_spec.tasks if other.backup is None]
+    is_only_task = spec.backup is None and len(ordinary_tasks) == 1
+
+    data = TaskLaunch(
+        command=spec.cmd,
+        entry=entry_of(pod_spec, spec, launch.agent),
+        hostname=pod_spec.hostname(launch.pod.index),
+        environment={
+            **_environment(launch, spec, ports, settings),
+            **_replacement_variables(launch.pod),
+            **_move_variables(launch.pod),
+            **launch.parameters,
+            **_restore_variables(launch, spec.name),
+            **_vanished_variables(launch.reservation),
+        },
+        templates=_config_files(launch, spec, task, has_image=bool(container)),
+        hook=_pending_hook(launch) if spec.name not in launch.paused else None,
+        port_checks=tuple(port_checks(pod_spec, spec, ports)),
+        rlimits=tuple(RLimit(limit.name, limit.soft, limit.hard) for limit in rlimits),
+        output="" if is_only_task else spec.name,
+        secrets=secrets,
+        certificates=_certificates(launch, spec, task, settings.domains),
+        container=container,
+        kill_signal=str(spec.kill_signal or "SIGTERM"),
+        pull=pull_of(pod_spec, spec, launch.agent.image_store if launch.agent else ""),
+        for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
+        volumes=launch_volumes(pod_spec),
+        encryption=volume_keys(launch.reservation, pod_spec, launch.replicas, executor),
+        stamps=launch.stamps and launch.stamps._replace(kind=_kind_for_stamps(launch, spec)),
+    )
+    data = with_mounts(data, pod_spec, spec.name)
+    if spec.backup is None or spec.name in launch.paused:
+        return data
+    return _as_backup_task(data, launch, spec, settings)
+
+
+def _container(launch: Launch, spec: TaskSpec) -> Json | None:
+    """Return the ContainerInfo of a task with an image, or None.
+
+    A nested container does not see what the agent has mounted in the executor's container. So it
+    gets the executor's replicated volumes and secret files again.
+    """
+    container = task_container(launch.service.name, launch.spec, launch.pod.index, spec)
+    if not container:
+        return container
+    executor = launch.pod.executor or {}
+    if replicated := replicated_mounts(executor):
+        container["volumes"] = [*container.get("volumes", ()), *replicated]
+    if confidential.has_references(executor):
+        secret_files = confidential.reference_volumes(launch.spec)
+        container["volumes"] = [*container.get("volumes", ()), *secret_files]
+    return container
+
+
+def _config_files(
+    launch: Launch, spec: TaskSpec, task: Task, has_image: bool
+) -> tuple[ConfigTemplate, ...]:
+    """Return the config files that the executor writes for the task."""
+    is_restore = spec.backup is not None and launch.pod.source is not None
+    plan_name = task.run.rpartition("/")[0]  # a run's id is PLAN/NUMBER
+    if is_restore or launch.spec.stops_for(plan_name):
+        # The other tasks are stopped, so nothing else has written their files.
+        configs = [config for other in launch.spec.tasks for config in other.configs]
+    else:
+        configs = list(spec.configs)
+        if has_image and spec.backup is not None:
+            # A backup shares the sandbox with the servers, but not the files in their images.
+            for other in launch.spec.tasks:
+                configs += [config for config in other.configs if config.dest.startswith("/")]
+    return tuple(
+        ConfigTemplate(config.name, config.content, config.dest, config.render)
+        for config in configs
+    )
+
+
+def _as_backup_task(
+    data: TaskLaunch, launch: Launch, spec: TaskSpec, settings: LaunchSettings
+) -> TaskLaunch:
+    """Return the instructions with Holdfast's backup program as their command."""
+    assert spec.backup is not None
+    # The backup's commands get the variables of all other tasks. The first task's values win.
+    server_environment = owner_variables(launch.spec)
+    for other in launch.spec.tasks:
+        if other.backup is None:
+            other_ports = launch.reservation.task_ports(other.name)
+            other_environment = _environment(launch, other, other_ports, settings)
+            server_environment = {**other_environment, **server_environment}
+
+    other_instances = []
+    if spec.backup.member:  # one instance makes the backup for all
+        names = (f"{launch.spec.type}-{index}" for index in range(launch.spec.count))
+        other_instances = [name for name in names if name != launch.pod.name]
+    if launch.spares:  # a restore may need the old backups
+        spec = replace(spec, backup=replace(spec.backup, keep={}, prune=""))
+    return as_backup(
+        left_to_backup(data),
+        spec,
+        launch.service.name,
+        launch.pod,
+        server_environment,
+        settings.backup_program,
+        other_instances,
+        backup_features(launch.spec),
+        launch.backup,
+    )
+
+
+def _kind_for_stamps(launch: Launch, spec: TaskSpec) -> str:
+    """Return what kind of task it is, which the executor's check of the volumes depends on."""
+    if spec.name in launch.paused:
+        return PAUSED
+    return SERVER if spec.goal is Goal.RUNNING else JOB
+
+
+def _certificates(
+    launch: Launch, spec: TaskSpec, task: Task, domains: Domains
+) -> tuple[Certificate, ...]:
+    """Describe the task's TLS certificates.
+
+    A restore in a pod without volumes is a client of the servers, and gets those of all its tasks.
+    """
+    is_client = spec.backup is not None and launch.pod.source and not launch.spec.volume_paths
+    by_name_and_form: dict[tuple[str, str], Certificate] = {}
+    for owner in launch.spec.tasks if is_client else (spec,):
+        if not owner.transport_encryption:
+            continue
+        certificates = confidential.certificates(
+            launch.service,
+            launch.spec,
+            launch.pod.index,
+            owner,
+            launch.reservation,
+            confidential.certificates_end(task),
+            domains,
+        )
+        for certificate in certificates:
+            by_name_and_form.setdefault((certificate.name, certificate.form), certificate)
+    return tuple(by_name_and_form.values())
+
+
+def _environment(
+    launch: Launch, spec: TaskSpec, ports: Mapping[str, int], settings: LaunchSettings
+) -> dict[str, str]:
+    """Return the variables of svc.yml, and those that describe the task's place and peers."""
+    return task_environment(
+        launch.service,
+        launch.spec,
+        launch.pod.index,
+        spec,
+        ports=ports,
+        hostname=launch.reservation.hostname,
+        region=launch.reservation.region,
+        zone=launch.reservation.zone,
+        scheduler_host=settings.api_host,
+        scheduler_port=settings.api_port,
+        peers=launch.peers,
+        other_peers=launch.other_peers,
+        domains=settings.domains,
+    )
+
+
+def _replacement_variables(pod: Pod) -> dict[str, str]:
+    """Return the address of the instance that this one replaces, so that its hook can remove it.
+
+    An instance that is restored from a backup is the same member as before, and replaces none.
+    """
+    if pod.replaced is None or pod.source is not None:
+        return {}
+    return {"REPLACED_IP": pod.replaced.ip, "REPLACED_HOSTNAME": pod.replaced.hostname}
+
+
+def _move_variables(pod: Pod) -> dict[str, str]:
+    """Return the address that the instance had before it was moved to this agent."""
+    if pod.moved is None:
+        return {}
+    return {"MOVED_FROM_IP": pod.moved.ip, "MOVED_FROM_HOSTNAME": pod.moved.hostname}
+
+
+def restored_backup(launch: Launch, task: str) -> str:
+    """Return a description of the backup that the task restores, or "" for any other task."""
+    source = launch.pod.source
+    if source is None or task != backup_task(source.backup):
+        return ""
+    return source_to_text(source, launch.service.name, launch.pod.name)
+
+
+def _restore_variables(launch: Launch, task: str) -> dict[str, str]:
+    """Return the variables by which the executor keeps servers off half restored volumes.
+
+    They name the backup that this task restores, or else the backup for which the volumes were
+    created. The second is needed only until a task has reached its goal on those volumes.
+    """
+    if backup := restored_backup(launch, task):
+        return {ENV_RESTORES: backup}
+    if any(other.reached for other in launch.pod.tasks):
+        return {}
+    if backup := made_for(launch.pod):
+        return {ENV_MADE_FOR: backup}
+    return {}
+
+
+def _vanished_variables(reservation: Reservation) -> dict[str, str]:
+    """Return the paths of volumes whose data has vanished. No task starts if they are empty."""
+    paths = [volume.path for volume in reservation.volumes if volume.vanished is not None]
+    return {ENV_VANISHED: json.dumps(paths)} if paths else {}
+
+
+def _pending_hook(launch: Launch) -> Hook | None:
+    """Return the hook of svc.yml, such as `create`, that must run before the tasks start."""
+    name = launch.pod.hook or ("move" if launch.pod.moved else "")
+    spec = launch.spec.hooks.by_name.get(name)
+    return Hook(name, spec.cmd, float(spec.timeout)) if spec else None
