@@ -1,4 +1,12 @@
-"""The checker of writes: which acknowledged ones are lost, and how long clients had to wait."""
+"""Analyses the writes of a drill: which writes are lost, and for how long writes paused.
+
+A *drill* causes a fault on purpose. Meanwhile *writers* (test clients on several executors) write
+consecutive numbers to the service, and report which numbers the service has acknowledged. The
+drill's record keeps these as ranges, each with the times of its first and last acknowledgement.
+After the fault the numbers are read back. An acknowledged number that is missing is a lost write.
+
+All functions are pure. The drill's checks, the API and the metrics call them.
+"""
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
@@ -6,121 +14,163 @@ from typing import NamedTuple
 
 from holdfast.core.records.drills import Check, DrillRun, Writes
 
-Ranges = Sequence[tuple[int, int]]
-"""Numbers, each range from its first to its last."""
+NumberRanges = Sequence[tuple[int, int]]
+"""A set of numbers, as pairs of the first and the last number of a range. Both are included."""
 
 
-class Gap(NamedTuple):
-    """A time in which no write was acknowledged."""
+class WriteGap(NamedTuple):
+    """A period in which the service acknowledged no write."""
 
     began: float
+    """The time of the last acknowledgement before the gap."""
     ended: float
+    """The time of the next acknowledgement, or the end of the observation."""
 
     @property
     def seconds(self) -> float:
         return self.ended - self.began
 
 
-class Figures(NamedTuple):
-    """The numbers of a report; None where nothing is known.
-
-    An `unanswered` write may exist or not. The last three are seconds since the fault began.
-    """
+class DrillFigures(NamedTuple):
+    """The key numbers in the report of a drill."""
 
     acknowledged: int
+    """The number of writes that the service has acknowledged."""
     unanswered: int
+    """The number of writes that were sent but not acknowledged. Such a write may exist or not."""
     lost: int | None
+    """The number of acknowledged writes that are missing. None until the writes were read back."""
     longest_gap: float | None
+    """The longest pause of writes, in seconds. None until the fault was requested."""
     noticed: float | None
+    """Seconds from the fault until the service's status showed a problem. None if it has not."""
     told: float | None
+    """Seconds from the fault until a receiver accepted a notification. None if no receiver has."""
     well: float | None
+    """Seconds from the fault until the service had recovered. None if that was not confirmed."""
 
 
-def acknowledged(run: DrillRun) -> list[Writes]:
-    """Return the acknowledged writes of all writers, by time."""
-    every = (each for writer in run.writers for each in writer.acknowledged)
-    return sorted(every, key=lambda each: each.began)
+def acknowledged_writes(run: DrillRun) -> list[Writes]:
+    """Return the acknowledged ranges of all writers, sorted by time."""
+    ranges: list[Writes] = []
+    for writer in run.writers:
+        ranges.extend(writer.acknowledged)
+    return sorted(ranges, key=lambda writes: writes.began)
 
 
-def _merged(ranges: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
+def count_writes(ranges: Iterable[Writes]) -> int:
+    """Return how many single writes the ranges contain."""
+    return sum(writes.count for writes in ranges)
+
+
+def lost_writes(acknowledged: Iterable[Writes], read_back: NumberRanges) -> list[Writes]:
+    """Return the acknowledged writes that were not read back. Their times are interpolated.
+
+    Example: 1-10 were acknowledged, and 1-4 and 8-12 were read back. The result is 5-7.
+    """
+    present = _merge_ranges(read_back)
+    lost = []
+    for writes in acknowledged:
+        for first, last in _missing_numbers(writes, present):
+            lost.append(_subrange(writes, first, last))
+    return lost
+
+
+def _merge_ranges(ranges: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
+    """Return the ranges sorted, with overlapping and adjacent ranges joined."""
     merged: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
         if merged and first <= merged[-1][1] + 1:
-            merged[-1] = (merged[-1][0], max(last, merged[-1][1]))
+            previous_first, previous_last = merged[-1]
+            merged[-1] = (previous_first, max(last, previous_last))
         else:
             merged.append((first, last))
     return merged
 
 
-def lost(written: Iterable[Writes], found: Ranges) -> list[Writes]:
-    """Return the acknowledged writes that were not found. Their times are interpolated."""
-    kept = _merged(found)
-    return [_part(each, *missing) for each in written for missing in _missing(each, kept)]
-
-
-def _missing(writes: Writes, kept: Ranges) -> Iterator[tuple[int, int]]:
-    wanted = writes.first
-    for first, last in kept[max(bisect_right(kept, (wanted, wanted)) - 1, 0) :]:
+def _missing_numbers(writes: Writes, present: NumberRanges) -> Iterator[tuple[int, int]]:
+    """Yield the ranges within `writes` that `present` lacks. `present` is sorted and merged."""
+    next_expected = writes.first
+    # Skip the ranges that end before `writes`. The range before the insertion point may overlap.
+    start = max(bisect_right(present, (next_expected, next_expected)) - 1, 0)
+    for first, last in present[start:]:
         if first > writes.last:
             break
-        if first > wanted:
-            yield wanted, first - 1
-        wanted = max(wanted, last + 1)
-    if wanted <= writes.last:
-        yield wanted, writes.last
+        if first > next_expected:
+            yield next_expected, first - 1
+        next_expected = max(next_expected, last + 1)
+    if next_expected <= writes.last:
+        yield next_expected, writes.last
 
 
-def _part(writes: Writes, first: int, last: int) -> Writes:
-    each = (writes.ended - writes.began) / max(writes.count - 1, 1)
-    began, ended = (writes.began + (number - writes.first) * each for number in (first, last))
+def _subrange(writes: Writes, first: int, last: int) -> Writes:
+    """Return a part of `writes`. Its times assume that the writes came at an even pace."""
+    seconds_per_write = (writes.ended - writes.began) / max(writes.count - 1, 1)
+    began = writes.began + (first - writes.first) * seconds_per_write
+    ended = writes.began + (last - writes.first) * seconds_per_write
     return Writes(first, last, began, ended)
 
 
-def gaps(written: Iterable[Writes], since: float, until: float | None = None) -> list[Gap]:
-    """Return the gaps that end after `since`, between writes that are ordered by time.
+def find_gaps(
+    acknowledged: Iterable[Writes], since: float, until: float | None = None
+) -> list[WriteGap]:
+    """Return the gaps between the ranges, as far as they end after the time `since`.
 
-    With `until`, also that after the last write.
+    The ranges must be sorted by time, and may overlap. If `until` is given, the period from the
+    last write to `until` is a gap too.
     """
-    found: list[Gap] = []
-    last = None
-    for each in written:
-        if last is not None and each.began > max(last, since):
-            found.append(Gap(last, each.began))
-        last = each.ended if last is None else max(last, each.ended)
-    if last is not None and until is not None and until > last:
-        found.append(Gap(last, until))
-    return found
+    gaps: list[WriteGap] = []
+    last_write_at = None
+    for writes in acknowledged:
+        if last_write_at is None:
+            last_write_at = writes.ended
+            continue
+        if writes.began > max(last_write_at, since):
+            gaps.append(WriteGap(last_write_at, writes.began))
+        last_write_at = max(last_write_at, writes.ended)
+    if last_write_at is not None and until is not None and until > last_write_at:
+        gaps.append(WriteGap(last_write_at, until))
+    return gaps
 
 
-def gaps_of(run: DrillRun) -> list[Gap]:
-    """Return the gaps since the fault was ordered, as far as writers have reported."""
+def gaps_of(run: DrillRun) -> list[WriteGap]:
+    """Return the gaps between the request for the fault and the writers' latest report."""
     if run.ordered_at is None:
         return []
-    return gaps(acknowledged(run), run.ordered_at, run.observed)
+    return find_gaps(acknowledged_writes(run), since=run.ordered_at, until=run.observed)
 
 
-def figures(run: DrillRun) -> Figures:
-    """Return the numbers of a drill, also of one under way."""
+def figures(run: DrillRun) -> DrillFigures:
+    """Return the key numbers of a drill. The drill may still be running."""
 
-    def since_fault(at: float | None) -> float | None:
-        return None if at is None or run.fault_at is None else max(at - run.fault_at, 0.0)
+    def seconds_after_fault(at: float | None) -> float | None:
+        if at is None or run.fault_at is None:
+            return None
+        return max(at - run.fault_at, 0.0)
 
-    count = sum(each.count for each in acknowledged(run))
-    longest = max((gap.seconds for gap in gaps_of(run)), default=0.0)
-    # A drill that was stopped reads back without waiting for the end of all conditions.
-    has_recovered = any(each.check is Check.RECOVERY and each.passed for each in run.findings)
-    return Figures(
-        acknowledged=count,
-        unanswered=max(sum(each.sent for each in run.writers) - count, 0),
+    acknowledged_count = count_writes(acknowledged_writes(run))
+    sent_count = sum(writer.sent for writer in run.writers)
+    longest_gap = max((gap.seconds for gap in gaps_of(run)), default=0.0)
+    # `well_at` alone proves no recovery: a stopped drill sets it while problems may still be open.
+    has_recovered = any(
+        finding.check is Check.RECOVERY and finding.passed for finding in run.findings
+    )
+    return DrillFigures(
+        acknowledged=acknowledged_count,
+        unanswered=max(sent_count - acknowledged_count, 0),
         lost=None if run.lost is None else run.lost_count,
-        longest_gap=None if run.ordered_at is None else longest,
-        noticed=since_fault(run.noticed_at),
-        told=since_fault(run.told_at),
-        well=since_fault(run.well_at) if has_recovered else None,
+        longest_gap=None if run.ordered_at is None else longest_gap,
+        noticed=seconds_after_fault(run.noticed_at),
+        told=seconds_after_fault(run.told_at),
+        well=seconds_after_fault(run.well_at) if has_recovered else None,
     )
 
 
-def named(writes: Sequence[Writes], most: int = 10) -> str:
-    """Return `1000017-1000040, 2000005`, with the first ranges only."""
-    shown = (f"{w.first}-{w.last}" if w.count > 1 else str(w.first) for w in writes[:most])
-    return ", ".join(shown) + (", ..." if len(writes) > most else "")
+def format_ranges(ranges: Sequence[Writes], limit: int = 10) -> str:
+    """Return the first `limit` ranges as a text such as `1000017-1000040, 2000005`."""
+    texts = (
+        f"{writes.first}-{writes.last}" if writes.count > 1 else str(writes.first)
+        for writes in ranges[:limit]
+    )
+    ellipsis = ", ..." if len(ranges) > limit else ""
+    return ", ".join(texts) + ellipsis

@@ -1,39 +1,68 @@
-"""Takes back the one failure that a drill has caused in each task that it hit.
+"""Removes the failure that a drill has caused from a task's failure history.
 
-Otherwise a few drills would make an instance count as unstable, and lengthen its pauses.
+A *drill* causes a fault on purpose, for example by killing a task. The scheduler counts that like
+any other failure. After a few drills the pod instance would count as unstable, and its restart
+backoff would grow.
+
+So the drill saves the failure history of its targets before the fault, and restores the history
+when the tasks run again. Only one failure is forgiven: a task that has failed twice has a real
+problem, and keeps both failures.
 """
 
 from dataclasses import replace
 
-from holdfast.core.drills.scene import Scene
+from holdfast.core.drills.context import DrillContext
 from holdfast.core.records.drills import Before
+from holdfast.core.records.pods import Pod, Task
 
 
-def before(scene: Scene) -> tuple[Before, ...]:
-    """Return how the tasks of the targets have failed so far."""
-    return tuple(
-        Before(name, task.name, task.id, task.failures, task.failed)
-        for name in scene.run.instances
-        for task in scene.ledger.pods[name].tasks
-        if task.live
-    )
+def failure_histories(context: DrillContext) -> tuple[Before, ...]:
+    """Return the current failure history of each live task of the instances that the drill hits."""
+    histories = []
+    for name in context.run.instances:
+        for task in context.ledger.pods[name].tasks:
+            if task.live:
+                histories.append(Before(name, task.name, task.id, task.failures, task.failed))
+    return tuple(histories)
 
 
-def forgive(scene: Scene) -> None:
-    """Restore the counts of those that run again, unless they have failed more than once."""
-    left = []
-    for was in scene.run.before:
-        pod = scene.ledger.pods.get(was.instance)
-        task = pod.task(was.task) if pod else None
-        if pod is None or task is None or task.id == was.task_id or not task.running:
-            left.append(was)
+def forgive_drill_failures(context: DrillContext) -> None:
+    """Restore the saved history of each task that runs again after exactly one failure.
+
+    `run.before` holds the saved histories. An entry is removed when its task runs again under a new
+    id, so repeated calls forgive nothing twice.
+    """
+    still_pending = []
+    for saved in context.run.before:
+        pod = context.ledger.pods.get(saved.instance)
+        task = pod.task(saved.task) if pod else None
+        if pod is None or task is None:
+            still_pending.append(saved)
             continue
-        times = was.failed.times if was.failed else 0
-        once = task.failures <= was.failures + 1 and task.failed and task.failed.times <= times + 1
-        if once and task.failed != was.failed:
-            task = replace(task, failures=max(task.failures - 1, 0), failed=was.failed)
-            tasks = tuple(task if each.name == task.name else each for each in pod.tasks)
-            scene.ledger.put_pod(replace(pod, tasks=tasks))
-            scene.touched.add(scene.name)
-    if len(left) != len(scene.run.before):
-        scene.change(before=tuple(left))
+        runs_again = task.id != saved.task_id and task.running
+        if not runs_again:
+            still_pending.append(saved)
+        elif _has_failed_once_since(task, saved):
+            _restore_history(context, pod, task, saved)
+    if len(still_pending) != len(context.run.before):
+        context.update_run(before=tuple(still_pending))
+
+
+def _has_failed_once_since(task: Task, saved: Before) -> bool:
+    """Return whether the task has had one failure, and no more, since its history was saved.
+
+    A task has two counters. `failures` sets the restart backoff. `failed` describes the last
+    failure, and `failed.times` counts the recent failures.
+    """
+    if task.failed is None or task.failed == saved.failed:
+        return False
+    times_before = saved.failed.times if saved.failed else 0
+    return task.failures <= saved.failures + 1 and task.failed.times <= times_before + 1
+
+
+def _restore_history(context: DrillContext, pod: Pod, task: Task, saved: Before) -> None:
+    forgiven = replace(task, failures=max(task.failures - 1, 0), failed=saved.failed)
+    tasks = tuple(forgiven if other.name == task.name else other for other in pod.tasks)
+    context.ledger.put_pod(replace(pod, tasks=tasks))
+    # The service's next step stores the changed record.
+    context.services_to_step.add(context.service_name)

@@ -1,15 +1,24 @@
-"""What each fault is: who causes it, how far it reaches, and how long it lasts."""
+"""The properties of each kind of fault: what causes it, what it takes down, and how long it lasts.
+
+A *drill* causes one fault on purpose, to test that a service survives it. `DrillSpec` is the
+drill's definition in svc.yml, and `Fault` is the kind of its fault. A fault is caused by an
+executor, by a shell command on the scheduler's machine, or by the scheduler itself. The kind
+`WATCH` causes no fault: the drill only measures writes while an operator does something.
+"""
 
 from holdfast.core.evidence.volumes import SIZE_USED
 from holdfast.service.drills.scenarios import KEYS_OF
 from holdfast.service.model import DrillSpec, Fault, Hits
 from holdfast_executor.contract import drill
 
-USUAL_SECONDS = 120
-"""A fault without `for` ends by itself after so long, unless all is shown sooner."""
-ZOOKEEPER_SECONDS = 20
-"""Nothing can be shown while ZooKeeper is away. This outlasts the scheduler's session."""
-WATCH_SECONDS = 3600
+DEFAULT_FAULT_SECONDS = 120
+"""The longest duration of a fault whose definition sets no duration with the key `for`. The drill
+ends such a fault sooner if its checks have seen enough."""
+DEFAULT_ZOOKEEPER_LOSS_SECONDS = 20
+"""The default duration of LOSE_ZOOKEEPER. The scheduler can check nothing without ZooKeeper, so the
+outage is short. It is still long enough for the scheduler's session to expire."""
+DEFAULT_WATCH_SECONDS = 3600
+"""The default duration of WATCH."""
 
 BY_EXECUTOR = {
     Fault.KILL_TASK: drill.KILL,
@@ -20,56 +29,84 @@ BY_EXECUTOR = {
     Fault.TAKE_HOST_OUT: drill.FREEZE,
     Fault.TAKE_ZONE_OUT: drill.FREEZE,
 }
-REBOOTS = (Fault.TAKE_HOST_OUT, Fault.TAKE_ZONE_OUT)
-"""Their tasks are killed in the end, as on a machine that hung."""
-REBOOT_AHEAD_SECONDS = 1.5
-"""That is so long before their executors would thaw them, at the latest."""
+"""The faults that executors cause, each with the executor's action: SIGKILL for tasks (KILL),
+SIGSTOP for tasks (FREEZE), SIGKILL for the executor itself (EXIT), or filling a volume (FILL)."""
 
-OF_MACHINES = (Fault.CRASH_AGENT, Fault.POWER_CUT, Fault.PARTITION, Fault.LOSE_DISK)
-BY_PLAYGROUND = (*OF_MACHINES, Fault.LOSE_MASTER, Fault.LOSE_ZOOKEEPER)
-BY_COMMAND = (*BY_PLAYGROUND, Fault.COMMAND)
+SIMULATED_REBOOTS = (Fault.TAKE_HOST_OUT, Fault.TAKE_ZONE_OUT)
+"""The faults that imitate a machine that hangs and is rebooted: they freeze tasks, and kill the
+frozen tasks at the end."""
+REBOOT_LEAD_SECONDS = 1.5
+"""A simulated reboot kills the tasks at least this long before the fault's deadline. At the
+deadline the executors would let the frozen tasks continue."""
 
-WORK = (Fault.MOVE_INSTANCE, Fault.FAIL_OVER_VOLUME, Fault.RESTORE_BACKUP)
-"""Holdfast carries these out as it does for an operator."""
+MACHINE_FAULTS = (Fault.CRASH_AGENT, Fault.POWER_CUT, Fault.PARTITION, Fault.LOSE_DISK)
+"""The faults that hit an agent or its machine, with the tasks of all services on it."""
+BY_PLAYGROUND = (*MACHINE_FAULTS, Fault.LOSE_MASTER, Fault.LOSE_ZOOKEEPER)
+"""The faults that only the playground, Holdfast's local test cluster, can cause."""
+BY_SHELL_COMMAND = (*BY_PLAYGROUND, Fault.COMMAND)
+"""The faults that a shell command causes: the playground's, or for COMMAND one from svc.yml."""
 
-OF_THE_FRAMEWORK = (Fault.FAIL_OVER_SCHEDULER, Fault.LOSE_MASTER, Fault.LOSE_ZOOKEEPER)
+SCHEDULER_OPERATIONS = (Fault.MOVE_INSTANCE, Fault.FAIL_OVER_VOLUME, Fault.RESTORE_BACKUP)
+"""The faults that are ordinary operations. The scheduler runs them as it does for an operator."""
 
-_UNTOLD = (*WORK, Fault.FAIL_OVER_SCHEDULER, Fault.LOSE_ZOOKEEPER, Fault.WATCH)
+FRAMEWORK_FAULTS = (Fault.FAIL_OVER_SCHEDULER, Fault.LOSE_MASTER, Fault.LOSE_ZOOKEEPER)
+"""The faults that stop no task, but interrupt the scheduling of all services of the framework."""
+
+_WITHOUT_NOTIFICATION = (
+    *SCHEDULER_OPERATIONS,
+    Fault.FAIL_OVER_SCHEDULER,
+    Fault.LOSE_ZOOKEEPER,
+    Fault.WATCH,
+)
+"""The faults for which the scheduler need not, or cannot, notify an operator."""
 
 
-def reach(spec: DrillSpec) -> Hits:
-    """Return what the drill takes down."""
+def scope_of(spec: DrillSpec) -> Hits:
+    """Return what the drill takes down: pod instances, hosts, a zone, or nothing."""
     if spec.fault is Fault.COMMAND:
         return spec.hits
-    if spec.fault in (*OF_THE_FRAMEWORK, Fault.RESTORE_BACKUP, Fault.WATCH):
+    if spec.fault in (*FRAMEWORK_FAULTS, Fault.RESTORE_BACKUP, Fault.WATCH):
         return Hits.NOTHING
-    if spec.fault in (*OF_MACHINES, Fault.TAKE_HOST_OUT):
+    if spec.fault in (*MACHINE_FAULTS, Fault.TAKE_HOST_OUT):
         return Hits.HOST
-    return Hits.ZONE if spec.fault is Fault.TAKE_ZONE_OUT else Hits.INSTANCE
+    if spec.fault is Fault.TAKE_ZONE_OUT:
+        return Hits.ZONE
+    return Hits.INSTANCE
 
 
-def hits_machines(spec: DrillSpec) -> bool:
-    """Return whether it also hits what other services have there."""
-    return spec.fault in BY_COMMAND and reach(spec) in (Hits.HOST, Hits.ZONE)
+def hits_other_services(spec: DrillSpec) -> bool:
+    """Return whether the drill takes real machines down, with the tasks of other services.
+
+    A simulated reboot does not: it only freezes the tasks of the drill's own service.
+    """
+    return spec.fault in BY_SHELL_COMMAND and scope_of(spec) in (Hits.HOST, Hits.ZONE)
 
 
-def lasts(spec: DrillSpec) -> bool:
-    """Return whether the fault has to be undone."""
+def has_duration(spec: DrillSpec) -> bool:
+    """Return whether the fault lasts until it is undone, as a freeze does and a kill does not."""
+    # Exactly these kinds accept a duration in svc.yml, under the key `for`.
     return "for" in KEYS_OF[spec.fault]
 
 
-def seconds_of(spec: DrillSpec) -> int:
-    """Return after how long the fault ends by itself; 0 if it does not last."""
-    if not lasts(spec):
+def duration_seconds(spec: DrillSpec) -> int:
+    """Return after how many seconds the fault ends by itself, or 0 if it has no duration."""
+    if not has_duration(spec):
         return 0
-    own = {Fault.WATCH: WATCH_SECONDS, Fault.LOSE_ZOOKEEPER: ZOOKEEPER_SECONDS}
-    return spec.seconds or own.get(spec.fault, USUAL_SECONDS)
+    if spec.seconds:
+        return spec.seconds
+    if spec.fault is Fault.WATCH:
+        return DEFAULT_WATCH_SECONDS
+    if spec.fault is Fault.LOSE_ZOOKEEPER:
+        return DEFAULT_ZOOKEEPER_LOSS_SECONDS
+    return DEFAULT_FAULT_SECONDS
 
 
 def expects_failure(spec: DrillSpec) -> bool:
-    """Return whether Holdfast has to notice the fault, and to tell somebody."""
+    """Return whether the scheduler must notice the fault, and notify an operator of it."""
     if spec.fault is Fault.FILL_VOLUME:
-        return spec.percent > 100 * SIZE_USED.begins
+        # The scheduler only warns of a volume whose used share exceeds this threshold.
+        warning_percent = 100 * SIZE_USED.begins
+        return spec.percent > warning_percent
     if spec.fault is Fault.COMMAND:
         return spec.hits is not Hits.NOTHING
-    return spec.fault not in _UNTOLD
+    return spec.fault not in _WITHOUT_NOTIFICATION

@@ -1,4 +1,14 @@
-"""Keeps the runs of one service, and tells which records are to be stored."""
+"""Keeps the recent drill runs of one service, and produces their writes to ZooKeeper.
+
+A *drill* causes a fault on purpose. Each execution of a drill is a *run*, and has one record in
+ZooKeeper. `DrillRunner` puts the running drill's record here after every step, and then collects
+the resulting *effects*: the writes and log lines that the scheduler's engine carries out.
+
+A decision of the drill is written immediately, because the next scheduler must know it after a
+failover. The progress of the drill's *writers* (test clients) changes several times a second, and
+is written at most once in `STORE_INTERVAL_SECONDS`. That is safe, because the executors keep this
+progress and report it again.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -7,68 +17,103 @@ from holdfast.core.effects import Effect, Log, Write
 from holdfast.core.records.drills import DRILL_RUN, DRILLS, KEPT_RUNS, DrillRun, open_failures
 from holdfast.core.records.load import Stored
 
-STORE_SECONDS = 1.0
-"""What writers report is stored so often. Their executors keep it, too."""
+STORE_INTERVAL_SECONDS = 1.0
+"""The shortest interval between writes of a run in which only the writers' progress has changed."""
 
 
 class DrillLog:
-    """`runs` are the oldest first. `wait` says why the schedule's next drill does not begin."""
+    """The last `KEPT_RUNS` drill runs of one service."""
 
     def __init__(self, stored: Stored) -> None:
-        """A damaged record is left out: no drill keeps a scheduler from starting."""
-        self._out: list[Effect] = []
+        """Load the runs from the service's stored records, which are given by path.
+
+        A damaged record is skipped with a warning: a drill must not keep a scheduler from starting.
+        """
+        self._pending_warnings: list[Effect] = []
+        """The log lines about damaged records, until `take_effects` hands them out."""
         runs = []
-        for path in (path for path in stored if path.startswith(DRILLS)):
+        for path in stored:
+            if not path.startswith(DRILLS):
+                continue
             try:
                 runs.append(DRILL_RUN.from_json(stored[path]))
             except (KeyError, TypeError, ValueError) as error:
-                self._out.append(Log(f"the record {path} is damaged: {error}", warning=True))
+                warning = Log(f"the record {path} is damaged: {error}", warning=True)
+                self._pending_warnings.append(warning)
+
         self.runs = tuple(sorted(runs, key=lambda run: (run.is_running, run.number)))
-        self.wait = ""
-        self._stored = {run.id: run for run in runs}
-        self._stored_at = 0.0
-        self._changed = False
+        """The runs, with the oldest first. A running drill is the last."""
+        self.wait_reason = ""
+        """Why a scheduled drill is due but does not begin, or "". `DrillRunner` sets it."""
+        self._stored_runs = {run.id: run for run in runs}
+        """Each run as it was last written to ZooKeeper, by id."""
+        self._last_write_at = 0.0
+        """When a run was last written."""
+        self._is_dirty = False
+        """Whether `runs` may differ from `_stored_runs`."""
 
     @property
-    def has_news(self) -> bool:
-        """Whether there is something to log."""
-        return bool(self._out)
+    def has_pending_warnings(self) -> bool:
+        return bool(self._pending_warnings)
 
     def put(self, run: DrillRun) -> None:
-        """Add or change a run. Open failures go last, and the last verdict of each drill before."""
-        self._changed = True
-        if any(each.id == run.id for each in self.runs):
-            self.runs = tuple(run if each.id == run.id else each for each in self.runs)
+        """Replace the run with the same id, or add a new run and drop old runs above the limit."""
+        self._is_dirty = True
+        if any(kept.id == run.id for kept in self.runs):
+            self.runs = tuple(run if kept.id == run.id else kept for kept in self.runs)
             return
         runs = [*self.runs, run]
         while len(runs) > KEPT_RUNS:
-            last = {each.name: each.id for each in runs if each.result and not each.stopped}
-            failed = {each.id for each in open_failures(runs)}
-            runs.remove(min(runs[:-1], key=lambda r: (r.id in failed, r.id in last.values())))
+            runs.remove(_least_important_run(runs))
         self.runs = tuple(runs)
 
-    def take(self, now: float) -> Iterator[Effect]:
-        """Yield what is to be stored and logged."""
-        told, self._out = self._out, []
-        yield from told
-        if not self._changed:
+    def take_effects(self, now: float) -> Iterator[Effect]:
+        """Yield the pending warnings, and the writes that bring ZooKeeper up to date."""
+        warnings = self._pending_warnings
+        self._pending_warnings = []
+        yield from warnings
+        if not self._is_dirty:
             return
-        self._changed = False
-        for id_ in sorted(self._stored.keys() - {run.id for run in self.runs}):
-            del self._stored[id_]
-            yield Write(DRILLS + id_, None)
+        self._is_dirty = False
+
+        dropped_ids = self._stored_runs.keys() - {run.id for run in self.runs}
+        for run_id in sorted(dropped_ids):
+            del self._stored_runs[run_id]
+            yield Write(DRILLS + run_id, None)  # None deletes the record.
+
         for run in self.runs:
-            before = self._stored.get(run.id)
-            if before is run or before == run:
+            stored_run = self._stored_runs.get(run.id)
+            if stored_run is run or stored_run == run:
                 continue
-            is_soon = now - self._stored_at < STORE_SECONDS
-            if before is not None and is_soon and _decided(before) == _decided(run):
-                self._changed = True
+            if stored_run is not None and self._can_delay_write(stored_run, run, now):
+                self._is_dirty = True
                 continue
-            self._stored[run.id], self._stored_at = run, now
+            self._stored_runs[run.id] = run
+            self._last_write_at = now
             yield Write(DRILLS + run.id, DRILL_RUN.to_json(run))
 
+    def _can_delay_write(self, stored_run: DrillRun, run: DrillRun, now: float) -> bool:
+        """Return whether the last write is recent, and only the writers' progress has changed."""
+        if now - self._last_write_at >= STORE_INTERVAL_SECONDS:
+            return False
+        return _without_writer_progress(stored_run) == _without_writer_progress(run)
 
-def _decided(run: DrillRun) -> DrillRun:
-    """Return the run without what executors report again."""
+
+def _least_important_run(runs: list[DrillRun]) -> DrillRun:
+    """Return the run to drop first. The newest run is never chosen.
+
+    Ordinary runs go first. Next go the runs that are the latest verdict of their drill. Failures
+    that are still open go last. Within each of these groups the oldest run goes first.
+    """
+    latest_verdict_ids = {run.name: run.id for run in runs if run.result and not run.stopped}
+    open_failure_ids = {run.id for run in open_failures(runs)}
+
+    def importance(run: DrillRun) -> tuple[bool, bool]:
+        return run.id in open_failure_ids, run.id in latest_verdict_ids.values()
+
+    return min(runs[:-1], key=importance)
+
+
+def _without_writer_progress(run: DrillRun) -> DrillRun:
+    """Return the run without the fields that follow from the executors' reports."""
     return replace(run, writers=(), observed=None)

@@ -1,4 +1,12 @@
-"""Tells which conditions keep a drill from beginning or ending, and which ones it has caused."""
+"""Finds the conditions that matter to a drill, and decides which of them the drill has caused.
+
+A *condition* is a problem, or work under way, that the scheduler shows to operators, such as "db-0
+is down". A *drill* causes a fault on purpose. It begins only when no condition is open, expects a
+condition to show its fault, and counts the service as recovered when no condition is open again.
+
+The notifier also asks whether a drill has caused a condition, to distinguish the drill's fault from
+a real failure that happens at the same time.
+"""
 
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import About, Condition
@@ -9,40 +17,69 @@ from holdfast.core.records.drills import DrillRun
 from holdfast.core.view import View
 from holdfast.service.model import Fault
 
-OF_DRILLS = (Code.DRILL_RUNNING, Code.DRILL_FAILED, Code.DRILL_LOST_WRITES, Code.DRILL_LATE)
+_CODES_ABOUT_DRILLS = (
+    Code.DRILL_RUNNING,
+    Code.DRILL_FAILED,
+    Code.DRILL_LOST_WRITES,
+    Code.DRILL_LATE,
+)
+"""The conditions that report on drills themselves."""
 
-_OF_THE_SCHEDULER = {
+_SCHEDULER_CODES_BY_FAULT = {
     Fault.LOSE_MASTER: (Code.MESOS_DISCONNECTED,),
     Fault.LOSE_ZOOKEEPER: (Code.MESOS_DISCONNECTED, Code.ZOOKEEPER_LOST),
 }
-_OF_ALL = (About.SERVICE, About.POD, About.ENDPOINT)
-_NEVER = (
+"""The conditions of the scheduler itself that each kind of fault is expected to cause."""
+
+_SERVICE_WIDE_SUBJECTS = (About.SERVICE, About.POD, About.ENDPOINT)
+"""The subjects that span several pod instances: the service, a pod type, and an endpoint."""
+
+_UNRELATED_CODES = (
     Code.INTERNAL_ERROR,
     Code.SECRET_MISSING,
     Code.RUNTIME_MISSING,
     Code.RECORDS_OUTDATED,
-    Code.TASKS_UNCONFIRMED,
+    Code.TASKS_UNCONFIRMED,  # Every newly started scheduler has this condition.
 )
-"""These are due to no drill unless they name its instances. Each new scheduler has the last one."""
+"""The service-wide conditions that a drill does not cause, unless they name its instances."""
 
 
 def open_conditions(view: View) -> list[Condition]:
-    """Return all that is wrong or changing, the worst first. A measurement that is only awaited is
-    neither."""
-    found = [*of_scheduler([view], view.connected, UNKNOWN), *of_service(view)]
-    others = (each for each in found if each.code not in OF_DRILLS)
-    return in_order(each for each in others if each.severity > INFO or each.code.severity is INFO)
+    """Return the open conditions of the service and of the scheduler, with the worst first.
+
+    `view` is a snapshot of the service. Conditions about drills are left out.
+    """
+    # UNKNOWN stands for the health of the scheduler's process, which a snapshot does not have.
+    scheduler_conditions = of_scheduler([view], view.connected, UNKNOWN)
+    conditions = [*scheduler_conditions, *of_service(view)]
+    return in_order(condition for condition in conditions if _matters_to_drills(condition))
 
 
-def belongs(found: Condition, run: DrillRun) -> bool:
-    """Return whether a condition of the drill's service, or of the scheduler, is due to it."""
-    about, name, _ = found.subject
-    if found.is_of_scheduler:
-        return found.code in _OF_THE_SCHEDULER.get(run.spec.fault, ())
-    if found.code in OF_DRILLS:  # the verdict on a drill is real
+def _matters_to_drills(condition: Condition) -> bool:
+    if condition.code in _CODES_ABOUT_DRILLS:
         return False
-    if found.instances and about is not About.ENDPOINT:
-        return set(found.instances) <= set(run.instances)
-    if about is About.AGENT:
-        return name in run.hosts
-    return about in _OF_ALL and bool(run.targets) and found.code not in _NEVER
+    if condition.severity > INFO:
+        return True
+    # A code whose normal severity is INFO means work under way, which matters. Another code is
+    # lowered to INFO while it is harmless, for example while a measurement is only awaited.
+    return condition.code.severity is INFO
+
+
+def belongs(condition: Condition, run: DrillRun) -> bool:
+    """Return whether the drill `run` is taken to have caused the condition.
+
+    The condition must be one of the drill's service, or of the scheduler.
+    """
+    subject_kind, subject_name, _ = condition.subject
+    if condition.is_of_scheduler:
+        return condition.code in _SCHEDULER_CODES_BY_FAULT.get(run.spec.fault, ())
+    if condition.code in _CODES_ABOUT_DRILLS:
+        # A failed drill is a real problem, and no part of the exercise.
+        return False
+    if condition.instances and subject_kind is not About.ENDPOINT:
+        return set(condition.instances) <= set(run.instances)
+    if subject_kind is About.AGENT:
+        return subject_name in run.hosts
+    if not run.targets:
+        return False
+    return subject_kind in _SERVICE_WIDE_SUBJECTS and condition.code not in _UNRELATED_CODES

@@ -1,14 +1,31 @@
-"""Takes one drill through its phases. The first failed check, or a stop, leads to the undoing."""
+"""The state machine of one running drill.
 
-from dataclasses import replace
+A *drill* causes a fault on purpose, to test that a service survives it. Meanwhile the service's
+*probe*, a test client, writes consecutive numbers. `DrillRunner` calls `Drill.step` in every step
+of the scheduler. The phases are:
+
+1. STARTING: show that the probe writes and reads back, and get permission for the fault.
+2. FAULT: cause the fault, and observe the service.
+3. UNDOING: end the fault.
+4. RECOVERING: wait until the service is healthy, and has no open *condition* (a problem, or work
+   under way, that operators are shown).
+5. READING: stop writing, read all writes back, and clean up. Then the drill has ENDED.
+
+A drill is *cut short* when one of its checks fails, or when it is stopped without a verdict. It
+still goes through the remaining phases, so that its fault is undone and its writes are verified.
+
+Everything that must survive a failover of the scheduler is in the drill's record, `context.run`.
+Its field `ordered_at` is the time at which the fault was requested, and `fault_at` is the time at
+which the fault took effect. The kind WATCH causes no fault, and only measures writes.
+"""
 
 from holdfast.core.drills import forgiving, kinds, rails
-from holdfast.core.drills.checker import acknowledged
-from holdfast.core.drills.faults import means_of
+from holdfast.core.drills.checker import acknowledged_writes, count_writes
+from holdfast.core.drills.clearance import request_clearance
+from holdfast.core.drills.context import DrillContext
+from holdfast.core.drills.faults import create_driver
 from holdfast.core.drills.probe import LEASE_SECONDS, RENEW_SECONDS, Probe
-from holdfast.core.drills.reading import Reading
-from holdfast.core.drills.scene import Scene
-from holdfast.core.drills.targets import leaders, place_of
+from holdfast.core.drills.reading import ReadBack
 from holdfast.core.drills.verdict import Verdict
 from holdfast.core.instances.activity_table import Activity
 from holdfast.core.instances.data_loss import duration
@@ -16,55 +33,84 @@ from holdfast.core.records.drills import Check, Happening, Phase
 from holdfast.service.model import DrillsSpec, Fault, ProbeSpec
 from holdfast_executor.contract import drill
 
-FIRST_WRITES, FIRST_SECONDS = 10, 5.0
-"""The probe is read once so many writes were acknowledged, or any after so long."""
-PROBE_SECONDS = 60.0
-GATE_SECONDS = 30.0
-"""So long a drill whose probe works waits for the gate, or for a condition to end."""
-LAST_REPORT_SECONDS = 10.0
-SKEW_SECONDS = 5.0
+WRITES_BEFORE_FIRST_READ = 10
+"""The test of the probe reads back as soon as this many writes were acknowledged."""
+FIRST_READ_SECONDS = 5.0
+"""After this time, one acknowledged write is enough for that read."""
+FIRST_WRITE_SECONDS = 60.0
+"""The test of the probe fails if no write is acknowledged within this time."""
+CLEARANCE_SECONDS = 30.0
+"""How long a drill with a working probe waits for the permission to cause its fault."""
+FINAL_REPORT_SECONDS = 10.0
+"""How long the last read waits for the final reports of the probe's writers."""
+MAX_CLOCK_SKEW_SECONDS = 5.0
+"""How far the clock of this scheduler may lag the clock of the previous scheduler."""
 
 _NO_PROBE = ProbeSpec("", "", "", "", 0)
+"""A placeholder for a drill that was loaded after drills were removed from svc.yml."""
+
+_RESULT_TEXTS = {"passed": "passed", "failed": "FAILED", "stopped": "ended without a verdict"}
+"""The end of the sentence "the drill has ...", by the drill's result."""
 
 
 class Drill:
-    """A drill under way. All that it must know after a failover is in the record."""
+    """A running drill."""
 
-    def __init__(self, scene: Scene, spec: DrillsSpec | None) -> None:
-        self.scene = scene
-        self.probe = Probe(scene, spec.probe if spec else _NO_PROBE)
-        self.verdict = Verdict(scene, self.probe, spec is None or spec.notification)
-        self.means = means_of(scene)
-        self._readings = {c: Reading(scene, self.probe, c) for c in (Check.PROBE, Check.DATA)}
-        self._seen: float | None = None
-        self._hurry = False
+    def __init__(self, context: DrillContext, spec: DrillsSpec | None) -> None:
+        """`spec` is the section `drills` of svc.yml, or None if the section was removed."""
+        self.context = context
+        """The drill's record (`run`), its service's records (`ledger`) and snapshot (`view`)."""
+        self.probe = Probe(context, spec.probe if spec else _NO_PROBE)
+        """Runs the test client on the executors."""
+        requires_notification = spec is None or spec.notification
+        self.verdict = Verdict(context, self.probe, requires_notification)
+        """Checks notifications, the other instances and pauses of writes during the fault."""
+        self.driver = create_driver(context)
+        """Causes and undoes the fault."""
+        self._first_read = ReadBack(context, self.probe, Check.PROBE)
+        """The read before the fault, which tests the probe."""
+        self._final_read = ReadBack(context, self.probe, Check.DATA)
+        """The read after the recovery, which searches for lost writes."""
+        self._first_step_at: float | None = None
+        """When this scheduler first stepped the drill."""
+        self._end_quickly = False
+        """Whether to skip the wait for the recovery, the final read and the clean-up."""
 
     @property
-    def holds(self) -> bool:
-        """Whether the targets count as down for the gate, whatever their tasks report."""
-        run = self.scene.run
-        if run.phase is Phase.RECOVERING and self.scene.services and self.means.why_unsettled():
-            return True
-        return run.phase in (Phase.FAULT, Phase.UNDOING) and run.spec.fault not in kinds.WORK
+    def blocks_other_stops(self) -> bool:
+        """Whether no other pod instance may be stopped on purpose, even if the targets seem up."""
+        run = self.context.run
+        if run.phase is Phase.RECOVERING:
+            # `services` is empty before the first step after a failover.
+            return bool(self.context.services and self.driver.why_effects_pending())
+        if run.spec.fault in kinds.SCHEDULER_OPERATIONS:
+            return False
+        return run.phase in (Phase.FAULT, Phase.UNDOING)
 
     @property
-    def has_filled(self) -> bool:
-        """Whether a volume is free again, but a rule could grow it by its last measurement."""
-        run = self.scene.run
+    def blocks_volume_growth(self) -> bool:
+        """Whether a filled volume is free again, but its last measurement could make it grow."""
+        run = self.context.run
         return run.spec.fault is Fault.FILL_VOLUME and run.phase is Phase.RECOVERING
 
-    def stop(self, by: str) -> str:
-        """Carry out `drill stop`, and return the answer."""
-        scene, run = self.scene, self.scene.run
+    def on_stop_command(self, operator: str) -> str:
+        """Carry out `holdfast drill stop`, and return the message for the operator.
+
+        A second stop, after the fault is undone, ends the drill without reading back.
+        """
+        context = self.context
+        run = context.run
         if run.spec.fault is Fault.WATCH and run.phase is Phase.FAULT:
-            scene.enter(Phase.UNDOING)
+            # This is the normal end of a WATCH, so the drill keeps its verdict.
+            context.enter_phase(Phase.UNDOING)
             return f"{run.name} ends, and reads back what was written"
-        if run.phase is Phase.READING and not run.stopped and scene.has(Check.DATA):
+        if run.phase is Phase.READING and not run.stopped and context.has_finding(Check.DATA):
             return f"{run.name} has its verdict, and ends in a moment"
-        self._hurry = bool(run.stopped) and run.phase in (Phase.RECOVERING, Phase.READING)
-        scene.change(cancelled=True)
-        scene.stop(f"on the order of {by or 'an operator'}")
-        if self._hurry:
+
+        self._end_quickly = bool(run.stopped) and run.phase in (Phase.RECOVERING, Phase.READING)
+        context.update_run(cancelled=True)
+        context.stop_drill(f"on the order of {operator or 'an operator'}")
+        if self._end_quickly:
             return f"{run.name} ends now, without reading back what was written"
         return (
             f"{run.name} is being stopped. `holdfast drill report` shows when its fault is undone."
@@ -72,236 +118,291 @@ class Drill:
         )
 
     def step(self) -> None:
-        """Go as far as is possible now."""
-        scene = self.scene
-        if self._seen is None:
-            self._seen = scene.now
-            self._take_over()
-        self._follow_definition()
-        if not scene.has(Check.DATA):  # the report counts only what was looked for
-            self.probe.collect()
-        steps = {
-            Phase.STARTING: self._start,
-            Phase.FAULT: self._follow,
-            Phase.UNDOING: self._undo,
-            Phase.RECOVERING: self._recover,
-            Phase.READING: self._read,
+        """Advance the drill through as many phases as is possible now."""
+        context = self.context
+        if self._first_step_at is None:
+            self._first_step_at = context.now
+            if context.inherited:
+                self._resume_after_failover()
+        self._stop_if_service_changed()
+        # The drill's report must count only the writes that the final read has searched for.
+        if not context.has_finding(Check.DATA):
+            self.probe.collect_reports()
+
+        step_of_phase = {
+            Phase.STARTING: self._step_starting,
+            Phase.FAULT: self._step_fault,
+            Phase.UNDOING: self._step_undoing,
+            Phase.RECOVERING: self._step_recovering,
+            Phase.READING: self._step_reading,
         }
-        while (phase := scene.run.phase) is not Phase.ENDED:
+        while context.run.phase is not Phase.ENDED:
+            phase = context.run.phase
             if phase is not Phase.READING:
                 self.probe.keep_writing()
             if phase in (Phase.UNDOING, Phase.RECOVERING):
-                self.verdict.look()
-            steps[phase]()
-            if scene.run.phase is phase or scene.touched:  # then the snapshot is outdated
+                self.verdict.observe()
+            step_of_phase[phase]()
+            if context.run.phase is phase:
+                return
+            if context.services_to_step:
+                # The drill has changed a service, whose snapshot is outdated until its next step.
                 return
 
-    def _take_over(self) -> None:
-        scene, run = self.scene, self.scene.run
-        if not scene.inherited:
-            return
-        scene.note(Happening.SCHEDULER, "another scheduler goes on with the drill")
-        away = scene.now - max(run.observed or 0.0, run.phase_at)
-        if run.phase is not Phase.READING and away > LEASE_SECONDS - RENEW_SECONDS:
-            scene.stop(f"no scheduler ran for {duration(away)}, so the probe has paused")
-        elif away < -SKEW_SECONDS:  # stored times would show gaps that never were, and hide others
-            scene.change(phase_at=scene.now, observed=scene.now)
-            if run.phase is not Phase.READING:
-                scene.stop(
-                    f"the clock of this scheduler is {duration(-away)} behind the last one's"
+    def _resume_after_failover(self) -> None:
+        """Continue a previous scheduler's drill, or stop it if its measurements are spoiled."""
+        context = self.context
+        run = context.run
+        context.add_to_timeline(Happening.SCHEDULER, "another scheduler goes on with the drill")
+        last_activity_at = max(run.observed or 0.0, run.phase_at)
+        downtime = context.now - last_activity_at
+        still_writes = run.phase is not Phase.READING
+        # The probe's writers stop when their lease expires, which would count as a gap in writes.
+        if still_writes and downtime > LEASE_SECONDS - RENEW_SECONDS:
+            context.stop_drill(
+                f"no scheduler ran for {duration(downtime)}, so the probe has paused"
+            )
+        elif downtime < -MAX_CLOCK_SKEW_SECONDS:
+            # The stored times are in the future. They would show false gaps, and hide real gaps.
+            context.update_run(phase_at=context.now, observed=context.now)
+            if still_writes:
+                context.stop_drill(
+                    f"the clock of this scheduler is {duration(-downtime)} behind the last one's"
                 )
 
-    def _follow_definition(self) -> None:
-        scene, run, ledger = self.scene, self.scene.run, self.scene.ledger
+    def _stop_if_service_changed(self) -> None:
+        """Follow the current svc.yml, and stop the drill if it can no longer give a verdict."""
+        context = self.context
+        run = context.run
+        ledger = context.ledger
         if ledger.service.drills is not None:
             self.probe.spec = ledger.service.drills.probe
-        if ledger.uninstalling is not None or self.probe.spec is _NO_PROBE:
-            self._hurry = True
-            going = ledger.uninstalling is not None
-            scene.stop("the service is being uninstalled" if going else "drills were turned off")
+
+        if ledger.uninstalling is not None:
+            self._end_quickly = True
+            context.stop_drill("the service is being uninstalled")
+        elif self.probe.spec is _NO_PROBE:
+            self._end_quickly = True
+            context.stop_drill("drills were turned off")
         elif run.phase is Phase.READING:
-            return
+            return  # The changes below do not disturb the final read.
         elif ledger.service.drills is None:
-            scene.stop("drills were turned off")
+            context.stop_drill("drills were turned off")
         elif ledger.target_id != run.config_id and run.spec.fault is not Fault.WATCH:
-            scene.stop("the service got another definition")
-        elif self.probe.is_full:
-            scene.stop("the probe was interrupted so often that its record is full")
+            context.stop_drill("the service got another definition")
+        elif self.probe.is_record_full:
+            context.stop_drill("the probe was interrupted so often that its record is full")
 
-    def _waited(self) -> float:
-        """Return the seconds in this phase, of those in which this scheduler could act."""
-        scene = self.scene
-        since = max(scene.run.phase_at, self._seen or 0.0, scene.view.link.changed)
-        return scene.now - since if scene.view.connected else 0.0
+    def _seconds_in_phase(self) -> float:
+        """Return for how long this scheduler has been able to work on the current phase.
 
-    # -- before the fault ---------------------------------------------------------------------
+        The time starts again after a failover and after a new subscription to Mesos.
+        """
+        context = self.context
+        view = context.view
+        if not view.connected:
+            return 0.0
+        since = max(context.run.phase_at, self._first_step_at or 0.0, view.link.changed)
+        return context.now - since
 
-    def _start(self) -> None:
-        scene = self.scene
-        if not scene.is_cut_short and self._probe_works() and not scene.is_cut_short:
-            proven = next(each.at for each in scene.run.findings if each.check is Check.PROBE)
-            if not (why := self._why_not_now()):
-                self._order_fault()
-                return
-            if scene.now - max(proven, self._seen or 0.0) > GATE_SECONDS:
-                scene.stop(f"no fault was caused: {why}")
-        if scene.is_cut_short:
-            self.probe.forget_job()
-            scene.enter(Phase.READING)
+    # -- STARTING -----------------------------------------------------------------------------
 
-    def _probe_works(self) -> bool:
-        scene = self.scene
-        count = sum(each.count for each in acknowledged(scene.run))
-        if count >= FIRST_WRITES or (count and self._waited() >= FIRST_SECONDS):
-            return self._readings[Check.PROBE].step()
-        if self._waited() > PROBE_SECONDS:
-            text = f"before any fault, no write was acknowledged in {PROBE_SECONDS:.0f} s"
-            scene.judge(Check.PROBE, False, text + self.probe.last_error)
+    def _step_starting(self) -> None:
+        context = self.context
+        if not context.is_cut_short:
+            is_probe_tested = self._test_probe()
+            # A failed test cuts the drill short.
+            if is_probe_tested and not context.is_cut_short:
+                reason = request_clearance(context, self.probe, self.driver)
+                if reason is None:
+                    self._begin_fault()
+                    return
+                if self._seconds_since_probe_test() > CLEARANCE_SECONDS:
+                    context.stop_drill(f"no fault was caused: {reason}")
+        if context.is_cut_short:
+            # No fault was caused, so nothing needs to be undone.
+            self.probe.cancel_job()
+            context.enter_phase(Phase.READING)
+
+    def _test_probe(self) -> bool:
+        """Wait for the first writes, and read them back. Return whether that read is decided."""
+        context = self.context
+        write_count = count_writes(acknowledged_writes(context.run))
+        if write_count >= WRITES_BEFORE_FIRST_READ:
+            return self._first_read.step()
+        if write_count and self._seconds_in_phase() >= FIRST_READ_SECONDS:
+            return self._first_read.step()
+        if self._seconds_in_phase() > FIRST_WRITE_SECONDS:
+            text = f"before any fault, no write was acknowledged in {FIRST_WRITE_SECONDS:.0f} s"
+            context.fail_check(Check.PROBE, text + self.probe.error_suffix)
         return False
 
-    def _why_not_now(self) -> str:
-        """Apply the rails again, and then the gate of each service that is hit."""
-        scene, run, view = self.scene, self.scene.run, self.scene.view
-        if run.spec.fault is Fault.WATCH:
-            return ""
-        views = {name: each.view(scene.now) for name, each in scene.services.items()}
-        views[scene.name] = replace(view, drill_site=scene.site)
-        if why := rails.of_the_order(views, scene.name, run):
-            return why
-        hit = rails.bystanders(views, scene.name, run.spec, run.hosts, run.zone)
-        for place in run.targets:
-            pod = view.pods.get(place.instance)
-            now = place_of(view, pod) if pod else None
-            if now is None or not set(place.task_ids) <= set(now.task_ids):
-                return f"{place.instance} has restarted since the drill began"
-        leading = leaders(view, run.spec.pod) or ()
-        if run.spec.fault is Fault.KILL_LEADER and set(leading).isdisjoint(run.instances):
-            return f"{', '.join(run.instances)} no longer leads"
-        if not self.probe.flows(0.0):
-            return f"no write is acknowledged{self.probe.last_error}"
-        if not self.means.is_ready():
-            return "an executor does not answer"
-        return self._why_gate_refuses({scene.name: list(run.instances), **hit})
+    def _seconds_since_probe_test(self) -> float:
+        """Return the time since the probe passed its test, or since a later failover."""
+        findings = self.context.run.findings
+        tested_at = next(finding.at for finding in findings if finding.check is Check.PROBE)
+        return self.context.now - max(tested_at, self._first_step_at or 0.0)
 
-    def _why_gate_refuses(self, hit: dict[str, list[str]]) -> str:
-        scene = self.scene
-        for name, names in hit.items():
-            replaces = scene.run.spec.fault is Fault.LOSE_DISK and name == scene.name
-            gate = scene.services[name].core.drills
-            why = gate.refusal(names, scene.run.name, replaces, scene.now)
-            if gate.has_asked:
-                scene.touched.add(name)
-            if why:
-                return why
-        for name, names in hit.items():
-            scene.services[name].core.drills.passed(names)
-        return ""
+    def _begin_fault(self) -> None:
+        context = self.context
+        context.inherited = False  # This scheduler sees the fault from its beginning.
+        seconds = kinds.duration_seconds(context.run.spec)
+        context.update_run(
+            ordered_at=context.now,
+            deadline=context.now + seconds if seconds else None,
+            before=forgiving.failure_histories(context),
+        )
+        context.enter_phase(Phase.FAULT)
+        self.driver.begin()
 
-    def _order_fault(self) -> None:
-        scene = self.scene
-        scene.inherited = False  # this scheduler knows all about the fault
-        seconds = kinds.seconds_of(scene.run.spec)
-        deadline = scene.now + seconds if seconds else None
-        scene.change(ordered_at=scene.now, deadline=deadline, before=forgiving.before(scene))
-        scene.enter(Phase.FAULT)
-        self.means.begin()
+    # -- FAULT and UNDOING --------------------------------------------------------------------
 
-    # -- the fault ----------------------------------------------------------------------------
+    def _step_fault(self) -> None:
+        context = self.context
+        is_fault_over = False
+        if not context.is_cut_short:
+            is_fault_over = self.driver.poll()
+        self.verdict.observe()
+        if is_fault_over or context.is_cut_short or self._is_time_to_undo():
+            context.enter_phase(Phase.UNDOING)
 
-    def _follow(self) -> None:
-        scene = self.scene
-        is_over = not scene.is_cut_short and self.means.follow()
-        self.verdict.look()
-        if is_over or scene.is_cut_short or self._is_time():
-            scene.enter(Phase.UNDOING)
-
-    def _is_time(self) -> bool:
-        scene, run = self.scene, self.scene.run
+    def _is_time_to_undo(self) -> bool:
+        """Return whether a lasting fault has reached its deadline, or has shown enough."""
+        run = self.context.run
         if run.deadline is None:
             return False
-        ahead = (
-            kinds.REBOOT_AHEAD_SECONDS if run.spec.fault in kinds.REBOOTS and run.fault_at else 0.0
-        )
-        if scene.now >= run.deadline - ahead:
+        undo_at = run.deadline
+        if run.spec.fault in kinds.SIMULATED_REBOOTS and run.fault_at:
+            # The frozen tasks must be killed before their executors thaw them at the deadline.
+            undo_at -= kinds.REBOOT_LEAD_SECONDS
+        if self.context.now >= undo_at:
             return True
+
         if run.spec.seconds or run.spec.fault in (Fault.WATCH, Fault.LOSE_ZOOKEEPER):
+            return False  # A fault with an explicit duration, or of these kinds, lasts its time.
+        if run.fault_at is None:
             return False
-        if run.fault_at is None or not (self.verdict.is_told and self.means.may_end()):
+        # Any other fault ends early, once an operator was notified and writes succeed again.
+        if not self.verdict.is_notification_settled or not self.driver.may_end_early():
             return False
-        # Without a master no report arrives: the gap is judged afterwards.
-        unseen = run.only_copy or run.spec.fault is Fault.LOSE_MASTER
-        return unseen or self.probe.flows(run.fault_at)
+        if run.only_copy:
+            return True  # No instance stands in for the target, so no write can succeed.
+        if run.spec.fault is Fault.LOSE_MASTER:
+            return True  # No report of the probe arrives. Gaps in the writes are judged afterwards.
+        return self.probe.writes_succeed(since=run.fault_at)
 
-    def _undo(self) -> None:
-        scene = self.scene
-        if self.means.undo():
-            if scene.run.fault_at is None and not scene.is_cut_short:
-                scene.stop("the time of the fault was over before it began")
-            scene.enter(Phase.RECOVERING)
-
-    # -- afterwards ---------------------------------------------------------------------------
-
-    def _recover(self) -> None:
-        scene, run = self.scene, self.scene.run
-        forgiving.forgive(scene)
-        why = self._why_not_well()
-        judged = run.fault_at is not None and not run.stopped and run.spec.fault is not Fault.WATCH
-        judged = judged and not run.is_not_undone
-        if not why and run.well_at is None:
-            scene.change(well_at=scene.now)
-            if judged:
-                scene.note(Happening.WELL, "no condition is open, and writes are acknowledged")
-                scene.judge(Check.RECOVERY, True, "all was well again")
-        elif run.well_at is None and self._waited() > run.spec.max_recovery:
-            if judged:
-                limit = duration(run.spec.max_recovery)
-                scene.judge(Check.RECOVERY, False, f"not well again after {limit}: {why}")
-        elif run.well_at is None and not (self._hurry or run.is_not_undone):
+    def _step_undoing(self) -> None:
+        context = self.context
+        if not self.driver.undo():
             return
-        if scene.is_cut_short or not self.verdict.awaits_notification:
-            self.means.conclude()
+        if context.run.fault_at is None and not context.is_cut_short:
+            context.stop_drill("the time of the fault was over before it began")
+        context.enter_phase(Phase.RECOVERING)
+
+    # -- RECOVERING ---------------------------------------------------------------------------
+
+    def _step_recovering(self) -> None:
+        context = self.context
+        forgiving.forgive_drill_failures(context)
+        if not self._check_recovery():
+            return
+        if context.is_cut_short or not self.verdict.awaits_notification:
+            self.driver.conclude()
             self.verdict.conclude()
-            scene.enter(Phase.READING)
+            context.enter_phase(Phase.READING)
 
-    def _why_not_well(self) -> str:
-        scene, run, view = self.scene, self.scene.run, self.scene.view
-        if run.spec.fault is not Fault.WATCH:
-            if down := [name for name in run.instances if name in view.upkeep.down]:
-                return next((c.text for c in scene.conditions), f"{', '.join(down)} is down")
-            if view.link.reconciling:
-                return "Mesos has not reported all tasks yet"
-            if scene.conditions and not run.stopped:
-                return f"{scene.conditions[0].code}: {scene.conditions[0].text}"
-            if why := self.means.why_unsettled():
-                return why
-            if not run.stopped and (why := rails.under_way(view, Activity.DRILL_END)):
-                return why
-        if not self.probe.flows(run.phase_at):
-            return f"no write is acknowledged{self.probe.last_error}"
-        return ""
+    def _check_recovery(self) -> bool:
+        """Decide the check RECOVERY. Return whether the wait for the recovery is over."""
+        context = self.context
+        run = context.run
+        reason = self._why_not_recovered()
+        if run.well_at is not None:
+            return True
+        # The check applies only to a drill that has caused and undone a fault, and was not stopped.
+        had_fault = run.fault_at is not None and run.spec.fault is not Fault.WATCH
+        check_applies = had_fault and not run.stopped and not run.is_not_undone
 
-    def _read(self) -> None:
-        scene, run = self.scene, self.scene.run
-        has_stopped = self.probe.stop_writing()
-        if not self._hurry:
-            if not has_stopped and self._waited() < LAST_REPORT_SECONDS:
-                return
-            if not scene.view.connected:
-                return
-            if run.ordered_at is not None and not self._readings[Check.DATA].step():
-                return
-            if self.probe.spec.clean and not scene.run.lacks_writes and not self._has_cleaned():
-                return
-        self.probe.forget_job()
-        scene.change(phase=Phase.ENDED, phase_at=scene.now, ended_at=scene.now, before=())
-        scene.note(Happening.ENDED, f"the drill has {_ENDED[str(scene.run.result)]}")
+        if reason is None:
+            context.update_run(well_at=context.now)
+            if check_applies:
+                text = "no condition is open, and writes are acknowledged"
+                context.add_to_timeline(Happening.WELL, text)
+                context.pass_check(Check.RECOVERY, "all was well again")
+            return True
+        if self._seconds_in_phase() > run.spec.max_recovery:
+            if check_applies:
+                limit = duration(run.spec.max_recovery)
+                context.fail_check(Check.RECOVERY, f"not well again after {limit}: {reason}")
+            return True
+        return self._end_quickly or run.is_not_undone
 
-    def _has_cleaned(self) -> bool:
-        answer = self.probe.ask(drill.CLEAN)
-        if answer is not None and answer.failure:
-            text = f"what the probe wrote is still there: `clean` failed: {answer.failure}"
-            self.scene.note(Happening.ENDED, text)
-        return answer is not None
+    def _why_not_recovered(self) -> str | None:
+        """Return why the service has not recovered, or None if it is healthy and accepts writes."""
+        if reason := self._why_service_unhealthy():
+            return reason
+        if not self.probe.writes_succeed(since=self.context.run.phase_at):
+            return f"no write is acknowledged{self.probe.error_suffix}"
+        return None
 
+    def _why_service_unhealthy(self) -> str | None:
+        """Return which problem or work the drill still waits for, or None.
 
-_ENDED = {"passed": "passed", "failed": "FAILED", "stopped": "ended without a verdict"}
+        A stopped drill waits for its own targets, but not for other conditions or operations.
+        """
+        context = self.context
+        run = context.run
+        view = context.view
+        if run.spec.fault is Fault.WATCH:
+            return None
+        down_names = [name for name in run.instances if name in view.upkeep.down]
+        if down_names:
+            if context.conditions:
+                return context.conditions[0].text
+            return f"{', '.join(down_names)} is down"
+        if view.link.reconciling:
+            return "Mesos has not reported all tasks yet"
+        if context.conditions and not run.stopped:
+            worst = context.conditions[0]
+            return f"{worst.code}: {worst.text}"
+        if reason := self.driver.why_effects_pending():
+            return reason
+        if run.stopped:
+            return None
+        return rails.why_operation_blocks(view, Activity.DRILL_END)
+
+    # -- READING ------------------------------------------------------------------------------
+
+    def _step_reading(self) -> None:
+        context = self.context
+        have_writers_ended = self.probe.stop_writing()
+        if not self._end_quickly and not self._read_back_and_clean(have_writers_ended):
+            return
+        self.probe.cancel_job()
+        context.update_run(phase=Phase.ENDED, phase_at=context.now, ended_at=context.now, before=())
+        result_text = _RESULT_TEXTS[str(context.run.result)]
+        context.add_to_timeline(Happening.ENDED, f"the drill has {result_text}")
+
+    def _read_back_and_clean(self, have_writers_ended: bool) -> bool:
+        """Work on the final read and the clean-up. Return True when both are over."""
+        context = self.context
+        if not have_writers_ended and self._seconds_in_phase() < FINAL_REPORT_SECONDS:
+            return False
+        if not context.view.connected:
+            return False
+        was_fault_requested = context.run.ordered_at is not None
+        if was_fault_requested and not self._final_read.step():
+            return False
+        # If writes are lost or unreadable, the probe's data stays for an investigation.
+        if self.probe.spec.clean and not context.run.lacks_writes:
+            return self._clean_up()
+        return True
+
+    def _clean_up(self) -> bool:
+        """Run the probe's `clean`, and return whether it has ended. An error fails no check."""
+        result = self.probe.poll_job(drill.CLEAN)
+        if result is None:
+            return False
+        if result.failure:
+            text = f"what the probe wrote is still there: `clean` failed: {result.failure}"
+            self.context.add_to_timeline(Happening.ENDED, text)
+        return True

@@ -1,12 +1,21 @@
-"""Tells what a drill would do now, and what forbids it. It changes nothing and asks nobody."""
+"""Previews a drill: what it would hit now, and which obstacles forbid it.
+
+A *drill* causes a fault on purpose, such as killing a task. Meanwhile the service's *probe*, a test
+client, writes to the service. The API shows a preview in the list of drills and for a dry run. The
+schedule and `DrillRunner` use the same preview to decide whether a drill starts.
+
+A preview only reads *views*, the immutable snapshots of the services. It changes nothing, and sends
+no request. It needs the views of all services, because only one drill runs at a time in the
+framework, and because the loss of a machine hits every service on that machine.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.drills import kinds, rails
-from holdfast.core.drills.obstacle import Kind, Obstacle
-from holdfast.core.drills.targets import NoTarget, Targets, choose, place_of
-from holdfast.core.drills.words import words
+from holdfast.core.drills.description import describe_drill
+from holdfast.core.drills.obstacle import DrillObstacle, ObstacleKind
+from holdfast.core.drills.targets import DrillTargets, NoTarget, choose_targets, running_executor
 from holdfast.core.errors import Conflict, Invalid, NotFound
 from holdfast.core.orders import RunDrill
 from holdfast.core.records.drills import Place
@@ -17,129 +26,194 @@ from holdfast.service.drills.scenarios import longest
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import DrillSpec, DrillsSpec, Fault, Hits
 
-__all__ = ["Kind", "Obstacle", "Prospect", "prospect"]
-
 
 @dataclass(frozen=True, slots=True)
 class Prospect:
-    """`words` say what `spec` would do. Its fault ends by itself after `seconds` at the latest; 0
-    for one that is over at once, or is work that Holdfast completes. The first of the `obstacles`
-    settles the matter, and `notes` forbid nothing. The rest is as in `DrillRun`."""
+    """The preview of a drill: what would happen if the drill started now."""
 
     spec: DrillSpec
+    """The drill's definition, with the target and duration that the operator has asked for."""
     words: str
+    """What the drill would do, such as "kill the tasks of db-0"."""
     targets: tuple[Place, ...] = ()
+    """The executors of the pod instances that the drill would hit."""
     hosts: tuple[str, ...] = ()
+    """The hosts of these instances."""
     zone: str = ""
+    """The zone that the drill would take down, or "" if it hits no zone."""
     seconds: int = 0
+    """The longest duration of the fault. 0 for a fault that is over immediately, or that is an
+    operation which the scheduler completes."""
     only_copy: bool = False
+    """Whether clients are not served during the fault, because no other instance can stand in."""
     expects_failure: bool = True
-    obstacles: tuple[Obstacle, ...] = ()
+    """Whether the scheduler must notice the fault, and notify an operator."""
+    obstacles: tuple[DrillObstacle, ...] = ()
+    """The reasons why the drill must not run, with the most decisive first."""
     notes: tuple[str, ...] = ()
+    """Warnings for the operator. They do not forbid the drill."""
 
 
 def prospect(
-    views: Mapping[str, View], service: str, order: RunDrill, moments: rails.Moments | None = None
+    views: Mapping[str, View],
+    service_name: str,
+    command: RunDrill,
+    busy_services: rails.Moments | None = None,
 ) -> Prospect:
-    """Return what the order would lead to. Raises CommandRefused if it cannot be meant.
+    """Return the preview of the drill that `command` asks for. `views` are by service name.
 
-    Several calls with the same views can share their `moments`.
+    Several calls with the same views can share the cache `busy_services`. Raises a CommandRefused
+    if drills are off, or if the command names an unknown drill or instance or a bad duration.
     """
-    view = views[service]
+    view = views[service_name]
     drills = view.service.drills
     if drills is None:
         raise Conflict(
-            f"drills are off for {service}. Give its svc.yml a section `drills`; a ready-made"
+            f"drills are off for {service_name}. Give its svc.yml a section `drills`; a ready-made"
             " service has the setting DRILLS"
         )
-    spec = _ordered(view, drills, order)
-    targets, found = Targets(), []
-    if why := rails.of_the_fault(view, spec):
-        found.append(Obstacle(Kind.IMPOSSIBLE, why))
+    spec = _requested_spec(view, drills, command)
+
+    targets = DrillTargets()
+    obstacles = []
+    if reason := rails.why_fault_impossible(view, spec):
+        obstacles.append(DrillObstacle(ObstacleKind.IMPOSSIBLE, reason))
     else:
         try:
-            targets = choose(view, spec)
-        except NoTarget as lack:
-            found.append(Obstacle(Kind.NOT_NOW if lack.for_now else Kind.IMPOSSIBLE, str(lack)))
-        named = {*order.only_copy, *drills.only_copy}
-        found += _obstacles(views, service, spec, targets, named, moments or rails.Moments(views))
-    names = [place.instance for place in targets.places]
-    outages = rails.outages(view, names) if spec.fault is not Fault.CRASH_AGENT else []
+            targets = choose_targets(view, spec)
+        except NoTarget as error:
+            kind = ObstacleKind.NOT_NOW if error.is_temporary else ObstacleKind.IMPOSSIBLE
+            obstacles.append(DrillObstacle(kind, str(error)))
+        confirmed_names = {*command.only_copy, *drills.only_copy}
+        busy_services = busy_services or rails.Moments(views)
+        obstacles += _obstacles(views, service_name, spec, targets, confirmed_names, busy_services)
+    obstacles.sort(key=lambda obstacle: list(ObstacleKind).index(obstacle.kind))
+
+    outage_texts = []
+    if spec.fault is not Fault.CRASH_AGENT:  # Tasks keep serving while their agent process is down.
+        target_names = [executor.instance for executor in targets.executors]
+        outage_texts = [outage.text for outage in rails.outages_without(view, target_names)]
     return Prospect(
         spec,
-        words(spec, targets),
-        targets.places,
+        describe_drill(spec, targets),
+        targets.executors,
         targets.hosts,
         targets.zone,
-        kinds.seconds_of(spec),
-        only_copy=bool(outages),
+        kinds.duration_seconds(spec),
+        only_copy=bool(outage_texts),
         expects_failure=kinds.expects_failure(spec),
-        obstacles=tuple(sorted(found, key=lambda each: list(Kind).index(each.kind))),
-        notes=tuple(_notes(view, drills, spec, [each.text for each in outages])),
+        obstacles=tuple(obstacles),
+        notes=tuple(_warnings(view, drills, spec, outage_texts)),
     )
 
 
-def _ordered(view: View, drills: DrillsSpec, order: RunDrill) -> DrillSpec:
-    """Return the drill with what the order changes."""
-    spec = drills.scenario(order.target)
+def _requested_spec(view: View, drills: DrillsSpec, command: RunDrill) -> DrillSpec:
+    """Return the drill's definition, with the instance and the duration from the command."""
+    drill_name = command.target
+    spec = drills.scenario(drill_name)
     if spec is None:
-        near = did_you_mean(order.target, [each.name for each in drills.scenarios])
-        raise NotFound(f"there is no drill {order.target!r}{near}; `holdfast drill list` has all")
-    instances = {f"{pod.type}-{index}" for pod, index in view.service.instances()}
-    if unknown := sorted({*order.only_copy, *filter(None, [order.instance])} - instances):
-        raise NotFound(f"{view.service.name} has no instance {unknown[0]!r}")
-    if order.instance and kinds.reach(spec) is not Hits.NOTHING:
-        if (pod := type_of(order.instance)) != spec.pod:
-            spec = replace(spec, pod=pod, task="", volume="")
-        spec = replace(spec, target=order.instance)
-    most = longest(spec.fault)
-    if not 0 <= order.seconds <= (SECONDS.convert(most) or 0):
-        raise Invalid(f"the drill {spec.name} may last for {most} at most. Nothing was done")
-    return replace(spec, seconds=order.seconds) if order.seconds and kinds.lasts(spec) else spec
+        hint = did_you_mean(drill_name, [scenario.name for scenario in drills.scenarios])
+        raise NotFound(f"there is no drill {drill_name!r}{hint}; `holdfast drill list` has all")
+    _require_known_instances(view, command)
+
+    if command.instance and kinds.scope_of(spec) is not Hits.NOTHING:
+        pod_type = type_of(command.instance)
+        if pod_type != spec.pod:
+            # The task and the volume in the definition belong to another pod type.
+            spec = replace(spec, pod=pod_type, task="", volume="")
+        spec = replace(spec, target=command.instance)
+
+    limit_text = longest(spec.fault)
+    limit_seconds = SECONDS.convert(limit_text) or 0
+    if not 0 <= command.seconds <= limit_seconds:
+        raise Invalid(f"the drill {spec.name} may last for {limit_text} at most. Nothing was done")
+    if command.seconds and kinds.has_duration(spec):
+        spec = replace(spec, seconds=command.seconds)
+    return spec
+
+
+def _require_known_instances(view: View, command: RunDrill) -> None:
+    """Raise NotFound if the command names a pod instance that the service does not define."""
+    defined_names = {f"{pod.type}-{index}" for pod, index in view.service.instances()}
+    requested_names = set(command.only_copy)
+    if command.instance:
+        requested_names.add(command.instance)
+    if unknown_names := sorted(requested_names - defined_names):
+        raise NotFound(f"{view.service.name} has no instance {unknown_names[0]!r}")
 
 
 def _obstacles(
     views: Mapping[str, View],
-    service: str,
+    service_name: str,
     spec: DrillSpec,
-    targets: Targets,
-    named: set[str],
-    moments: rails.Moments,
-) -> Iterator[Obstacle]:
-    view = views[service]
-    assert view.service.drills is not None
-    for name, other in views.items():
-        if other.drill is not None:
-            text = f"the drill {other.drill.name} of {name} is under way, and one runs at a time"
-            yield Obstacle(Kind.NOT_NOW, text)
-    probe = view.service.drills.probe
-    hosts = [
-        n for n, p in view.pods.items() if p.type == probe.pod and place_of(view, p, probe.task)
-    ]
-    if not hosts:
-        yield Obstacle(Kind.NOT_NOW, f"the probe needs an instance of {probe.pod} that runs")
-    hit = [place.instance for place in targets.places] if spec.fault in kinds.BY_EXECUTOR else []
-    yield from rails.of_executors(view, sorted({*hosts, *hit}))
+    targets: DrillTargets,
+    confirmed_names: set[str],
+    busy_services: rails.Moments,
+) -> Iterator[DrillObstacle]:
+    """Yield the obstacles to a fault that is possible in principle.
+
+    The operator has allowed the drill to hit the instances in `confirmed_names` even if no other
+    instance can stand in for them.
+    """
+    view = views[service_name]
+    for name, other_view in views.items():
+        running_drill = other_view.drill
+        if running_drill is not None:
+            text = f"the drill {running_drill.name} of {name} is under way, and one runs at a time"
+            yield DrillObstacle(ObstacleKind.NOT_NOW, text)
+    yield from _executor_obstacles(view, spec, targets)
     if view.uninstalling is not None:
-        yield Obstacle(Kind.IMPOSSIBLE, f"{service} is being uninstalled")
+        yield DrillObstacle(ObstacleKind.IMPOSSIBLE, f"{service_name} is being uninstalled")
     if spec.fault is Fault.WATCH:
+        # WATCH causes no fault, so it may also run while the service has problems.
         return
-    for name, other in views.items():
-        for stuck in (run for run in other.drills if run.awaits_undo_by_hand):
-            text = f"the fault of the drill {stuck.name} of {name} is not undone (drill-not-undone)"
-            yield Obstacle(Kind.NOT_NOW, text)
-    yield from rails.of_the_loss(view, spec, targets, named)
-    yield from moments.of(service)
-    yield from rails.of_other_services(views, service, spec, targets, moments)
-    for trouble in view.drill_site.troubles[:1]:
-        yield Obstacle(Kind.NOT_NOW, f"the scheduler has the condition {trouble}")
+
+    for name, other_view in views.items():
+        for run in other_view.drills:
+            if run.awaits_undo_by_hand:
+                text = (
+                    f"the fault of the drill {run.name} of {name} is not undone (drill-not-undone)"
+                )
+                yield DrillObstacle(ObstacleKind.NOT_NOW, text)
+    yield from rails.availability_obstacles(view, spec, targets, confirmed_names)
+    yield from busy_services.obstacles_of(service_name)
+    yield from rails.obstacles_in_other_services(views, service_name, spec, targets, busy_services)
+    scheduler_problems = view.drill_site.troubles
+    if scheduler_problems:
+        text = f"the scheduler has the condition {scheduler_problems[0]}"
+        yield DrillObstacle(ObstacleKind.NOT_NOW, text)
 
 
-def _notes(view: View, drills: DrillsSpec, spec: DrillSpec, outages: list[str]) -> Iterator[str]:
-    for text in outages[:1]:
-        yield f"Clients are not served meanwhile: {text}."
-    is_told = view.service.name in view.drill_site.told
-    if kinds.expects_failure(spec) and drills.notification and not is_told:
+def _executor_obstacles(
+    view: View, spec: DrillSpec, targets: DrillTargets
+) -> Iterator[DrillObstacle]:
+    """Yield an obstacle if no executor can run the probe, or if a needed executor is too old."""
+    assert view.service.drills is not None
+    probe = view.service.drills.probe
+    probe_instances = [
+        name
+        for name, pod in view.pods.items()
+        if pod.type == probe.pod and running_executor(view, pod, probe.task)
+    ]
+    if not probe_instances:
+        text = f"the probe needs an instance of {probe.pod} that runs"
+        yield DrillObstacle(ObstacleKind.NOT_NOW, text)
+
+    needed_instances = set(probe_instances)
+    if spec.fault in kinds.BY_EXECUTOR:
+        needed_instances.update(executor.instance for executor in targets.executors)
+    yield from rails.old_executor_obstacles(view, sorted(needed_instances))
+
+
+def _warnings(
+    view: View, drills: DrillsSpec, spec: DrillSpec, outage_texts: list[str]
+) -> Iterator[str]:
+    """Yield the facts that an operator should know before starting the drill."""
+    if outage_texts:
+        yield f"Clients are not served meanwhile: {outage_texts[0]}."
+    services_with_notify_route = view.drill_site.told
+    needs_notification = kinds.expects_failure(spec) and drills.notification
+    if needs_notification and view.service.name not in services_with_notify_route:
         yield (
             "It will fail, because no route of the scheduler's --notify gets the failures of this"
             " service. If you are alerted in another way, set `notification: optional`."

@@ -1,94 +1,172 @@
-"""Reads back what the probe has written: before the fault, and for the verdict on the data."""
+"""Reads back the test writes of a drill, and decides whether acknowledged writes are lost.
 
-from holdfast.core.drills.checker import acknowledged, lost, named
-from holdfast.core.drills.probe import Answer, Probe
-from holdfast.core.drills.scene import Scene
+A *drill* causes a fault on purpose. Meanwhile the service's *probe*, a test client, writes
+consecutive numbers. The probe's `read` command prints the numbers that the service has. The drill
+reads for two of its checks:
+
+- PROBE, before the fault, shows that the probe itself works.
+- DATA, after the recovery, shows that no acknowledged write is lost.
+
+A write counts as missing only if its acknowledgement was known before the read began. It counts as
+lost only if several reads in a row lack writes, because a read may be answered from outdated data.
+A read that fails proves neither a loss nor the absence of a loss, and is repeated.
+"""
+
+from holdfast.core.drills.checker import (
+    acknowledged_writes,
+    count_writes,
+    format_ranges,
+    lost_writes,
+)
+from holdfast.core.drills.context import DrillContext
+from holdfast.core.drills.probe import JobResult, Probe
 from holdfast.core.records.drills import Check, Writes
 from holdfast_executor.contract import drill
 
-READS = 3
-"""A write is lost when so many reads in a row lack it."""
+READS_TO_CONFIRM_LOSS = 3
+"""The check fails when this many reads in a row lack writes."""
+MAX_RESTARTS = 3
+"""How often the check DATA starts over because more writes were reported during a read."""
 PAUSE_SECONDS = 2.0
-FAILING_SECONDS = 60.0
-"""Reads that fail are repeated for so long, in one instance after the other."""
-KEPT_RANGES = 200
+"""The pause between two reads."""
+DATA_RETRY_SECONDS = 60.0
+"""For how long failing reads are repeated for the check DATA, each time in another pod instance."""
+PROBE_RETRY_SECONDS = 10.0
+"""The same limit for the check PROBE."""
+MAX_STORED_RANGES = 200
+"""How many ranges of lost writes the drill's record names. It counts all lost writes."""
 
 
-class Reading:
-    """A write counts as missing only if its acknowledgement was known before the read began."""
+class ReadBack:
+    """The series of reads that decides one check, PROBE or DATA."""
 
-    def __init__(self, scene: Scene, probe: Probe, check: Check) -> None:
-        self._scene, self._probe, self._check = scene, probe, check
-        self._wanted: list[Writes] | None = None
-        self._reads = self._repeats = self._failures = 0
-        self._next = 0.0
+    def __init__(self, context: DrillContext, probe: Probe, check: Check) -> None:
+        self._context = context
+        """The drill's record (`run`) and the current time."""
+        self._probe = probe
+        self._check = check
+        """The check that this series decides."""
+        self._expected: list[Writes] | None = None
+        """The writes that were acknowledged when the current read began. None between reads."""
+        self._completed_reads = 0
+        """The number of reads that have returned numbers since the check last started over."""
+        self._restarts = 0
+        """How often the check has started over."""
+        self._failed_reads = 0
+        """The number of reads that have ended with an error."""
+        self._next_read_at = 0.0
+        """The earliest time of the next read."""
         self._failing_since: float | None = None
+        """When the current series of errors began. None if the last read did not fail."""
 
     def step(self) -> bool:
-        """Return True once the check has its outcome."""
-        scene = self._scene
-        if scene.has(self._check):
+        """Start or poll a read. Return True once the check has passed or failed."""
+        context = self._context
+        if context.has_finding(self._check):
             return True
-        if scene.now < self._next:
+        if context.now < self._next_read_at:
             return False
-        if self._wanted is None:
-            self._wanted = acknowledged(scene.run)
-        if (answer := self._probe.ask(drill.READ, self._failures)) is not None:
-            wanted, self._wanted, self._next = self._wanted, None, scene.now + PAUSE_SECONDS
-            (self._failed if answer.failure else self._judge)(answer, wanted)
-        return scene.has(self._check)
+        if self._expected is None:
+            self._expected = acknowledged_writes(context.run)
 
-    def _failed(self, answer: Answer, wanted: list[Writes]) -> None:
-        scene = self._scene
-        self._failures += 1
-        self._failing_since = self._failing_since or scene.now
-        patience = FAILING_SECONDS if self._check is Check.DATA else FAILING_SECONDS / 6
-        if scene.now - self._failing_since >= patience:
-            count, where = sum(each.count for each in wanted), answer.instance or "any instance"
-            text = (
-                f"{count} acknowledged writes could not be read back in {where}: {answer.failure}"
-            )
-            scene.judge(self._check, False, text)
-
-    def _judge(self, answer: Answer, wanted: list[Writes]) -> None:
-        scene = self._scene
-        self._reads, self._failing_since = self._reads + 1, None
-        missing = lost(wanted, answer.found)
-        if self._check is Check.DATA and not missing:
-            late = acknowledged(scene.run)  # with those that were reported during the read
-            if not lost(late, answer.found):
-                wanted = late
-            elif self._repeats < READS:
-                self._reads, self._repeats = 0, self._repeats + 1
-                return
-        count, gone = (sum(each.count for each in some) for some in (wanted, missing))
-        if missing and self._reads < READS:
-            return
-        if self._check is Check.DATA:
-            scene.change(lost=tuple(missing[:KEPT_RANGES]), lost_count=gone)
-        if missing and self._check is Check.DATA:
-            text = f"{gone} of {count} acknowledged writes are lost: {named(missing)}"
-        elif missing:
-            text = (
-                f"before any fault, `read` in {answer.instance} lacks {gone} of {count}"
-                f" acknowledged writes: {named(missing)}"
-            )
-        elif self._check is Check.PROBE and (strange := self._strange(answer)) is not None:
-            scene.judge(
-                self._check, False, f"`read` prints {strange}, which this drill never wrote"
-            )
-            return
+        result = self._probe.poll_job(drill.READ, attempt=self._failed_reads)
+        if result is None:
+            return False  # The read still runs.
+        expected = self._expected
+        self._expected = None
+        self._next_read_at = context.now + PAUSE_SECONDS
+        if result.failure:
+            self._on_read_failed(result, expected)
         else:
-            but = ", but the first read lacked some" if self._reads > 1 else ""
-            text = f"all {count} acknowledged writes were read back{but}"
-        scene.judge(self._check, not missing, text)
+            self._on_read_completed(result, expected)
+        return context.has_finding(self._check)
 
-    def _strange(self, answer: Answer) -> int | None:
-        """A probe that prints any number could find no loss."""
-        jobs = {each.job for each in self._scene.run.writers}
-        for first, last in answer.found:
-            job = first // drill.NUMBERS_OF_A_JOB
-            if job not in jobs or not first % drill.NUMBERS_OF_A_JOB:
+    def _on_read_failed(self, result: JobResult, expected: list[Writes]) -> None:
+        """Count the error, and fail the check if reads have failed for too long."""
+        context = self._context
+        self._failed_reads += 1
+        self._failing_since = self._failing_since or context.now
+        retry_seconds = DATA_RETRY_SECONDS if self._check is Check.DATA else PROBE_RETRY_SECONDS
+        if context.now - self._failing_since >= retry_seconds:
+            instance = result.instance or "any instance"
+            context.fail_check(
+                self._check,
+                f"{count_writes(expected)} acknowledged writes could not be read back in"
+                f" {instance}: {result.failure}",
+            )
+
+    def _on_read_completed(self, result: JobResult, expected: list[Writes]) -> None:
+        """Compare the numbers with the expected writes. Decide the check, or await another read."""
+        self._completed_reads += 1
+        self._failing_since = None
+        missing = lost_writes(expected, result.numbers)
+        if missing:
+            if self._completed_reads >= READS_TO_CONFIRM_LOSS:
+                self._fail_for_loss(result, expected, missing)
+        elif self._check is Check.DATA:
+            self._conclude_data_check(result, expected)
+        else:
+            self._conclude_probe_check(result, expected)
+
+    def _fail_for_loss(
+        self, result: JobResult, expected: list[Writes], missing: list[Writes]
+    ) -> None:
+        expected_count = count_writes(expected)
+        missing_count = count_writes(missing)
+        numbers = format_ranges(missing)
+        if self._check is Check.DATA:
+            stored_ranges = tuple(missing[:MAX_STORED_RANGES])
+            self._context.update_run(lost=stored_ranges, lost_count=missing_count)
+            text = f"{missing_count} of {expected_count} acknowledged writes are lost: {numbers}"
+        else:
+            text = (
+                f"before any fault, `read` in {result.instance} lacks {missing_count} of"
+                f" {expected_count} acknowledged writes: {numbers}"
+            )
+        self._context.fail_check(self._check, text)
+
+    def _conclude_data_check(self, result: JobResult, expected: list[Writes]) -> None:
+        """Pass the check DATA after a read that has found all expected writes, or start over.
+
+        More acknowledgements may have been reported during the read. If the read lacks these
+        writes, they are not lost yet, but new reads must search for them.
+        """
+        acknowledged_by_now = acknowledged_writes(self._context.run)
+        if not lost_writes(acknowledged_by_now, result.numbers):
+            expected = acknowledged_by_now
+        elif self._restarts < MAX_RESTARTS:
+            self._completed_reads = 0
+            self._restarts += 1
+            return
+        self._context.update_run(lost=(), lost_count=0)
+        self._pass(expected)
+
+    def _conclude_probe_check(self, result: JobResult, expected: list[Writes]) -> None:
+        """Pass the check PROBE, unless the read has printed a number that was never written.
+
+        A probe that prints arbitrary numbers could never find a loss.
+        """
+        number = self._foreign_number(result)
+        if number is None:
+            self._pass(expected)
+        else:
+            text = f"`read` prints {number}, which this drill never wrote"
+            self._context.fail_check(self._check, text)
+
+    def _pass(self, expected: list[Writes]) -> None:
+        caveat = ", but the first read lacked some" if self._completed_reads > 1 else ""
+        text = f"all {count_writes(expected)} acknowledged writes were read back{caveat}"
+        self._context.pass_check(self._check, text)
+
+    def _foreign_number(self, result: JobResult) -> int | None:
+        """Return a number in the result that no writer of this drill can have written, or None.
+
+        Each writer has its own block of numbers: job 3 writes 3000001, 3000002 and so on.
+        """
+        writer_jobs = {writer.job for writer in self._context.run.writers}
+        for first, last in result.numbers:
+            job, position_in_block = divmod(first, drill.NUMBERS_OF_A_JOB)
+            if job not in writer_jobs or position_in_block == 0:
                 return first
             if last // drill.NUMBERS_OF_A_JOB != job:
                 return last

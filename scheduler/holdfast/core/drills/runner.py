@@ -1,16 +1,30 @@
-"""Runs the drills of a framework, one at a time: on an operator's order, or by a schedule."""
+"""Runs the drills of all services of a framework, one drill at a time.
+
+A *drill* causes a fault on purpose, such as killing a task, to test that a service survives it. An
+operator or a schedule starts a drill. Each execution is a *run*, with one record in ZooKeeper.
+
+Each service has its own *core*, the scheduling logic that turns events into *effects* (writes to
+ZooKeeper, messages and replies). Drills run outside the cores, because the loss of a machine may
+hit several services. The framework queues the drills' events here, steps the cores, and then calls
+`DrillRunner.step`. Like a core, the runner does no input or output, and only returns effects.
+
+A core does not know its drill runs. So the runner adds the runs to the *view* of each service, the
+immutable snapshot that the API reads.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from hashlib import sha256
+from typing import NamedTuple
 
 from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.drills import kinds, rails, schedule
+from holdfast.core.drills.context import DrillContext, DrilledService
 from holdfast.core.drills.log import DrillLog
+from holdfast.core.drills.obstacle import DrillObstacle, ObstacleKind
 from holdfast.core.drills.phases import Drill
-from holdfast.core.drills.prospect import Kind, prospect
-from holdfast.core.drills.scene import Scene, Service
+from holdfast.core.drills.prospect import Prospect, prospect
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.errors import CommandRefused, Conflict, Outcome
 from holdfast.core.records.drill_site import NO_SITE, DrillSite
@@ -18,245 +32,368 @@ from holdfast.core.records.drills import Check, DrillRun, Happening, Phase, open
 from holdfast.core.records.load import Stored
 from holdfast.core.view import View
 
-SCHEDULE_SECONDS = 10.0
+SCHEDULE_POLL_SECONDS = 10.0
+"""The interval at which the runner checks whether a scheduled drill is due."""
+RUN_ID_LENGTH = 12
+"""The number of hexadecimal digits in the id of a run."""
 
 
-class _Refused(Conflict):
-    def __init__(self, text: str, kind: Kind) -> None:
+class DrillOutput(NamedTuple):
+    """The result of one step of the runner, for one service."""
+
+    service_name: str
+    effects: list[Effect]
+    """The writes, messages, replies and log lines to carry out."""
+    needs_step: bool
+    """Whether the runner has changed the service, so that its core must take another step."""
+
+
+class _DrillRefused(Conflict):
+    """The refusal to start a drill because of an obstacle."""
+
+    def __init__(self, text: str, kind: ObstacleKind) -> None:
         super().__init__(text)
         self.kind = kind
+        """The kind of the obstacle, which the reply passes on to the client."""
 
 
 class DrillRunner:
-    """Steps after the services. It keeps their runs, and adds them to their snapshots."""
+    """The owner of the running drill, and of the recent drill runs of all services."""
 
-    def __init__(self, services: Mapping[str, Service], new_id: Callable[[], str]) -> None:
-        """`services` is kept up to date by the framework."""
-        self._services, self._new_id = services, new_id
+    def __init__(self, services: Mapping[str, DrilledService], new_id: Callable[[], str]) -> None:
+        self._services = services
+        """All services, by name. The framework keeps this mapping up to date."""
+        self._new_id = new_id
+        """Returns a unique text, from which the id of a run is derived."""
         self._logs: dict[str, DrillLog] = {}
+        """The recent runs, by service name. A service that never used drills has no entry."""
         self._site = NO_SITE
         self._drill: Drill | None = None
-        self._held: dict[str, frozenset[str]] = {}
-        self._events: list[ev.DrillEvent | od.DrillCommand] = []
-        self._shown: dict[str, tuple[View, View]] = {}
-        self._next_look = 0.0
+        """The running drill, if there is one."""
+        self._blocked_services: dict[str, frozenset[str]] = {}
+        """The services in which the drill blocks other work, each with the pod instances that the
+        drill has taken down. An empty set blocks only the automatic growth of volumes."""
+        self._queue: list[ev.DrillEvent | od.DrillCommand] = []
+        """The events and commands for the next step."""
+        self._view_cache: dict[str, tuple[View, View]] = {}
+        """By service name: the core's last view, and the same view with the drills added."""
+        self._next_schedule_poll = 0.0
+        """The time at which the schedules are checked next."""
 
-    def load(self, name: str, stored: Stored) -> None:
-        """Take in the records of a service."""
+    # -- Services -----------------------------------------------------------------------------
+
+    def load(self, service_name: str, stored: Stored) -> None:
+        """Load a service's runs from its records, and resume the drill of a previous scheduler."""
         log = DrillLog(stored)
-        if log.runs or log.has_news:
-            self._logs[name] = log
+        if log.runs or log.has_pending_warnings:
+            self._logs[service_name] = log
         if log.runs and log.runs[-1].is_running and self._drill is None:
-            scene = Scene(name, log.runs[-1], inherited=True)
-            self._drill = Drill(scene, self._services[name].ledger.service.drills)
+            context = DrillContext(service_name, log.runs[-1], inherited=True)
+            self._drill = Drill(context, self._services[service_name].ledger.service.drills)
 
-    def forget(self, name: str) -> None:
-        """The service is gone."""
-        self._logs.pop(name, None)
-        self._shown.pop(name, None)
-        if self._drill is not None and self._drill.scene.name == name:
+    def forget(self, service_name: str) -> None:
+        """Drop the runs and the running drill of a service that was removed."""
+        self._logs.pop(service_name, None)
+        self._view_cache.pop(service_name, None)
+        if self._drill is not None and self._drill.context.service_name == service_name:
             self._drill = None
 
     def refusal(self, command: od.Command) -> str | None:
-        """Return why a service must stay: with its records, the last word of a fault would go."""
+        """Return why an uninstall must be refused. None if it may run, or for any other command.
+
+        An uninstall deletes the drill's record. If a fault such as a network partition is still in
+        effect, nothing would undo the fault or remind the operator of it.
+        """
         log = self._logs.get(command.service)
-        for run in log.runs if log and isinstance(command, od.UninstallService) else ():
+        if log is None or not isinstance(command, od.UninstallService):
+            return None
+        for run in log.runs:
+            needs_undo_command = run.spec.fault in kinds.BY_SHELL_COMMAND and run.undone_at is None
             if run.awaits_undo_by_hand:
                 remedy = "Undo it by hand, and type `holdfast drill dismiss`"
-            elif run.is_running and run.spec.fault in kinds.BY_COMMAND and run.undone_at is None:
+            elif run.is_running and needs_undo_command:
                 remedy = "Type `holdfast drill stop`, and wait for its end"
             else:
                 continue
             return f"the fault of the drill {run.name} is not undone. Nothing was changed. {remedy}"
         return None
 
-    def take(self, event: ev.DrillEvent | od.DrillCommand) -> None:
-        """Note an event for the next `step`."""
-        self._events.append(event)
+    # -- Views --------------------------------------------------------------------------------
 
     @property
     def changing(self) -> Iterable[str]:
-        """The services for which `shown` can change although they have not."""
+        """The services for which `with_drills` may change although the core's view has not."""
         return self._logs
 
     @property
     def site(self) -> DrillSite:
-        """What the process has for drills. `shown` adds it to each service that defines some."""
+        """Facts about the scheduler's process, such as whether a standby could take over."""
         return self._site
 
-    def shown(self, name: str, view: View) -> View:
-        """Return the snapshot of a service with its drills."""
-        log = self._logs.get(name)
+    def shown(self, service_name: str, view: View) -> View:
+        """Return the core's view with the service's runs, the `site` and the schedule's state.
+
+        The result is the same object as long as none of these has changed.
+        """
+        log = self._logs.get(service_name)
         if log is None and view.service.drills is None:
             return view
-        runs, wait = (log.runs, log.wait) if log else ((), "")
-        base, known = self._shown.get(name, (None, view))
-        is_same = known.drills is runs and known.drill_site is self._site
-        if base is not view or not is_same or known.drill_wait != wait:
-            known = replace(view, drills=runs, drill_site=self._site, drill_wait=wait)
-            self._shown[name] = view, known
-        return known
+        runs = log.runs if log else ()
+        wait_reason = log.wait_reason if log else ""
 
-    def hold(self, now: float) -> set[str]:
-        """Tell each gate which instances a drill has taken. Return for whom that is news."""
-        held: dict[str, frozenset[str]] = {}
-        if self._drill is not None and self._drill.holds:
-            scene, run = self._drill.scene, self._drill.scene.run
-            if scene.name in self._held:
-                return set()
-            hit = rails.bystanders(self._views(now), scene.name, run.spec, run.hosts, run.zone)
-            held = {name: frozenset(names) for name, names in hit.items()}
-            held[scene.name] = frozenset(run.instances)
-        elif self._drill is not None and self._drill.has_filled:
-            held = {self._drill.scene.name: frozenset()}
-        if held == self._held:
-            return set()
-        changed = {name for name in (*held, *self._held) if name in self._services}
-        has_filled = self._drill is not None and self._drill.has_filled
-        for name in changed:
-            self._services[name].core.drills.hold(held.get(name, frozenset()), has_filled)
-        self._held = held
-        return changed
+        if service_name in self._view_cache:
+            core_view, extended_view = self._view_cache[service_name]
+            is_current = (
+                core_view is view
+                and extended_view.drills is runs
+                and extended_view.drill_site is self._site
+                and extended_view.drill_wait == wait_reason
+            )
+            if is_current:
+                return extended_view
+        extended_view = replace(view, drills=runs, drill_site=self._site, drill_wait=wait_reason)
+        self._view_cache[service_name] = (view, extended_view)
+        return extended_view
 
-    def step(self, now: float) -> Iterator[tuple[str, list[Effect], bool]]:
-        """Yield by service what is to be done, and whether its core has to take another step."""
-        out: dict[str, list[Effect]] = {}
-        touched: set[str] = set()
-        events, self._events = self._events, []
-        for event in events:
+    def _all_views(self, now: float) -> dict[str, View]:
+        return {
+            name: self.shown(name, service.view(now)) for name, service in self._services.items()
+        }
+
+    # -- Steps --------------------------------------------------------------------------------
+
+    def take(self, event: ev.DrillEvent | od.DrillCommand) -> None:
+        """Queue an event or a command for the next `step`."""
+        self._queue.append(event)
+
+    def step(self, now: float) -> Iterator[DrillOutput]:
+        """Process the queue, advance the running drill, and yield the results by service."""
+        commands = self._process_events(now)
+        scheduled_command = self._poll_schedules(now)
+        if scheduled_command is not None:
+            commands.append(scheduled_command)
+
+        effects: dict[str, list[Effect]] = {}
+        services_to_step: set[str] = set()
+        for command in commands:
+            if command.service in self._services:
+                effects.setdefault(command.service, []).extend(self._on_command(command, now))
+                services_to_step.add(command.service)
+
+        drill = self._drill
+        if drill is not None:
+            context = drill.context
+            drill.step()
+            self._logs[context.service_name].put(context.run)
+            effects.setdefault(context.service_name, []).extend(context.effects)
+            services_to_step |= context.services_to_step
+            context.effects.clear()
+            context.services_to_step.clear()
+            if not context.run.is_running:
+                self._drill = None
+        services_to_step |= self.hold(now)
+
+        for name in sorted({*self._logs, *effects, *services_to_step}):
+            log = self._logs.get(name)
+            log_effects = list(log.take_effects(now)) if log else []
+            service_effects = [*log_effects, *effects.get(name, ())]
+            if service_effects or name in services_to_step:
+                yield DrillOutput(name, service_effects, needs_step=name in services_to_step)
+
+    def _process_events(self, now: float) -> list[od.DrillCommand]:
+        """Empty the queue: handle its events, and return its commands."""
+        queue = self._queue
+        self._queue = []
+        for event in queue:
             if isinstance(event, ev.DrillSiteChanged):
                 self._site = event.site
-        self._prepare(now)
-        for event in events:
-            if not isinstance(event, od.Command):
-                self._learn(event, now)
-        commands = [event for event in events if isinstance(event, od.Command)]
-        for command in (*commands, *self._scheduled(now)):
-            if command.service in self._services:
-                out.setdefault(command.service, []).extend(self._answer(command, now))
-                touched.add(command.service)
-        if (drill := self._drill) is not None:
-            scene = drill.scene
-            drill.step()
-            self._logs[scene.name].put(scene.run)
-            out.setdefault(scene.name, []).extend(scene.out)
-            touched |= scene.touched
-            scene.out.clear()
-            scene.touched.clear()
-            self._drill = drill if scene.run.is_running else None
-        touched |= self.hold(now)
-        for name in sorted({*self._logs, *out, *touched}):
-            stored = list(self._logs[name].take(now)) if name in self._logs else []
-            if stored or out.get(name) or name in touched:
-                yield name, [*stored, *out.get(name, ())], name in touched
+        self._refresh_context(now)
 
-    def _prepare(self, now: float) -> None:
+        commands: list[od.DrillCommand] = []
+        for event in queue:
+            if isinstance(event, od.Command):
+                commands.append(event)
+            else:
+                self._on_event(event, now)
+        return commands
+
+    def _refresh_context(self, now: float) -> None:
+        """Give the running drill the inputs of this step."""
         if self._drill is not None:
-            scene = self._drill.scene
-            scene.services, scene.site, scene.now = self._services, self._site, now
+            context = self._drill.context
+            context.services = self._services
+            context.site = self._site
+            context.now = now
 
-    def _views(self, now: float) -> dict[str, View]:
-        return {name: self.shown(name, each.view(now)) for name, each in self._services.items()}
-
-    def _learn(self, event: ev.DrillEvent, now: float) -> None:
-        if (drill := self._drill) is None:
+    def _on_event(self, event: ev.DrillEvent, now: float) -> None:
+        """Pass an event to the running drill. Late events of earlier runs are dropped."""
+        drill = self._drill
+        if drill is None:
             return
+        run_id = drill.context.run.id
         match event:
-            case ev.DrillReported(executor_id, report) if report.drill == drill.scene.run.id:
-                drill.scene.executors.reported(executor_id, report, now)
-            case ev.FaultCommandEnded() if event.id == drill.scene.run.id:
-                drill.means.command_ended(event)
-            case ev.DrillTold() if event.id == drill.scene.run.id:
-                drill.verdict.told(event.route)
+            case ev.DrillReported(executor_id, report) if report.drill == run_id:
+                drill.context.executors.on_report(executor_id, report, now)
+            case ev.FaultCommandEnded() if event.id == run_id:
+                drill.driver.on_shell_command_ended(event)
+            case ev.DrillTold() if event.id == run_id:
+                drill.verdict.on_notification_accepted(event.route)
             case _:
                 pass
 
-    def _scheduled(self, now: float) -> Iterator[od.RunDrill]:
-        if now < self._next_look or self._drill is not None:
-            return
-        self._next_look = now + SCHEDULE_SECONDS
+    def _poll_schedules(self, now: float) -> od.RunDrill | None:
+        """Return the command for a scheduled drill that can begin now, or None."""
+        if now < self._next_schedule_poll or self._drill is not None:
+            return None
+        self._next_schedule_poll = now + SCHEDULE_POLL_SECONDS
         for name, service in self._services.items():
             drills = service.ledger.service.drills
-            if drills is None or drills.schedule is None or service.ledger.deployed is None:
+            if drills is None or drills.schedule is None:
                 continue
+            if service.ledger.deployed is None:
+                continue  # The first deployment is not complete.
             log = self._logs.setdefault(name, DrillLog({}))
-            is_due = schedule.is_due(self.shown(name, service.view(now)), drills.schedule, now)
-            order = schedule.next_order(self._views(now), name, now) if is_due else ""
-            log.wait = order if isinstance(order, str) else ""
-            if isinstance(order, od.RunDrill):
-                yield order
-                return
+            if not schedule.is_due(self.shown(name, service.view(now)), drills.schedule, now):
+                log.wait_reason = ""
+                continue
+            command_or_reason = schedule.next_drill_or_reason(self._all_views(now), name, now)
+            if isinstance(command_or_reason, od.RunDrill):
+                log.wait_reason = ""
+                return command_or_reason
+            log.wait_reason = command_or_reason
+        return None
 
-    # -- commands -----------------------------------------------------------------------------
+    def hold(self, now: float) -> set[str]:
+        """Block or unblock other work in the services that the running drill hits.
 
-    def _answer(self, command: od.DrillCommand, now: float) -> list[Effect]:
-        body: dict[str, str] = {}
+        While a drill has taken instances down, their services must stop no other instance on
+        purpose. After a drill has filled a volume, the volume must not grow automatically.
+        Return the services whose cores were updated.
+        """
+        drill = self._drill
+        blocked: dict[str, frozenset[str]] = {}
+        if drill is not None and drill.blocks_other_stops:
+            if drill.context.service_name in self._blocked_services:
+                return set()  # The blocks stay as they were set when the fault began.
+            blocked = self._instances_taken_down(drill.context, now)
+        elif drill is not None and drill.blocks_volume_growth:
+            blocked = {drill.context.service_name: frozenset()}
+        if blocked == self._blocked_services:
+            return set()
+
+        updated = {name for name in (*blocked, *self._blocked_services) if name in self._services}
+        blocks_growth = drill is not None and drill.blocks_volume_growth
+        for name in updated:
+            self._services[name].core.drills.hold(blocked.get(name, frozenset()), blocks_growth)
+        self._blocked_services = blocked
+        return updated
+
+    def _instances_taken_down(self, context: DrillContext, now: float) -> dict[str, frozenset[str]]:
+        """Return the drill's targets and other services' instances on its machines, by service."""
+        run = context.run
+        views = self._all_views(now)
+        bystanders = rails.bystanders(views, context.service_name, run.spec, run.hosts, run.zone)
+        instances = {name: frozenset(names) for name, names in bystanders.items()}
+        instances[context.service_name] = frozenset(run.instances)
+        return instances
+
+    # -- Commands -----------------------------------------------------------------------------
+
+    def _on_command(self, command: od.DrillCommand, now: float) -> list[Effect]:
+        """Carry out a command. Return its reply, and its entry in the service's journal."""
         try:
             if isinstance(command, od.RunDrill):
-                outcome, body = Outcome.DONE, self._run(command, now)
+                reply = self._start_drill(command, now)
             elif isinstance(command, od.StopDrill):
-                outcome, body = self._stop(command)
+                reply = self._stop_drill(command)
             else:
-                outcome, body = self._dismiss(command)
+                reply = self._dismiss_failures(command)
         except CommandRefused as refusal:
-            outcome, body = refusal.outcome, {"message": str(refusal)}
-            if isinstance(refusal, _Refused):
+            body = {"message": str(refusal)}
+            if isinstance(refusal, _DrillRefused):
                 body["obstacle"] = refusal.kind
-        reply = Reply(command.id, outcome, body)
+            reply = Reply(command.id, refusal.outcome, body)
         ledger = self._services[command.service].ledger
         return [reply, ledger.journal_command(command.by, command.words(), reply, now)]
 
-    def _run(self, order: od.RunDrill, now: float) -> dict[str, str]:
-        name = order.service
-        found = prospect(self._views(now), name, order)
-        waits = next((each for each in found.obstacles if each.kind is Kind.NOT_NOW), None)
-        first = found.obstacles[0] if found.obstacles else None
-        if first is not None and (first.kind is not Kind.UNSAFE or waits):
-            why = waits if waits and first.kind is Kind.UNSAFE else first
-            raise _Refused(f"{found.spec.name} was not started: {why.text}", why.kind)
-        log = self._logs.setdefault(name, DrillLog({}))
-        ledger = self._services[name].ledger
-        run = DrillRun(
-            id=sha256(self._new_id().encode()).hexdigest()[:12],
+    def _start_drill(self, command: od.RunDrill, now: float) -> Reply:
+        """Start a drill, or raise a CommandRefused."""
+        service_name = command.service
+        preview = prospect(self._all_views(now), service_name, command)
+        obstacle = _refusing_obstacle(preview.obstacles)
+        if obstacle is not None:
+            text = f"{preview.spec.name} was not started: {obstacle.text}"
+            raise _DrillRefused(text, obstacle.kind)
+
+        log = self._logs.setdefault(service_name, DrillLog({}))
+        run = self._new_run(command, preview, log, now)
+        context = DrillContext(service_name, run, inherited=False)
+        self._drill = Drill(context, self._services[service_name].ledger.service.drills)
+        self._refresh_context(now)
+        context.add_to_timeline(Happening.BEGAN, f"the probe starts; then: {preview.words}")
+        if preview.obstacles:
+            # The first obstacle is UNSAFE: the service would not survive the fault. That is the
+            # drill's result, so the drill fails immediately and causes no fault.
+            text = f"no fault was caused, because {preview.obstacles[0].text}"
+            context.fail_check(Check.PLACEMENT, text)
+            context.update_run(phase=Phase.ENDED, ended_at=now)
+            context.add_to_timeline(Happening.ENDED, "the drill has FAILED")
+        log.put(context.run)
+        body = {"message": f"{run.name} has begun: {preview.words}", "drill": run.id}
+        return Reply(command.id, Outcome.DONE, body)
+
+    def _new_run(
+        self, command: od.RunDrill, preview: Prospect, log: DrillLog, now: float
+    ) -> DrillRun:
+        return DrillRun(
+            id=sha256(self._new_id().encode()).hexdigest()[:RUN_ID_LENGTH],
             number=log.runs[-1].number + 1 if log.runs else 1,
-            spec=found.spec,
-            by=order.by,
-            words=found.words,
+            spec=preview.spec,
+            by=command.by,
+            words=preview.words,
             began=now,
-            config_id=ledger.target_id,
-            targets=found.targets,
-            hosts=found.hosts,
-            zone=found.zone,
-            only_copy=found.only_copy,
-            expects_failure=found.expects_failure,
+            config_id=self._services[command.service].ledger.target_id,
+            targets=preview.targets,
+            hosts=preview.hosts,
+            zone=preview.zone,
+            only_copy=preview.only_copy,
+            expects_failure=preview.expects_failure,
             phase_at=now,
         )
-        self._drill = Drill(Scene(name, run, inherited=False), ledger.service.drills)
-        self._prepare(now)
-        scene = self._drill.scene
-        scene.note(Happening.BEGAN, f"the probe starts; then: {found.words}")
-        if first is not None:
-            scene.judge(Check.PLACEMENT, False, f"no fault was caused, because {first.text}")
-            scene.change(phase=Phase.ENDED, ended_at=now)
-            scene.note(Happening.ENDED, "the drill has FAILED")
-        log.put(scene.run)
-        return {"message": f"{run.name} has begun: {found.words}", "drill": run.id}
 
-    def _stop(self, command: od.StopDrill) -> tuple[Outcome, dict[str, str]]:
+    def _stop_drill(self, command: od.StopDrill) -> Reply:
         drill = self._drill
-        if drill is None or not drill.scene.run.is_running:
-            return Outcome.UNCHANGED, {"message": "no drill is under way; nothing was changed"}
-        if drill.scene.name != command.service:
-            raise Conflict(f"the drill under way is one of {drill.scene.name}. Stop it there")
-        return Outcome.DONE, {"message": drill.stop(command.by), "drill": drill.scene.run.id}
+        if drill is None or not drill.context.run.is_running:
+            body = {"message": "no drill is under way; nothing was changed"}
+            return Reply(command.id, Outcome.UNCHANGED, body)
+        context = drill.context
+        if context.service_name != command.service:
+            raise Conflict(f"the drill under way is one of {context.service_name}. Stop it there")
+        message = drill.on_stop_command(command.by)
+        return Reply(command.id, Outcome.DONE, {"message": message, "drill": context.run.id})
 
-    def _dismiss(self, command: od.DismissDrill) -> tuple[Outcome, dict[str, str]]:
+    def _dismiss_failures(self, command: od.DismissDrill) -> Reply:
+        """Mark the failed runs of the named drill, or of all drills, as seen by an operator."""
         log = self._logs.get(command.service, DrillLog({}))
         names = [run.name for run in open_failures(log.runs) if command.target in ("", run.name)]
         if not names:
-            return Outcome.UNCHANGED, {"message": "no such failed drill is open; nothing changed"}
+            body = {"message": "no such failed drill is open; nothing changed"}
+            return Reply(command.id, Outcome.UNCHANGED, body)
         for run in log.runs:
             if run.name in names and run.failures and not run.is_running:
                 log.put(replace(run, seen=True))
         text = f"the failure of {', '.join(dict.fromkeys(names))} is dismissed. Its report is kept"
-        return Outcome.DONE, {"message": text}
+        return Reply(command.id, Outcome.DONE, {"message": text})
+
+
+def _refusing_obstacle(obstacles: tuple[DrillObstacle, ...]) -> DrillObstacle | None:
+    """Return the obstacle for which a drill is refused, or None if the drill starts.
+
+    The obstacles are sorted with the most decisive first. UNSAFE refuses no drill: the drill starts
+    and is recorded as failed. But a temporary obstacle (NOT_NOW) still refuses such a drill.
+    """
+    if not obstacles:
+        return None
+    if obstacles[0].kind is not ObstacleKind.UNSAFE:
+        return obstacles[0]
+    return next((obstacle for obstacle in obstacles if obstacle.kind is ObstacleKind.NOT_NOW), None)

@@ -7,9 +7,9 @@ import pytest
 
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.drills import checker, log, prospect, rails, reading, schedule
-from holdfast.core.drills.executors import Executors
-from holdfast.core.drills.faults.by_executor import ByExecutor
-from holdfast.core.drills.faults.by_scheduler import SchedulerFailover
+from holdfast.core.drills.executors import ExecutorChannel
+from holdfast.core.drills.faults.by_executor import ExecutorFaultDriver
+from holdfast.core.drills.faults.by_scheduler import SchedulerFailoverDriver
 from holdfast.core.drills.phases import Drill
 from holdfast.core.drills.verdict import Verdict
 from tests.simulation.parts.drills.stories import story
@@ -23,12 +23,12 @@ def starts_a_second_drill(patch):
 
 
 def stores_its_decisions_later(patch):
-    patch.setattr(log, "_decided", lambda run: None)
-    patch.setattr(log, "STORE_SECONDS", 10.0)
+    patch.setattr(log, "_without_writer_progress", lambda run: None)
+    patch.setattr(log, "STORE_INTERVAL_SECONDS", 10.0)
 
 
 def overlooks_open_conditions(patch):
-    patch.setattr(rails, "of_the_moment", lambda view: iter(()))
+    patch.setattr(rails, "busy_service_obstacles", lambda view: iter(()))
 
 
 def ignores_max_unavailable(patch):
@@ -41,19 +41,23 @@ def hits_an_only_copy(patch):
 
 
 def goes_on_when_drills_are_off(patch):
-    patch.setattr(Drill, "_follow_definition", lambda self: None)
+    patch.setattr(Drill, "_stop_if_service_changed", lambda self: None)
 
 
 def ignores_the_hours(patch):
-    patch.setattr(schedule, "why_closed", lambda *arguments: "")
+    patch.setattr(schedule, "why_outside_hours", lambda *arguments: None)
 
 
 def sends_the_deadline_by_its_own_clock(patch):
-    patch.setattr(Executors, "its", lambda self, place, at: at)
+    patch.setattr(ExecutorChannel, "to_executor_time", lambda self, place, at: at)
 
 
 def takes_the_order_for_the_undoing(patch):
-    patch.setattr(ByExecutor, "undo", lambda self: self.undone(self.scene.now, "thawed") or True)
+    patch.setattr(
+        ExecutorFaultDriver,
+        "undo",
+        lambda self: self.record_fault_undone(self.context.now, "thawed") or True,
+    )
 
 
 def lets_others_stop(patch):
@@ -61,7 +65,7 @@ def lets_others_stop(patch):
 
 
 def finds_every_write(patch):
-    patch.setattr(reading, "lost", lambda written, found: [])
+    patch.setattr(reading, "lost_writes", lambda written, found: [])
 
 
 def counts_unanswered_writes(patch):
@@ -69,26 +73,30 @@ def counts_unanswered_writes(patch):
         writers = (each.acknowledged for each in run.writers if each.acknowledged)
         return [replace(each[0], last=each[-1].last) for each in writers]
 
-    assert reading.acknowledged is checker.acknowledged
-    patch.setattr(reading, "acknowledged", acknowledged)
+    assert reading.acknowledged_writes is checker.acknowledged_writes
+    patch.setattr(reading, "acknowledged_writes", acknowledged)
 
 
 def waits_for_no_notification(patch):
-    patch.setattr(Verdict, "is_told", True)
-    patch.setattr(Verdict, "_look_at_notification", lambda self: None)
+    patch.setattr(Verdict, "is_notification_settled", True)
+    patch.setattr(Verdict, "_check_notification", lambda self: None)
 
 
 def takes_the_order_for_the_fault(patch):
-    patch.setattr(SchedulerFailover, "begin", lambda self: self.proven(self.scene.now, "ended"))
-    patch.setattr(SchedulerFailover, "follow", lambda self: True)
+    patch.setattr(
+        SchedulerFailoverDriver,
+        "begin",
+        lambda self: self.record_fault_began(self.context.now, "ended"),
+    )
+    patch.setattr(SchedulerFailoverDriver, "poll", lambda self: True)
 
 
 def reads_times_by_the_executors_clock(patch):
-    patch.setattr(Executors, "ours", lambda self, place, clock: clock)
+    patch.setattr(ExecutorChannel, "to_scheduler_time", lambda self, place, clock: clock)
 
 
 def never_ends_its_fault(patch):
-    patch.setattr(Drill, "_is_time", lambda self: False)
+    patch.setattr(Drill, "_is_time_to_undo", lambda self: False)
 
 
 KILL, FREEZE = "30:run_kill-task:0", "30:run_long-freeze:0"

@@ -4,8 +4,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.core.drills import checker
-from holdfast.core.drills.checker import Gap
-from holdfast.core.drills.probe import KEPT_STRETCHES, _fewer
+from holdfast.core.drills.checker import WriteGap
+from holdfast.core.drills.probe import MAX_RANGES_PER_WRITER, _join_closest_ranges
 from holdfast.core.records.drills import Check, Finding, Place, Writer, Writes
 from tests.sampling import examples
 from tests.simulation.parts.drills.executors import as_ranges
@@ -25,7 +25,7 @@ def test_what_is_lost_is_what_was_acknowledged_and_not_found(acknowledged, spans
     """A read's ranges may overlap, and come in any order."""
     written = [Writes(a, b, float(a), float(b)) for a, b in as_ranges(acknowledged)]
     found = [(first, first + more) for first, more in spans]
-    lost = checker.lost(written, found)
+    lost = checker.lost_writes(written, found)
     assert numbers(written) == sorted(acknowledged)
     assert numbers(lost) == sorted(acknowledged - {n for a, b in found for n in range(a, b + 1)})
     assert all((each.began, each.ended) == (each.first, each.last) for each in lost)
@@ -36,14 +36,14 @@ def test_what_is_lost_is_what_was_acknowledged_and_not_found(acknowledged, spans
 def test_gaps_are_the_seconds_in_which_no_writer_had_an_answer(spans):
     written = [Writes(1, 1, began, began + more) for began, more in sorted(spans)]
     busy = {second for each in written for second in range(each.began, each.ended)}
-    gaps = checker.gaps(written, since=0, until=50)
+    gaps = checker.find_gaps(written, since=0, until=50)
     idle = [second for gap in gaps for second in range(gap.began, gap.ended)]
     assert idle == [second for second in range(written[0].began, 50) if second not in busy]
 
 
 def test_a_gap_counts_whole_if_it_ends_after_the_fault():
     written = [Writes(1, 1, 0, 1), Writes(2, 2, 4, 5), Writes(3, 3, 9, 10)]
-    assert checker.gaps(written, since=6) == [Gap(5, 9)]
+    assert checker.find_gaps(written, since=6) == [WriteGap(5, 9)]
 
 
 def test_the_figures_of_a_run():
@@ -67,13 +67,16 @@ def test_what_was_not_read_back_or_never_began_is_unknown():
 
 def test_only_the_first_ranges_are_named():
     writes = [Writes(1, 3, 0, 0), Writes(5, 5, 0, 0), Writes(9, 9, 0, 0)]
-    assert (checker.named(writes), checker.named(writes, 2)) == ("1-3, 5, 9", "1-3, 5, ...")
+    assert (checker.format_ranges(writes), checker.format_ranges(writes, 2)) == (
+        "1-3, 5, 9",
+        "1-3, 5, ...",
+    )
 
 
 def test_a_long_record_keeps_all_numbers_and_the_longest_pause():
     firsts = [number for number in range(1, 300) if number != 50]
     times = [number + 30.0 * (number > 200) for number in firsts]
     stretches = [Writes(n, n, at, at) for n, at in zip(firsts, times, strict=True)]
-    kept = _fewer(stretches)
-    assert (len(kept), numbers(kept)) == (KEPT_STRETCHES, firsts)
-    assert max(gap.seconds for gap in checker.gaps(kept, 0)) == 31
+    kept = _join_closest_ranges(stretches)
+    assert (len(kept), numbers(kept)) == (MAX_RANGES_PER_WRITER, firsts)
+    assert max(gap.seconds for gap in checker.find_gaps(kept, 0)) == 31

@@ -1,7 +1,7 @@
 """The one failure that a drill causes does not count against its instance."""
 
 from holdfast.core.drills import forgiving
-from holdfast.core.drills.scene import Scene
+from holdfast.core.drills.context import DrillContext
 from tests.unit.core.drills.made_up import deployed, ran
 
 
@@ -12,10 +12,10 @@ def crash(world):
 
 
 def hit(world):
-    scene = Scene("db", ran(1, result="running", target="db-0"), inherited=False)
-    scene.services = world.scheduler._services
-    scene.change(before=forgiving.before(scene))
-    return scene
+    context = DrillContext("db", ran(1, result="running", target="db-0"), inherited=False)
+    context.services = world.scheduler._services
+    context.update_run(before=forgiving.failure_histories(context))
+    return context
 
 
 def counted(world):
@@ -26,20 +26,24 @@ def counted(world):
 def test_one_failure_is_taken_back_once_and_earlier_ones_stay():
     world = deployed(role=False)
     crash(world)
-    scene, before = hit(world), counted(world)
-    forgiving.forgive(scene)
-    assert scene.run.before, "the task has not failed yet"
+    context, before = hit(world), counted(world)
+    forgiving.forgive_drill_failures(context)
+    assert context.run.before, "the task has not failed yet"
     crash(world)
     assert counted(world)[1].times == 2
     for _ in range(2):
-        forgiving.forgive(scene)
-        assert (counted(world), scene.run.before, scene.touched) == (before, (), {"db"})
+        forgiving.forgive_drill_failures(context)
+        assert (counted(world), context.run.before, context.services_to_step) == (
+            before,
+            (),
+            {"db"},
+        )
 
 
 def test_a_task_that_fails_again_is_not_forgiven():
     world = deployed(role=False)
-    scene = hit(world)
+    context = hit(world)
     crash(world)
     crash(world)
-    forgiving.forgive(scene)
-    assert (counted(world)[1].times, scene.run.before) == (2, ())
+    forgiving.forgive_drill_failures(context)
+    assert (counted(world)[1].times, context.run.before) == (2, ())

@@ -44,7 +44,7 @@ def logged(runs):
 
 
 def writes(log, now):
-    return {each.path: each.data for each in log.take(now) if isinstance(each, Write)}
+    return {each.path: each.data for each in log.take_effects(now) if isinstance(each, Write)}
 
 
 def test_the_oldest_run_goes_but_no_open_failure_and_no_last_verdict():
@@ -80,5 +80,5 @@ def test_runs_are_loaded_in_order_and_a_damaged_one_is_named():
     stored = {f"drills/{run.id}": DRILL_RUN.to_json(run) for run in runs}
     log = DrillLog({**stored, "drills/bad": {"id": 1}, "pods/db-0": {}})
     assert log.runs == tuple(reversed(runs))
-    (told,) = log.take(0.0)
+    (told,) = log.take_effects(0.0)
     assert told.text.startswith("the record drills/bad is damaged")

@@ -132,7 +132,7 @@ def test_a_replacement_is_work_under_way_although_its_server_is_ready():
     view = healthy()
     new = replace(view.pods["db-2"], replaced=Predecessor("10.0.0.9", "host-9"))
     view = replace(view, pods={**view.pods, "db-2": new})
-    assert rails.under_way(view, Activity.DRILL_END) == "db-2 is being replaced"
+    assert rails.why_operation_blocks(view, Activity.DRILL_END) == "db-2 is being replaced"
     assert "not-now" in kinds(asked(view, "kill-task"))
 
 
@@ -173,9 +173,9 @@ def test_the_rails_are_applied_again_before_the_fault(ailing, lonely):
     run = replace(ran(1, targets=found.targets, hosts=found.hosts), spec=found.spec)
 
     def why(view, **others):
-        return rails.of_the_order({"db": view, **others}, "db", run)
+        return rails.why_no_longer_safe({"db": view, **others}, "db", run)
 
-    assert why(view) == ""
+    assert why(view) is None
     assert "has the condition" in why(ailing)
     assert "of the service other" in why(view, other=lonely)
     troubled = replace(SITE, troubles=("notifications-fail: route pager fails",))
@@ -186,7 +186,7 @@ def test_an_instance_that_has_come_to_the_zone_meanwhile_forbids_the_fault():
     found = asked(healthy(), "take-zone-out")
     run = replace(ran(1, targets=found.targets, zone=found.zone), spec=found.spec)
     views = {"db": moved(healthy(), "db-2", zone=found.zone)}
-    assert rails.of_the_order(views, "db", run) == f"db-2 has come to {found.zone}, too"
+    assert rails.why_no_longer_safe(views, "db", run) == f"db-2 has come to {found.zone}, too"
 
 
 def test_the_answers_to_commands():

@@ -2,9 +2,9 @@
 
 from types import SimpleNamespace
 
-from holdfast.core.drills.probe import Answer
-from holdfast.core.drills.reading import Reading
-from holdfast.core.drills.scene import Scene
+from holdfast.core.drills.context import DrillContext
+from holdfast.core.drills.probe import JobResult
+from holdfast.core.drills.reading import ReadBack
 from holdfast.core.records.drills import Check, Place, Writer, Writes
 from tests.unit.core.drills.made_up import ran
 
@@ -19,21 +19,21 @@ def writers(last):
 def judged(reads, check=Check.DATA, late=0):
     """Ten writes are acknowledged, and `late` more during the first read. Each of the `reads` finds
     so many, or fails with that text; the last one repeats."""
-    scene = Scene("db", ran(1, result="running", writers=writers(10)), inherited=False)
+    context = DrillContext("db", ran(1, result="running", writers=writers(10)), inherited=False)
 
-    def ask(action, turn):
-        scene.change(writers=writers(10 + late))
+    def poll_job(action, attempt):
+        context.update_run(writers=writers(10 + late))
         told = reads.pop(0) if reads[1:] else reads[0]
         if isinstance(told, str):
-            return Answer("db-0", told)
-        return Answer("db-0", "", [(BASE + 1, BASE + told)])
+            return JobResult("db-0", told)
+        return JobResult("db-0", "", [(BASE + 1, BASE + told)])
 
-    reading = Reading(scene, SimpleNamespace(ask=ask), check)
+    reading = ReadBack(context, SimpleNamespace(poll_job=poll_job), check)
     while not reading.step():
-        scene.now += 1.0
-        assert scene.now < 100
-    (finding,) = scene.run.findings
-    return finding.passed, finding.text, scene.run.lost
+        context.now += 1.0
+        assert context.now < 100
+    (finding,) = context.run.findings
+    return finding.passed, finding.text, context.run.lost
 
 
 def test_a_write_is_lost_when_three_reads_lack_it():

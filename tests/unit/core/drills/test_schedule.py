@@ -21,7 +21,7 @@ MONDAY = at("2026-03-23T10:00")
 
 
 def is_open(text, zone, hours=(9, 15), days=WEEKDAYS):
-    return not schedule.why_closed(DrillSchedule(60, hours, days, zone, ()), at(text))
+    return not schedule.why_outside_hours(DrillSchedule(60, hours, days, zone, ()), at(text))
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_a_night_belongs_to_the_day_on_which_it_begins():
 
 def test_an_unknown_time_zone_begins_no_drill():
     plan = DrillSchedule(60, (0, 24), ALL_DAYS, "Mars/Olympus", ())
-    assert "does not know the time zone" in schedule.why_closed(plan, MONDAY)
+    assert "does not know the time zone" in schedule.why_outside_hours(plan, MONDAY)
 
 
 def scheduled(*runs, drills=("kill-task", "freeze-task")):
@@ -72,7 +72,7 @@ def scheduled(*runs, drills=("kill-task", "freeze-task")):
 
 
 def next_of(view, now=MONDAY):
-    order = schedule.next_order({"db": view}, "db", now)
+    order = schedule.next_drill_or_reason({"db": view}, "db", now)
     return order if isinstance(order, str) else order.target
 
 

@@ -17,12 +17,12 @@ from tests.unit.notify.test_notifier import lost
 def test_another_agent_may_be_unknown_to_a_new_master_for_a_moment(subscribed_for, failed):
     view, found = lost("etcd-1"), []
     view = replace(view, link=Link(changed=view.at - subscribed_for))
-    scene = SimpleNamespace(
+    context = SimpleNamespace(
         run=ran(1, result="running", expects_failure=False),
         view=view,
         now=view.at,
         conditions=open_conditions(view),
-        judge=lambda check, *_: found.append(check),
+        fail_check=lambda check, *_: found.append(check),
     )
-    Verdict(scene, None, must_tell=True).look()
+    Verdict(context, None, requires_notification=True).observe()
     assert found == failed

@@ -1,176 +1,300 @@
-"""Faults that executors cause, and end by their own clocks."""
+"""The driver for the faults of drills that executors cause.
+
+A *drill* causes a fault on purpose. An executor can kill its tasks (KILL), freeze them with SIGSTOP
+(FREEZE), kill itself (EXIT), or fill a volume (FILL). A freeze or a full volume has a deadline, at
+which the executor ends the fault by its own clock, even if no scheduler runs. A *simulated reboot*
+of a host or zone first freezes the tasks, and kills them at the end.
+
+Instructions are framework messages, which may be lost. So the driver repeats an instruction until
+the executor's *report* shows the fault. After a failover, the next scheduler (`context.inherited`)
+only asks what has happened, and never requests the fault: the permission to stop the instance is
+old by then, and the stored deadline is by the clock of the previous scheduler.
+
+In the drill's record, `context.run`, `targets` are the executors that are hit. `ordered_at` is the
+time of the request for the fault, `fault_at` the time at which it took effect (None until that is
+confirmed), and `phase_at` the start of the current phase, such as the undoing.
+"""
 
 from holdfast.core.drills import kinds
-from holdfast.core.drills.faults.means import PROOF_SECONDS, Means
+from holdfast.core.drills.faults.driver import CONFIRMATION_SECONDS, FaultDriver
 from holdfast.core.records.drills import Check, Place
 from holdfast_executor.contract import drill
 
-BEGIN_SECONDS = 10.0
-"""An order that arrives later causes nothing."""
+BEGIN_WITHIN_SECONDS = 10.0
+"""An executor ignores an instruction that arrives later than this after the request."""
 REBOOT_SECONDS = 5.0
-"""Frozen tasks that are not dead by then are thawed."""
+"""For how long a simulated reboot tries to kill the frozen tasks. Survivors are then thawed."""
 
-FIRST, REBOOT = "fault", "reboot"
+MAIN_FAULT_ID = "fault"
+"""The id of the drill's fault in instructions and reports."""
+REBOOT_FAULT_ID = "reboot"
+"""The id of the kill that ends a simulated reboot."""
 
-_PROVEN = {
+_BEGAN_TEXTS = {
     drill.KILL: "{names}: killed",
     drill.EXIT: "the executor of {names} is killed",
     drill.FREEZE: "{names}: frozen",
     drill.FILL: "the volume of {names} is filled",
 }
+"""The entry in the drill's timeline when the fault has taken effect, by the executor's action."""
 
 
-class ByExecutor(Means):
-    """Orders are repeated until reports show them. A new scheduler only asks what came of them:
-    the gate's answer is old by then, and the deadline is by another clock."""
+class ExecutorFaultDriver(FaultDriver):
+    """The driver of a fault that the executors of the targets cause."""
 
     @property
-    def _kind(self) -> str:
-        return kinds.BY_EXECUTOR[self.scene.run.spec.fault]
+    def _action(self) -> str:
+        """The executors' action: KILL, FREEZE, EXIT or FILL."""
+        return kinds.BY_EXECUTOR[self.context.run.spec.fault]
 
-    def is_ready(self) -> bool:
-        scene = self.scene
-        known = [scene.executors.knows(place, scene.now) for place in scene.run.targets]
-        return all(known)
+    def _reported_state(self, target: Place) -> drill.FaultState | None:
+        """Return the state of the fault on this executor, or None if no report has shown it."""
+        return self.context.executors.fault_state(target, MAIN_FAULT_ID)
+
+    def _any_target_remains(self) -> bool:
+        """Return whether any task that the drill hits is not known to have ended."""
+        return any(self.context.remaining_tasks(target) for target in self.context.run.targets)
+
+    def _is_confirmation_overdue(self, since: float) -> bool:
+        """Return whether a report is overdue. No report can arrive without the Mesos master."""
+        view = self.context.view
+        if not view.connected:
+            return False
+        return self.context.now - max(since, view.link.changed) > CONFIRMATION_SECONDS
+
+    # -- Causing the fault --------------------------------------------------------------------
+
+    def prepare(self) -> bool:
+        """Return whether the clocks of all targets are known, which the deadline needs."""
+        context = self.context
+        # This is a list, so that all executors with an unknown clock are asked in the same step.
+        clocks_known = [
+            context.executors.ensure_clock_known(target, context.now)
+            for target in context.run.targets
+        ]
+        return all(clocks_known)
 
     def begin(self) -> None:
-        self.follow()
+        self.poll()
 
-    def follow(self) -> bool:
-        scene, run = self.scene, self.scene.run
-        assert run.ordered_at is not None
-        for place in run.targets:
-            state = scene.executors.fault(place, FIRST)
-            if state is not None and state.failure and state.began is None:
-                self._not_caused(f"{place.instance}: {state.failure}")
-            elif state is None and scene.inherited and scene.tasks_at(place):
-                if scene.executors.knows(place, scene.now):
-                    self._not_caused("")
-            elif state is None and scene.tasks_at(place):
-                self._order(place, FIRST, self._kind, run.ordered_at, run.deadline)
-        if run.fault_at is None:
-            self._look_for_proof()
-        if scene.run.fault_at is None:
-            if self._is_overdue(run.ordered_at):
-                self._not_caused(f"no executor has confirmed it in {PROOF_SECONDS:.0f} s")
-            return False
-        return all(map(self._is_over, run.targets))
+    def poll(self) -> bool:
+        """Request the fault until it is confirmed. Return whether it is over on all targets."""
+        context = self.context
+        requested_at = context.run.ordered_at
+        assert requested_at is not None
+        for target in context.run.targets:
+            self._request_fault(target, requested_at)
+        if context.run.fault_at is None:
+            self._record_if_began()
 
-    def _is_overdue(self, since: float) -> bool:
-        """No report arrives while the master is away."""
-        scene, view = self.scene, self.scene.view
-        return view.connected and scene.now - max(since, view.link.changed) > PROOF_SECONDS
+        if context.run.fault_at is not None:
+            return all(self._is_over(target) for target in context.run.targets)
+        if self._is_confirmation_overdue(since=requested_at):
+            self._give_up(f"no executor has confirmed it in {CONFIRMATION_SECONDS:.0f} s")
+        return False
 
-    def _not_caused(self, why: str) -> None:
-        if self.scene.inherited:
-            self.scene.stop("the scheduler changed before the fault began")
-        elif not all(map(self.scene.tasks_at, self.scene.run.targets)):
-            self.scene.stop("its target has ended for another reason, before the fault began")
-        elif self.scene.view.link.changed > (self.scene.run.ordered_at or 0.0):
-            self.scene.stop("the master was lost before the fault began")
+    def _request_fault(self, target: Place, requested_at: float) -> None:
+        """Send the instruction unless the executor has it. Give up if the fault cannot begin."""
+        context = self.context
+        state = self._reported_state(target)
+        if state is not None:
+            if state.failure and state.began is None:
+                self._give_up(f"{target.instance}: {state.failure}")
+            return
+        if not context.remaining_tasks(target):
+            return
+        if not context.inherited:
+            self._send_fault(
+                target, MAIN_FAULT_ID, self._action, requested_at, context.run.deadline
+            )
+        elif context.executors.ensure_clock_known(target, context.now):
+            # The executor has reported, but has not got the previous scheduler's instruction.
+            self._give_up("")
+
+    def _give_up(self, error: str) -> None:
+        """Cut short a drill whose fault has not begun.
+
+        If an outside event explains that, the drill is stopped without a verdict. Otherwise the
+        check FAULT fails with `error`.
+        """
+        context = self.context
+        run = context.run
+        if context.inherited:
+            context.stop_drill("the scheduler changed before the fault began")
+        elif not all(context.remaining_tasks(target) for target in run.targets):
+            context.stop_drill("its target has ended for another reason, before the fault began")
+        elif context.view.link.changed > (run.ordered_at or 0.0):
+            context.stop_drill("the master was lost before the fault began")
         else:
-            self.scene.judge(Check.FAULT, False, f"the fault was not caused: {why}")
+            context.fail_check(Check.FAULT, f"the fault was not caused: {error}")
 
-    def _look_for_proof(self) -> None:
-        scene, places = self.scene, self.scene.run.targets
-        states = [(place, scene.executors.fault(place, FIRST)) for place in places]
-        times = [scene.executors.ours(p, s.began) for p, s in states if s and s.began is not None]
-        if kinds.lasts(scene.run.spec):
-            is_proven = len(times) == len(places)
-        else:  # the last report of an executor may be lost; Mesos tells of the end
-            is_proven = not any(map(scene.tasks_at, places))
-        if is_proven:
-            names = ", ".join(scene.run.instances)
-            at = min(times, default=scene.run.ordered_at or scene.now)
-            self.proven(at, _PROVEN[self._kind].format(names=names))
+    def _record_if_began(self) -> None:
+        """Record the beginning of the fault, if it has taken effect on all targets."""
+        context = self.context
+        run = context.run
+        begin_times = []
+        for target in run.targets:
+            state = self._reported_state(target)
+            if state is not None and state.began is not None:
+                begin_times.append(context.executors.to_scheduler_time(target, state.began))
 
-    def _is_over(self, place: Place) -> bool:
-        state = self.scene.executors.fault(place, FIRST)
-        if self._kind == drill.FILL:
-            pod = self.scene.ledger.pods.get(place.instance)
-            is_gone = pod is None or pod.executor_id != place.executor_id
-            is_gone = is_gone or (pod is not None and all(task.dead for task in pod.tasks))
+        if kinds.has_duration(run.spec):
+            has_begun = len(begin_times) == len(run.targets)
         else:
-            is_gone = not self.scene.tasks_at(place)
+            # After a kill the executor's last report may be lost, but Mesos reports the tasks' end.
+            has_begun = not self._any_target_remains()
+        if has_begun:
+            began_at = min(begin_times, default=run.ordered_at or context.now)
+            text = _BEGAN_TEXTS[self._action].format(names=", ".join(run.instances))
+            self.record_fault_began(began_at, text)
+
+    def _send_fault(
+        self, target: Place, fault_id: str, action: str, requested_at: float, deadline: float | None
+    ) -> None:
+        """Send an instruction. Times are by the scheduler's clock; a kill needs no `deadline`."""
+        context = self.context
+        channel = context.executors
+        if not channel.ensure_clock_known(target, context.now):
+            return
+        begin_by = requested_at + BEGIN_WITHIN_SECONDS
+        if deadline:
+            begin_by = min(begin_by, deadline)
+        instruction = drill.Fault(
+            context.run.id,
+            fault_id,
+            action,
+            target.task_ids,
+            begin_by=channel.to_executor_time(target, begin_by),
+            until=channel.to_executor_time(target, deadline or begin_by),
+            volume=self._volume_path() if action == drill.FILL else "",
+            percent=context.run.spec.percent,
+        )
+        channel.send(target, fault_id, instruction, context.now)
+
+    def _volume_path(self) -> str:
+        """Return the volume to fill: the one that the drill names, or else the pod's first."""
+        spec = self.context.run.spec
+        pod_spec = self.context.ledger.service.pod(spec.pod)
+        return spec.volume or pod_spec.volume_paths[0]
+
+    # -- Ending the fault ---------------------------------------------------------------------
+
+    def _is_over(self, target: Place) -> bool:
+        """Return whether the fault has ended on this target, or can no longer begin there."""
+        if self._is_gone(target):
+            return True
+        state = self._reported_state(target)
         if state is None or state.ended is None:
-            return is_gone
-        # What was killed counts as down for the gate only when Mesos has told so.
-        return is_gone or state.began is None or kinds.lasts(self.scene.run.spec)
+            return False
+        if state.began is None:
+            return True  # The fault was called off, or could not be caused.
+        # A kill is over only when Mesos has reported the task's end. Until then the scheduler would
+        # count the instance as serving, and might stop another instance.
+        return kinds.has_duration(self.context.run.spec)
+
+    def _is_gone(self, target: Place) -> bool:
+        """Return whether the hit tasks have ended; for FILL, whether their executor has."""
+        if self._action != drill.FILL:
+            return not self.context.remaining_tasks(target)
+        pod = self.context.ledger.pods.get(target.instance)
+        if pod is None or pod.executor_id != target.executor_id:
+            return True
+        return all(task.dead for task in pod.tasks)
 
     def undo(self) -> bool:
-        scene, run = self.scene, self.scene.run
-        left = [place for place in run.targets if not self._is_over(place)]
-        if self._reboots():
-            alive = [place for place in run.targets if scene.tasks_at(place)]
-            for place in alive:
-                self._order(place, REBOOT, drill.KILL, run.phase_at, run.phase_at + REBOOT_SECONDS)
-            if alive:
-                return False
-        for place in left:
-            order = drill.Fault(run.id, FIRST, self._kind, place.task_ids, 0.0, 0.0)
-            scene.executors.tell(place, "undo", order, scene.now)
-        if run.fault_at is None:
-            self._look_for_proof()
-        if not kinds.lasts(run.spec) and not left:
-            return True
-        if self._may_still_reboot():
+        """End the fault on all targets. Return True once that is confirmed, or has failed."""
+        context = self.context
+        run = context.run
+        pending_targets = [target for target in run.targets if not self._is_over(target)]
+        if self._is_reboot_due() and self._any_target_remains():
+            self._kill_frozen_tasks()
             return False
-        states = [(place, scene.executors.fault(place, FIRST)) for place in run.targets]
-        if failed := [
-            f"{p.instance}: {s.failure}" for p, s in states if s and s.began and s.failure
-        ]:
-            scene.judge(Check.UNDONE, False, f"the fault could not be undone: {failed[0]}")
-        elif not left:
-            ends = (s and s.ended and scene.executors.ours(p, s.ended) for p, s in states)
-            self.undone(max(at or scene.now for at in ends), self._end_in_words())
-        elif self._is_overdue(max(run.deadline or 0.0, run.phase_at)):
-            names = ", ".join(place.instance for place in left)
-            text = (
-                f"the executor of {names} has not confirmed the end of the fault. Its time is over"
+
+        for target in pending_targets:
+            # An end time of 0 ends the fault immediately, or keeps it from ever beginning.
+            cancellation = drill.Fault(
+                run.id, MAIN_FAULT_ID, self._action, target.task_ids, begin_by=0.0, until=0.0
             )
-            scene.judge(Check.UNDONE, False, text)
-        return scene.has(Check.UNDONE)
+            context.executors.send(target, "undo", cancellation, context.now)
+        if run.fault_at is None:
+            self._record_if_began()  # The confirmation may arrive late.
+        if not kinds.has_duration(run.spec) and not pending_targets:
+            return True  # A kill leaves nothing to undo.
+        if self._may_kill_be_in_flight():
+            return False
+        self._check_undone(pending_targets)
+        return context.has_finding(Check.UNDONE)
+
+    def _is_reboot_due(self) -> bool:
+        """Return whether a simulated reboot should kill its frozen tasks now."""
+        context = self.context
+        run = context.run
+        if run.spec.fault not in kinds.SIMULATED_REBOOTS or context.is_cut_short:
+            return False
+        # At the deadline the executors have thawed the tasks by themselves.
+        undoing_began_in_time = run.phase_at < (run.deadline or 0.0)
+        return undoing_began_in_time and context.now < run.phase_at + REBOOT_SECONDS
+
+    def _kill_frozen_tasks(self) -> None:
+        run = self.context.run
+        for target in run.targets:
+            if self.context.remaining_tasks(target):
+                give_up_at = run.phase_at + REBOOT_SECONDS
+                self._send_fault(target, REBOOT_FAULT_ID, drill.KILL, run.phase_at, give_up_at)
+
+    def _may_kill_be_in_flight(self) -> bool:
+        """Return whether the kill of a simulated reboot may still reach a task."""
+        run = self.context.run
+        if run.spec.fault not in kinds.SIMULATED_REBOOTS:
+            return False
+        return self.context.now < run.phase_at + REBOOT_SECONDS and self._any_target_remains()
+
+    def _check_undone(self, pending_targets: list[Place]) -> None:
+        """Decide the check UNDONE if possible. The fault is not over on the `pending_targets`."""
+        context = self.context
+        run = context.run
+        for target in run.targets:
+            state = self._reported_state(target)
+            if state is not None and state.began and state.failure:
+                error = f"{target.instance}: {state.failure}"
+                context.fail_check(Check.UNDONE, f"the fault could not be undone: {error}")
+                return
+        if not pending_targets:
+            ended_at = max(self._end_time(target) or context.now for target in run.targets)
+            self.record_fault_undone(ended_at, self._describe_end())
+        elif self._is_confirmation_overdue(since=max(run.deadline or 0.0, run.phase_at)):
+            names = ", ".join(target.instance for target in pending_targets)
+            context.fail_check(
+                Check.UNDONE,
+                f"the executor of {names} has not confirmed the end of the fault. Its time is over",
+            )
+
+    def _end_time(self, target: Place) -> float | None:
+        """Return when the fault ended on this target, or None if no report says so."""
+        state = self._reported_state(target)
+        if state is None or not state.ended:
+            return None
+        return self.context.executors.to_scheduler_time(target, state.ended)
+
+    def _describe_end(self) -> str:
+        names = ", ".join(self.context.run.instances)
+        if self.context.run.fault_at is None:
+            return "the fault is called off"
+        if self._action == drill.FILL:
+            return f"the room on the volume of {names} is free again"
+        return f"{names}: {'thawed' if self._any_target_remains() else 'killed'}"
 
     def conclude(self) -> None:
-        """A move, a backup or an operator may have stopped the target, which is no failure."""
-        scene, run = self.scene, self.scene.run
-        is_unseen = run.expects_failure and run.noticed_at is None and not scene.is_cut_short
-        is_early = (run.undone_at or scene.now) < (run.deadline or 0.0) - REBOOT_SECONDS
-        if is_unseen and is_early and not any(map(scene.tasks_at, run.targets)):
-            scene.stop("its target was stopped for another reason, before the fault could show")
+        """Stop the drill without a verdict if its targets ended before the fault was noticed.
 
-    def _reboots(self) -> bool:
-        scene, run = self.scene, self.scene.run
-        in_time = scene.now < run.phase_at + REBOOT_SECONDS and run.phase_at < (run.deadline or 0.0)
-        return run.spec.fault in kinds.REBOOTS and in_time and not scene.is_cut_short
-
-    def _may_still_reboot(self) -> bool:
-        """Return whether an order to kill may be on its way."""
-        scene, run = self.scene, self.scene.run
-        in_time = scene.now < run.phase_at + REBOOT_SECONDS
-        return run.spec.fault in kinds.REBOOTS and in_time and any(map(scene.tasks_at, run.targets))
-
-    def _end_in_words(self) -> str:
-        scene, names = self.scene, ", ".join(self.scene.run.instances)
-        if scene.run.fault_at is None:
-            return "the fault is called off"
-        if self._kind == drill.FILL:
-            return f"the room on the volume of {names} is free again"
-        return f"{names}: {'thawed' if any(map(scene.tasks_at, scene.run.targets)) else 'killed'}"
-
-    def _order(self, place: Place, id_: str, kind: str, at: float, until: float | None) -> None:
-        scene, spec = self.scene, self.scene.run.spec
-        if not scene.executors.knows(place, scene.now):
-            return
-        begin_by = min(at + BEGIN_SECONDS, until or at + BEGIN_SECONDS)
-        times = (scene.executors.its(place, each) for each in (begin_by, until or begin_by))
-        volume = self._volume() if kind == drill.FILL else ""
-        order = drill.Fault(
-            scene.run.id, id_, kind, place.task_ids, next(times), next(times), volume, spec.percent
-        )
-        scene.executors.tell(place, id_, order, scene.now)
-
-    def _volume(self) -> str:
-        spec = self.scene.run.spec
-        pod = self.scene.ledger.service.pod(spec.pod)
-        return spec.volume or pod.volume_paths[0]
+        A move, a backup or an operator may have stopped the targets, which ends the fault early.
+        The service is then not to blame that the scheduler has not noticed the fault.
+        """
+        context = self.context
+        run = context.run
+        went_unnoticed = run.expects_failure and run.noticed_at is None and not context.is_cut_short
+        ended_early = (run.undone_at or context.now) < (run.deadline or 0.0) - REBOOT_SECONDS
+        if went_unnoticed and ended_early and not self._any_target_remains():
+            context.stop_drill(
+                "its target was stopped for another reason, before the fault could show"
+            )

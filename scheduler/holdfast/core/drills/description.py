@@ -1,9 +1,13 @@
-"""Says what a drill does."""
+"""Describes to the operator what a drill does, such as "kill the tasks of the leader db-1".
 
-from holdfast.core.drills.targets import Targets
+A *drill* causes a fault on purpose, to test that a service survives it. The description appears in
+the list of drills, in the reply that starts a drill, and in the drill's report.
+"""
+
+from holdfast.core.drills.targets import DrillTargets
 from holdfast.service.model import DrillSpec, Fault
 
-_WORDS = {
+_TEMPLATES = {
     Fault.KILL_TASK: "kill {tasks} of {names}",
     Fault.KILL_LEADER: "kill {tasks} of the leader {names}",
     Fault.FREEZE_TASK: "freeze {tasks} of {names}",
@@ -24,23 +28,31 @@ _WORDS = {
     Fault.COMMAND: "run the command of {drill}{against}",
     Fault.WATCH: "cause no fault, and write until `holdfast drill stop`",
 }
-_WITHOUT_TARGET = {
+"""The description of each kind of fault. `describe_drill` fills in the placeholders."""
+
+_TEXTS_WITHOUT_TARGET = {
     Fault.KILL_LEADER: "kill the tasks of the leader",
     Fault.TAKE_ZONE_OUT: "take a zone out: freeze its instances, then kill what is frozen",
 }
+"""Descriptions for the faults whose template does not read well if no target could be chosen."""
 
 
-def words(spec: DrillSpec, targets: Targets) -> str:
-    """Return what it does, as an imperative. Without targets it names their kind."""
-    names = ", ".join(place.instance for place in targets.places)
-    if not names and (general := _WITHOUT_TARGET.get(spec.fault)):
-        return general
-    return _WORDS[spec.fault].format(
+def describe_drill(spec: DrillSpec, targets: DrillTargets) -> str:
+    """Return what the drill does to its targets, as an imperative.
+
+    `targets` are the pod instances and hosts that the drill hits. If they are empty, the text uses
+    general terms such as "an instance of db" and "a host".
+    """
+    instance_names = ", ".join(executor.instance for executor in targets.executors)
+    host_names = ", ".join(targets.hosts)
+    if not instance_names and spec.fault in _TEXTS_WITHOUT_TARGET:
+        return _TEXTS_WITHOUT_TARGET[spec.fault]
+    return _TEMPLATES[spec.fault].format(
         tasks=f"the task {spec.task}" if spec.task else "the tasks",
-        names=names or f"an instance of {spec.pod}",
-        hosts=", ".join(targets.hosts) or "a host",
+        names=instance_names or f"an instance of {spec.pod}",
+        hosts=host_names or "a host",
         zone=targets.zone,
         percent=spec.percent,
         drill=spec.name,
-        against=f" against {names} on {', '.join(targets.hosts)}" if names else "",
+        against=f" against {instance_names} on {host_names}" if instance_names else "",
     )
