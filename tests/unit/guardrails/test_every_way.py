@@ -40,7 +40,7 @@ RETURN = place("core.volumes.from_agent:_former")
 RESTORE = read("core.backups.restore_order:chosen")
 FROM_BACKUP = read("core.backups.choice:first_sources")
 TEST_RESTORE = read("core.commands.backups:verify_backup")
-CLONE = read("core.replicated.supply:_order")
+CLONE = read("core.replicated.supply:_request_volume")
 FOLDER = read("backup.tool_folders:folder_refusals")
 
 SAME_PLACE = "it changes the record of a place that the instance has already"
@@ -93,7 +93,7 @@ PLACES = {
 READS = {
     "core.backups.choice:sources": RESTORE,
     "core.backups.restore_order:_restore_of": RESTORE,
-    "core.replicated.supply:_source": CLONE,
+    "core.replicated.supply:_clone_source": CLONE,
     "core.volumes.from_storage:_copy_of": read("core.volumes.from_storage:_former"),
     "secrets.delivery:_tool_folder": FOLDER,
     "secrets.delivery:tool_folder_fault": NO_DATA,

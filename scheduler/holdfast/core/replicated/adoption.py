@@ -1,4 +1,15 @@
-"""Corrects the records by the claims, which know more if the records are old or were lost."""
+"""Corrects the records of replicated volumes from their claims in Ceph.
+
+A replicated volume is an image in Ceph. Its *claim* is a small object next to the image, with the
+owner and the *epoch*: the number of the last launch that has attached the volume. If the records
+in ZooKeeper were lost, or restored from an old copy, the claims know more than the records. The
+storage runner therefore passes each image that Ceph reports to `update_record_from_claim`.
+
+A volume is *retired* (its record has `left`) while its instance does not use it. A volume that
+the records lack, or that was used later than they say, is retired as *found*. `supply.py` decides
+afterwards whether the instance continues with it. A *foreign* volume is ignored: it belongs to
+another installation with the same service name, or an operator has typed `volumes forget`.
+"""
 
 from dataclasses import replace
 
@@ -6,7 +17,6 @@ from holdfast.agent.ceph.rules.claim import Claim
 from holdfast.agent.ceph.rules.state import ImageState
 from holdfast.core.records.causes import KEPT_TARGET, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
 from holdfast.core.records.preparation import note_outdated
 from holdfast.core.records.replicated import FOUND, Left, ReplicatedVolume
 from holdfast.core.replicated.encryption import in_claim, with_inherited_key
@@ -14,94 +24,164 @@ from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.service.instance_names import type_and_index
 
 NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")
-FORGOTTEN = Cause(CauseCode.OTHER, "an operator has forgotten it")
-REMOVED = Cause(CauseCode.OTHER, "svc.yml did not ask for its instance when it was found")
+"""Why a volume is retired if its claim shows that its creation was interrupted."""
 
-_NOBODY = Pod("", 0)
+FORGOTTEN_BY_OPERATOR = Cause(CauseCode.OTHER, "an operator has forgotten it")
+"""Why a found volume is retired if its claim has the mark of `volumes forget`."""
+
+INSTANCE_REMOVED = Cause(CauseCode.OTHER, "svc.yml did not ask for its instance when it was found")
+"""Why a found volume is retired if its instance was removed from the service."""
 
 
-def matters(ledger: Ledger, id_: str, image: ImageState) -> bool:
-    """Return False for a mere claim of which nobody has to know: its record was dropped by order.
+def matters(ledger: Ledger, volume_id: str, image: ImageState) -> bool:
+    """Return whether the scheduler must process this entry of a storage's listing.
 
-    Without records it may be that of the newest volume, and no older one must take its place.
+    Only a claim that has neither an image nor a record can be irrelevant. Usually an operator's
+    command has dropped that record. But after a loss of the records, the claim may belong to the
+    instance's newest volume, and an older volume must not silently take its place.
     """
     claim = image.claim
-    if claim is None or image.size_mb is not None or id_ in ledger.replicated.volumes:
+    image_exists = image.size_mb is not None
+    if claim is None or image_exists or volume_id in ledger.replicated.volumes:
         return True
     if claim.removed or not claim.complete:
         return False
+    if claim.owner.framework_id not in ledger.framework.all:
+        return True
     pod = ledger.pods.get(claim.owner.pod)
+    return pod is not None and is_rebuilt(pod)
+
+
+def update_record_from_claim(
+    ledger: Ledger, storage: str, volume_id: str, image: ImageState, now: float
+) -> str:
+    """Create, correct or drop the record of a volume, so that it agrees with the image's claim.
+
+    Return a warning for the operator; "" if nothing unusual was found.
+    """
+    claim = image.claim
+    if claim is None:
+        return ""
     is_ours = claim.owner.framework_id in ledger.framework.all
-    return not is_ours or (pod is not None and is_rebuilt(pod))
+    volume = ledger.replicated.volumes.get(volume_id)
 
-
-def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: float) -> str:
-    """Bring the record of a volume up to date. Return what an operator should know of that."""
-    claim, known = image.claim, ledger.replicated.volumes.get(id_)
-    if claim is None or (known is not None and known.storage != storage):
-        return ""
-    told, is_ours = "", claim.owner.framework_id in ledger.framework.all
-    if known is not None and known.foreign and not (is_ours and claim.epoch > known.epoch):
-        return ""
-    if known is None:
+    if volume is None:
         if not is_ours or ledger.uninstalling is not None:
             return ""
-        known = found_volume(storage, id_, image, now)
-        told = f"volume {id_} of {known.pod} had no record, and was found in storage {storage}"
-        if id_ in ledger.pods.get(known.pod, _NOBODY).replicated:  # as after `--rebuild`
-            known = replace(known, left=None)
-        elif known.is_found and is_removed(ledger, known.pod):
-            known = replace(known, left=Left(REMOVED, now))
-    elif not is_ours and not claim.removed:
-        ledger.replicated.drop(id_)
-        return f"framework {claim.owner.framework_id} has taken volume {id_} of {known.pod} over"
-    elif claim.epoch > known.epoch and known.left is not None and ledger.uninstalling is None:
-        known = replace(known, left=_found(claim, now), destroy=False, foreign=False)
-        told = f"volume {id_} of {known.pod} was used later than the records knew, and is kept"
-    elif claim.epoch > known.epoch and claim.formatted and not claim.is_for_restore:
-        told = note_outdated(ledger, known.pod)
-    if claim.is_forgotten and known.left is not None:
-        left = replace(known.left, reason=FORGOTTEN) if known.is_found else known.left
-        known = replace(known, left=left, foreign=True, destroy=False)
-        told = f"volume {id_} of {known.pod} was forgotten, as its claim says, and is left alone"
+        volume = _first_record(ledger, storage, volume_id, image, now)
+        warning = (
+            f"volume {volume_id} of {volume.pod} had no record, and was found in storage {storage}"
+        )
+        return _store(ledger, volume, image, claim) or warning
+
+    if volume.storage != storage:  # Two storage classes can name the same pool.
+        return ""
+    is_claim_newer = claim.epoch > volume.epoch
+    if volume.foreign and not (is_ours and is_claim_newer):
+        return ""
+    if not is_ours and not claim.removed:
+        ledger.replicated.drop(volume_id)
+        new_owner = claim.owner.framework_id
+        return f"framework {new_owner} has taken volume {volume_id} of {volume.pod} over"
+
+    warning = ""
+    if is_claim_newer and volume.left is not None and ledger.uninstalling is None:
+        volume = replace(volume, left=_found_retirement(claim, now), destroy=False, foreign=False)
+        warning = (
+            f"volume {volume_id} of {volume.pod} was used later than the records knew, and is kept"
+        )
+    elif is_claim_newer and claim.formatted and not claim.is_for_restore:
+        # The volume has data, so the instance must not repeat its first-time tasks on it.
+        warning = note_outdated(ledger, volume.pod)
+    return _store(ledger, volume, image, claim) or warning
+
+
+def _first_record(
+    ledger: Ledger, storage: str, volume_id: str, image: ImageState, now: float
+) -> ReplicatedVolume:
+    """Return the record for a volume of this framework that had no record."""
+    volume = found_volume(storage, volume_id, image, now)
+    pod = ledger.pods.get(volume.pod)
+    if pod is not None and volume_id in pod.replicated:
+        # The instance's record names the volume, as after `--rebuild`. So the volume is in use.
+        return replace(volume, left=None)
+    if volume.is_found and is_removed(ledger, volume.pod):
+        return replace(volume, left=Left(INSTANCE_REMOVED, now))
+    return volume
+
+
+def _store(ledger: Ledger, volume: ReplicatedVolume, image: ImageState, claim: Claim) -> str:
+    """Copy the facts of the image and its claim into the record, and store the record.
+
+    Return a warning if the claim shows that an operator has forgotten the volume; otherwise "".
+    """
+    warning = ""
+    if claim.is_forgotten and volume.left is not None:
+        retirement = volume.left
+        if volume.is_found:
+            retirement = replace(retirement, reason=FORGOTTEN_BY_OPERATOR)
+        volume = replace(volume, left=retirement, foreign=True, destroy=False)
+        warning = (
+            f"volume {volume.id} of {volume.pod} was forgotten, as its claim says, and is left"
+            " alone"
+        )
+    destruction_has_begun = claim.removed and volume.left is not None
     volume = replace(
-        known,
-        epoch=max(known.epoch, claim.epoch),
-        created=known.created or claim.complete,
-        used=known.used or claim.formatted,
-        size_mb=image.size_mb if image.usable and image.size_mb else known.size_mb,
-        destroy=known.destroy or (claim.removed and known.left is not None),
+        volume,
+        epoch=max(volume.epoch, claim.epoch),
+        created=volume.created or claim.complete,
+        used=volume.used or claim.formatted,
+        size_mb=image.size_mb if image.usable and image.size_mb else volume.size_mb,
+        destroy=volume.destroy or destruction_has_begun,
     )
     ledger.replicated.put(with_inherited_key(ledger, volume, claim))
-    return told
+    return warning
 
 
-def is_removed(ledger: Ledger, name: str) -> bool:
-    """Return whether a found volume is that of a removed instance, which would start EMPTY.
+def is_removed(ledger: Ledger, instance: str) -> bool:
+    """Return whether the instance of a found volume was removed from the service.
 
-    Either the svc.yml of a rebuild lacked it, or the present one does and it does not run.
+    A removed instance starts EMPTY if it is added again, so it must not get the found volume. An
+    instance counts as removed in two cases:
+
+    - The records were made by `--rebuild`, and the svc.yml of that time lacked the instance.
+    - The present svc.yml lacks the instance, and it has neither a record nor a running task.
     """
-    type_, index = type_and_index(name)
-    rebuilt = (each.rebuilt_counts for each in ledger.orders.values() if each.rebuilt_counts)
-    if any(index >= counts.get(type_, 0) for counts in rebuilt):
-        return True
-    if ledger.rank(name) is not None or name in ledger.pods or ledger.observed.unrecorded.asks:
+    pod_type, index = type_and_index(instance)
+    for overrides in ledger.orders.values():
+        counts_at_rebuild = overrides.rebuilt_counts
+        if counts_at_rebuild and index >= counts_at_rebuild.get(pod_type, 0):
+            return True
+    is_wanted = ledger.rank(instance) is not None
+    if is_wanted or instance in ledger.pods:
         return False
-    return ledger.observed.unrecorded.instance(name, ledger.task_prefix) is None
+    unrecorded_tasks = ledger.observed.unrecorded
+    if unrecorded_tasks.asks:  # Mesos may still report a task of the instance.
+        return False
+    return unrecorded_tasks.instance(instance, ledger.task_prefix) is None
 
 
-def note_all_listed(ledger: Ledger) -> None:
-    """Drop the counts of a rebuild: a volume that is found from now on may be a later one."""
-    for orders in [each for each in ledger.orders.values() if each.rebuilt_counts]:
-        ledger.put_orders(replace(orders, rebuilt_counts={}))
+def drop_rebuild_counts(ledger: Ledger) -> None:
+    """Drop the instance counts that `--rebuild` has stored. Call this once all storages answer.
+
+    A volume that is found after that moment may be newer than the rebuild, so the counts of that
+    time say nothing about its instance.
+    """
+    for overrides in list(ledger.orders.values()):
+        if overrides.rebuilt_counts:
+            ledger.put_orders(replace(overrides, rebuilt_counts={}))
 
 
-def found_volume(storage: str, id_: str, image: ImageState, now: float) -> ReplicatedVolume:
-    """Return the record that the claim of an image tells."""
+def found_volume(storage: str, volume_id: str, image: ImageState, now: float) -> ReplicatedVolume:
+    """Return the record of a retired volume, made only from an image that has a claim."""
     claim = image.claim
     assert claim is not None
+    if claim.complete:
+        retirement = _found_retirement(claim, now)
+    else:
+        retirement = Left(NEVER_COMPLETE, now, partial=True)
     return ReplicatedVolume(
-        id=id_,
+        id=volume_id,
         pod=claim.owner.pod,
         path=claim.owner.path,
         storage=storage,
@@ -110,10 +190,16 @@ def found_volume(storage: str, id_: str, image: ImageState, now: float) -> Repli
         epoch=claim.epoch,
         created=True,
         used=claim.formatted,
-        left=_found(claim, now) if claim.complete else Left(NEVER_COMPLETE, now, partial=True),
-        encryption=in_claim(id_, claim),
+        left=retirement,
+        encryption=in_claim(volume_id, claim),
     )
 
 
-def _found(claim: Claim, now: float) -> Left:
-    return Left(KEPT_TARGET, now, partial=True) if claim.is_half_copy else Left(FOUND, now)
+def _found_retirement(claim: Claim, now: float) -> Left:
+    """Return the retirement for a volume whose claim knows more than the records.
+
+    If only a move has written to the volume, the volume is kept as a partial copy.
+    """
+    if claim.is_half_copy:
+        return Left(KEPT_TARGET, now, partial=True)
+    return Left(FOUND, now)

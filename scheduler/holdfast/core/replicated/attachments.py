@@ -1,4 +1,13 @@
-"""Gives each new executor an epoch of its own, and the mounts that carry it to the agent."""
+"""Builds the Mesos volumes with which a new executor attaches its replicated volumes.
+
+A replicated volume is an image in Ceph. The agent mounts it through Holdfast's Docker volume
+driver, and all that the driver needs travels in the options of the Mesos volume.
+
+Each new executor gets a higher *epoch* (launch number) than all earlier executors of its instance.
+The driver writes the epoch into the volume's claim in Ceph, refuses a launch with an older epoch,
+and fences the previous writer. If the previous executor is about to unmount the volume anyway, the
+driver is asked to wait for that clean unmount first.
+"""
 
 from collections.abc import Container, Iterable
 from dataclasses import replace
@@ -18,41 +27,63 @@ from holdfast.service.model import PodSpec
 from holdfast_executor.contract.encryption import disk_path
 from holdfast_executor.contract.replicated import DRIVER
 
-PATIENCE_SECONDS = 20
-"""An agent gives a new executor a minute to register, and that includes the mount."""
+UNMOUNT_WAIT_SECONDS = 20
+"""How long the driver waits for the previous executor to unmount a volume.
+
+The wait must be short: an agent gives a new executor a minute to register, including the mount."""
+
+_ENDED_WITH_AGENT = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
+"""The states of a task that has ended together with its agent. No unmount follows them."""
 
 
 def mounts_for(
     ledger: Ledger, pod: Pod, spec: PodSpec, placement: Placement, launch: str
 ) -> list[dict[str, Any]]:
-    """Raise the epoch in the records, and return that executor's volumes as mesos.v1.Volume."""
+    """Store a new epoch for the instance, and return its new executor's mesos.v1.Volume messages.
+
+    `launch` is the name by which the claims identify that executor.
+    """
     if not spec.replicated_volumes:
         return []
-    volumes = map(ledger.replicas.volumes.__getitem__, pod.replicated)
-    asked = [volume for volume in volumes if volume.path in spec.volume_paths]
-    lingers = _may_linger(pod, placement)
-    busy = [v.id for v in asked if lingers or _is_being_unmounted(ledger, pod, v.id)]
-    launch = RESTORES + launch if is_half_restored(pod) else launch
-    return mounts_of(ledger, pod.name, asked, placement.reservation, launch, busy)
+    all_volumes = [ledger.replicas.volumes[volume_id] for volume_id in pod.replicated]
+    volumes = [volume for volume in all_volumes if volume.path in spec.volume_paths]
+
+    executor_may_be_ending = _may_executor_be_ending(pod, placement)
+    unmounting_ids = []
+    for volume in volumes:
+        if executor_may_be_ending or _is_being_unmounted_elsewhere(ledger, pod, volume.id):
+            unmounting_ids.append(volume.id)
+
+    if is_half_restored(pod):
+        # The claim then shows the unfinished restore of a backup, even if the records are lost.
+        launch = RESTORES + launch
+    return mounts_of(ledger, pod.name, volumes, placement.reservation, launch, unmounting_ids)
 
 
 def mounts_of(
     ledger: Ledger,
-    name: str,
+    instance: str,
     volumes: Iterable[ReplicatedVolume],
-    place: Reservation,
+    reservation: Reservation,
     launch: str,
     busy: Container[str],
 ) -> list[dict[str, Any]]:
-    """Do the same for these volumes. A former executor may still be leaving those `busy`."""
-    records, mounts = ledger.replicated, []
-    epoch = records.next_epoch(name)
+    """Store the instance's next epoch in `volumes`, and return them as mesos.v1.Volume messages.
+
+    The executor `launch` will run on the agent of `reservation`. `unmounting_ids` has the volumes
+    that a previous executor may still be unmounting.
+    """
+    records = ledger.replicated
+    epoch = records.next_epoch(instance)
+    mounts = []
     for volume in volumes:
-        untried = replace(volume.encryption, fault="") if volume.encryption else None
-        records.put(replace(volume, epoch=epoch, encryption=untried))
+        # The fault of the last launch's encryption does not apply to the new launch.
+        encryption = replace(volume.encryption, fault="") if volume.encryption else None
+        records.put(replace(volume, epoch=epoch, encryption=encryption))
+
         pool = records.now.storages[volume.storage].pool
         assert pool is not None, "nothing is launched before its storage has answered"
-        host = host_of(pool, place)
+        ceph_host = host_of(pool, reservation)
         attachment = Attachment(
             volume_id=volume.id,
             epoch=epoch,
@@ -63,49 +94,63 @@ def mounts_of(
             monitors=" ".join(pool.monitors),
             pool=pool.pool,
             user=pool.user,
-            host=host.name if host is not None else "",
-            zone=zone_of(pool, place),
+            host=ceph_host.name if ceph_host is not None else "",
+            zone=zone_of(pool, reservation),
             owner=ledger.service.user,
             may_format=not volume.used,
-            patience=PATIENCE_SECONDS if volume.id in busy else 0,
+            patience=UNMOUNT_WAIT_SECONDS if volume.id in busy else 0,
             encrypted=volume.encryption is not None,
         )
-        mounts.append(_mount(volume.path, attachment))
+        mounts.append(_mesos_volume(volume.path, attachment))
     return mounts
 
 
-def _may_linger(pod: Pod, placement: Placement) -> bool:
-    """Return whether its last executor on this place may still be ending.
+def _may_executor_be_ending(pod: Pod, placement: Placement) -> bool:
+    """Return whether the instance's last executor on the same reservation may still be ending.
 
-    Mesos offers what the tasks had before that. The executor's share is then reserved again. Tasks
-    also fail by a reboot, after which nobody leaves the claim.
+    Mesos offers the resources of the tasks before their executor has ended. The executor's own
+    share is missing from such an offer, so the placement reserves that share again.
+
+    FAILED tasks count only with this sign. Tasks also fail when their machine reboots, and no
+    unmount follows a reboot.
     """
-    held = pod.reservation
-    if held is None or held.resource_id != placement.reservation.resource_id or not pod.tasks:
+    reservation = pod.reservation
+    if reservation is None or reservation.resource_id != placement.reservation.resource_id:
         return False
-    clean = (TaskState.FINISHED, TaskState.KILLED)
-    ends = (*clean, TaskState.FAILED) if placement.reserve else clean
-    return all(task.state in ends for task in pod.tasks)
+    if not pod.tasks:
+        return False
+    states_before_unmount = [TaskState.FINISHED, TaskState.KILLED]
+    if placement.reserve:
+        states_before_unmount.append(TaskState.FAILED)
+    return all(task.state in states_before_unmount for task in pod.tasks)
 
 
-def _is_being_unmounted(ledger: Ledger, pod: Pod, volume_id: str) -> bool:
-    """Return whether its last tasks on the volume were stopped on another place, and have ended.
+def _is_being_unmounted_elsewhere(ledger: Ledger, pod: Pod, volume_id: str) -> bool:
+    """Return whether the volume's last tasks have ended on a reservation that the instance left.
 
-    After a failover nobody waits for the former agent.
+    After a failover the result is False, because a failover never waits for the previous agent.
     """
-    places = (ledger.retired[id_] for id_ in ledger.index.left_by(pod.name))
-    had_it = [left for left in places if volume_id in left.former.mounted]
-    last = max(reversed(had_it), key=lambda left: left.at, default=None)
+    retired_reservations = [ledger.retired[id_] for id_ in ledger.index.left_by(pod.name)]
+    with_volume = [
+        retired for retired in retired_reservations if volume_id in retired.former.mounted
+    ]
+    # Of two reservations that were retired at the same time, the later entry counts.
+    last = max(reversed(with_volume), key=lambda retired: retired.at, default=None)
     if last is None or last.reason.code is CauseCode.FAILED_OVER:
         return False
-    has_run_since = any(t.launched > last.at and t.state not in NEVER_STARTED for t in pod.tasks)
-    return not has_run_since and all(t.dead and t.state not in _WITH_THE_AGENT for t in last.tasks)
+    has_run_since = any(
+        task.launched > last.at and task.state not in NEVER_STARTED for task in pod.tasks
+    )
+    if has_run_since:
+        return False
+    return all(task.dead and task.state not in _ENDED_WITH_AGENT for task in last.tasks)
 
 
-_WITH_THE_AGENT = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
+def _mesos_volume(path: str, attachment: Attachment) -> dict[str, Any]:
+    """Return the mesos.v1.Volume for the volume that the tasks use at `path` in the sandbox.
 
-
-def _mount(path: str, attachment: Attachment) -> dict[str, Any]:
+    An encrypted volume is mounted at another path, from which the executor unlocks it.
+    """
     options = [{"key": key, "value": value} for key, value in attachment.options().items()]
     docker = {"driver": DRIVER, "name": attachment.name, "driver_options": {"parameter": options}}
     return {

@@ -1,25 +1,38 @@
-"""Finds the next change that a volume needs in its storage, and notes that it was made."""
+"""Decides which request a replicated volume needs next in Ceph, and records its success.
+
+A replicated volume is an image in Ceph. Its record in the ledger (the service's records in memory)
+says what is wanted: the image must exist, have a size, get or lose snapshots, or be destroyed. The
+storage runner calls three functions for each volume:
+
+1. `refreshed_record` adds the wishes that follow from the instance and the snapshot schedule.
+2. `next_change` compares the record with the image, and returns one request for Ceph.
+3. `record_after_change` removes the wish that Ceph has fulfilled.
+
+A volume is *retired* (its record has `left`) while its instance does not use it. A *foreign* volume
+belongs to another installation, or an operator has typed `volumes forget` for it. The *claim* is
+an object next to the image, which names the volume's owner even if the records are lost.
+"""
 
 from collections.abc import Container, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules import requests
 from holdfast.agent.ceph.rules.claim import Owner
 from holdfast.agent.ceph.rules.state import MOST_SNAPSHOTS, ImageState
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.replicated.adoption import REMOVED, is_removed
-from holdfast.core.replicated.attachments import PATIENCE_SECONDS
+from holdfast.core.records.replicated import Left, ReplicatedVolume
+from holdfast.core.replicated.adoption import INSTANCE_REMOVED, is_removed
+from holdfast.core.replicated.attachments import UNMOUNT_WAIT_SECONDS
 from holdfast.core.replicated.copies import (
     given_up,
     is_half_copy,
     is_target,
-    runs_locally,
-    was_just_copied,
+    may_conversion_be_unmounting,
+    runs_on_local_volumes,
 )
-from holdfast.core.replicated.encryption import key_name, keys_for_clone
+from holdfast.core.replicated.encryption import key_name_for_claim, keys_for_clone
 from holdfast.core.replicated.hanging import is_stuck
 from holdfast.core.replicated.supply import OLDER, wanted_size
 from holdfast.mesos.messages import TaskState
@@ -30,168 +43,260 @@ from holdfast.service.volume_kinds import as_replicated
 from holdfast_executor.contract.volume_use import NO_SPACE
 
 SCHEDULED = "auto-"
-"""What the names of scheduled snapshots begin with. No other snapshot is removed by `keep`."""
+"""The prefix of the names of scheduled snapshots. `keep` of svc.yml removes no other snapshot."""
 
 STEADY_SECONDS = 45.0
-"""A task that has failed before shows only after so long that it works on its data."""
+"""How long a task that has failed before must run, until its data counts as healthy."""
 
 
 def spec_of(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeSpec | None:
-    """Return what svc.yml asks of a volume that is in use, be that of a local one by now."""
-    pods = (pod for pod in service.pods if pod.type == type_of(volume.pod) and not volume.left)
-    asked = (v for pod in pods for v in as_replicated(pod, volume.storage).replicated_volumes)
-    return next((each for each in asked if each.path == volume.path), None)
+    """Return what svc.yml asks of the volume; None if it is retired, or svc.yml lacks its path.
+
+    If svc.yml asks for a local volume at that path, its settings apply to this replicated volume.
+    """
+    if volume.left is not None:
+        return None
+    for pod_spec in service.pods:
+        if pod_spec.type != type_of(volume.pod):
+            continue
+        for volume_spec in as_replicated(pod_spec, volume.storage).replicated_volumes:
+            if volume_spec.path == volume.path:
+                return volume_spec
+    return None
 
 
 def stamp(now: float) -> str:
-    """Return the time as the names of snapshots have it."""
+    """Return the time in the form that snapshot names use, such as "20270104-190000" (UTC)."""
     return f"{datetime.fromtimestamp(now, UTC):%Y%m%d-%H%M%S}"
 
 
 def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
-    """Return whether its instance is ready on it. Else a snapshot may be of damage, and must not
-    take the place of a good one."""
-    pod, known = ledger.pods.get(volume.pod), ledger.observed.evidence.volumes.get(volume.id)
-    if pod is None or volume.id not in pod.mounted or is_down(ledger, pod) or is_recent(pod):
+    """Return whether the instance runs well on the volume, so that its data counts as healthy.
+
+    The schedule pauses otherwise. A snapshot of damaged data must not displace a good snapshot.
+    """
+    pod = ledger.pods.get(volume.pod)
+    if pod is None or volume.id not in pod.mounted:
         return False
-    if known is not None and known.fault is not None and known.fault.kind != NO_SPACE:
+    if is_down(ledger, pod) or is_recent(pod):
         return False
-    running = (task for task in pod.tasks if task.running)
-    return any(not task.failures or abs(now - task.since) >= STEADY_SECONDS for task in running)
+    measurement = ledger.observed.evidence.volumes.get(volume.id)
+    fault = measurement.fault if measurement is not None else None
+    if fault is not None and fault.kind != NO_SPACE:
+        return False
+    for task in pod.tasks:
+        if task.running and (not task.failures or abs(now - task.since) >= STEADY_SECONDS):
+            return True
+    return False
+
+
+# -- 1. what the record asks for ------------------------------------------------------------------
 
 
 def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
-    """Return the record with what follows from its instance and from its schedule."""
-    if is_half_copy(volume):
+    """Return the record, updated from the state of its instance and from its snapshot schedule."""
+    if is_half_copy(volume):  # A move was copying data into the volume.
         return given_up(ledger, volume)
-    if volume.left is not None and volume.is_found and runs_locally(ledger, volume.pod):
-        return replace(volume, left=replace(volume.left, reason=OLDER))
-    if volume.left is not None and volume.is_found and is_removed(ledger, volume.pod):
-        return replace(volume, left=replace(volume.left, reason=REMOVED))
     if volume.left is not None:
-        by_order = tuple(name for name in volume.take if not name.startswith(SCHEDULED))
-        if volume.left.at and by_order == volume.take:
-            return volume
-        return replace(volume, take=by_order, left=replace(volume.left, at=volume.left.at or now))
+        return _refreshed_retired(ledger, volume, volume.left, now)
     pod = ledger.pods.get(volume.pod)
-    if not volume.used and volume.created and pod is not None and volume.id in pod.mounted:
-        volume = replace(volume, used=any(t.state is TaskState.RUNNING for t in pod.tasks))
-    spec, image = spec_of(ledger.service, volume), ledger.replicas.image_of(volume)
+    awaits_first_use = volume.created and not volume.used
+    if awaits_first_use and pod is not None and volume.id in pod.mounted:
+        has_running_task = any(task.state is TaskState.RUNNING for task in pod.tasks)
+        volume = replace(volume, used=has_running_task)
+    return _with_scheduled_snapshots(ledger, volume, now)
+
+
+def _refreshed_retired(
+    ledger: Ledger, volume: ReplicatedVolume, retirement: Left, now: float
+) -> ReplicatedVolume:
+    """Return the updated record of a retired volume.
+
+    A *found* volume is one that Ceph has shown and the records did not expect. Its instance would
+    continue with it. That is ruled out if the instance runs on local volumes, or was removed.
+    """
+    if volume.is_found:
+        if runs_on_local_volumes(ledger, volume.pod):
+            return replace(volume, left=replace(retirement, reason=OLDER))
+        if is_removed(ledger, volume.pod):
+            return replace(volume, left=replace(retirement, reason=INSTANCE_REMOVED))
+    # Cancel the pending scheduled snapshots, and add the time of the retirement if it is missing.
+    manual_snapshots = tuple(name for name in volume.take if not name.startswith(SCHEDULED))
+    if retirement.at and manual_snapshots == volume.take:
+        return volume
+    return replace(volume, take=manual_snapshots, left=replace(retirement, at=retirement.at or now))
+
+
+def _with_scheduled_snapshots(
+    ledger: Ledger, volume: ReplicatedVolume, now: float
+) -> ReplicatedVolume:
+    """Return the record with a due snapshot added to `take`, or surplus ones added to `drop`."""
+    spec = spec_of(ledger.service, volume)
+    image = ledger.replicas.image_of(volume)
     if spec is None or spec.snapshots is None or image is None or not volume.used:
         return volume
-    is_ordered = any(name.startswith(SCHEDULED) for name in volume.take)
-    if is_ordered and len(image.snapshots) < MOST_SNAPSHOTS:  # else it waits for a removal
+    is_snapshot_pending = any(name.startswith(SCHEDULED) for name in volume.take)
+    # Old snapshots are removed after the pending one was taken. But if the image has reached its
+    # limit, the pending snapshot needs a removal first.
+    if is_snapshot_pending and len(image.snapshots) < MOST_SNAPSHOTS:
         return volume
-    last = max(volume.scheduled, volume.at)
-    if last > now:  # a clock was ahead
+
+    last_scheduled_at = max(volume.scheduled, volume.at)
+    if last_scheduled_at > now:  # A clock was ahead.
         return replace(volume, scheduled=now, at=min(volume.at, now))
     if not is_known_good(ledger, volume, now):
         return volume
-    if not is_ordered and now >= next_time(spec.snapshots.schedule, last):
+    if not is_snapshot_pending and now >= next_time(spec.snapshots.schedule, last_scheduled_at):
         return replace(volume, take=(*volume.take, SCHEDULED + stamp(now)), scheduled=now)
-    taken = [each.name for each in sorted(image.snapshots, key=lambda each: (each.at, each.name))]
-    old = [name for name in taken if name.startswith(SCHEDULED)][: -spec.snapshots.keep]
-    return replace(volume, drop=tuple(dict.fromkeys((*volume.drop, *old))))
+
+    oldest_first = sorted(image.snapshots, key=lambda snapshot: (snapshot.at, snapshot.name))
+    scheduled = [snapshot.name for snapshot in oldest_first if snapshot.name.startswith(SCHEDULED)]
+    surplus = scheduled[: -spec.snapshots.keep]
+    names_without_duplicates = dict.fromkeys((*volume.drop, *surplus))
+    return replace(volume, drop=tuple(names_without_duplicates))
+
+
+# -- 2. the next request --------------------------------------------------------------------------
 
 
 def next_change(
-    ledger: Ledger, volume: ReplicatedVolume, now: float, failed: Container[ask.Change] = ()
-) -> ask.Change | None:
-    """Return None while the volume is as it should be, or nothing can be done for it.
+    ledger: Ledger, volume: ReplicatedVolume, now: float, failed: Container[requests.Change] = ()
+) -> requests.Change | None:
+    """Return the next request for the volume; None if it needs none, or none is possible now.
 
-    Those that have `failed` let the others go ahead.
+    `failed` has the requests that have failed lately. The volume's other requests go first.
     """
-    framework_id, image = ledger.framework_id, ledger.replicas.image_of(volume)
     if volume.destroy:
-        waits = _may_be_in_use(ledger, volume, now) or _cloned(ledger, volume)
-        return None if waits else ask.Remove(volume.id, volume.epoch)
-    if volume.foreign and volume.left:
-        return _forget(ledger, volume, image)
+        if _may_be_mounted(ledger, volume, now) or _snapshots_needed_for_clones(ledger, volume):
+            return None
+        return requests.Remove(volume.id, volume.epoch)
+    image = ledger.replicas.image_of(volume)
+    if volume.foreign and volume.left is not None:
+        return _forget_request(ledger, volume, image)
+
+    framework_id = ledger.framework_id
     if framework_id is None:
         return None
     if not volume.created:
-        owner = Owner(ledger.service.name, framework_id, volume.pod, volume.path)
-        create = ask.Create(
-            volume.id,
-            owner,
-            volume.size_mb,
-            volume.epoch,
-            volume.source,
-            key_name(volume),
-            keys_for_clone(ledger.keys, volume),
-        )
-        return None if volume.left and not is_target(ledger, volume) else create
+        return _create_request(ledger, volume, framework_id)
     if image is None or image.claim is None or not image.usable:
         return None
     if volume.foreign or image.claim.owner.framework_id != framework_id:
-        return ask.Adopt(volume.id, framework_id)
-    due = _upkeep(ledger, volume, image, now)
-    return min(due, key=lambda each: each in failed, default=None)
+        return requests.Adopt(volume.id, framework_id)  # The claim must name this framework.
+
+    due_changes = list(_size_and_snapshot_requests(ledger, volume, image, now))
+    for change in due_changes:
+        if change not in failed:
+            return change
+    return due_changes[0] if due_changes else None
 
 
-def _forget(
+def _create_request(
+    ledger: Ledger, volume: ReplicatedVolume, framework_id: str
+) -> requests.Create | None:
+    """Return the request that creates the image; None if no instance or move needs the image."""
+    if volume.left is not None and not is_target(ledger, volume):
+        return None
+    return requests.Create(
+        volume_id=volume.id,
+        owner=Owner(ledger.service.name, framework_id, volume.pod, volume.path),
+        size_mb=volume.size_mb,
+        epoch=volume.epoch,
+        source=volume.source,
+        encryption=key_name_for_claim(volume),
+        keys=keys_for_clone(ledger.keys, volume),
+    )
+
+
+def _forget_request(
     ledger: Ledger, volume: ReplicatedVolume, image: ImageState | None
-) -> ask.Forget | None:
-    """The claim outlasts the records. That of another installation is left as it is."""
+) -> requests.Forget | None:
+    """Return the request that marks the claim as forgotten; None if the claim needs no mark.
+
+    The mark is needed because the claim outlasts the records. The claim of another installation
+    is never marked.
+    """
     claim = image.claim if image is not None else None
     if claim is None or claim.is_forgotten or claim.removed:
         return None
-    is_ours = claim.owner.framework_id in ledger.framework.all
-    return ask.Forget(volume.id, claim.epoch) if is_ours else None
+    if claim.owner.framework_id not in ledger.framework.all:
+        return None
+    return requests.Forget(volume.id, claim.epoch)
 
 
-def _upkeep(
+def _size_and_snapshot_requests(
     ledger: Ledger, volume: ReplicatedVolume, image: ImageState, now: float
-) -> Iterator[ask.Change]:
+) -> Iterator[requests.Change]:
+    """Yield all due requests for a usable image of this framework, the most urgent first."""
     spec = spec_of(ledger.service, volume)
-    if spec is not None and (size := wanted_size(ledger, volume.pod, spec)) > volume.size_mb:
-        yield ask.Grow(volume.id, size)
-    needed = _cloned(ledger, volume)
-    for name in (each for each in volume.drop if each not in needed):
-        # Before a new one is taken, for which a full pool has no room.
-        at = next((each.at for each in image.snapshots if each.name == name), 0.0)
-        yield ask.RemoveSnapshot(volume.id, name, at)
+    if spec is not None:
+        size_mb = wanted_size(ledger, volume.pod, spec)
+        if size_mb > volume.size_mb:
+            yield requests.Grow(volume.id, size_mb)
+
+    # Removals come before new snapshots, because a full pool has no room for a new snapshot.
+    needed_for_clones = _snapshots_needed_for_clones(ledger, volume)
+    for name in volume.drop:
+        if name not in needed_for_clones:
+            yield requests.RemoveSnapshot(volume.id, name, _time_of_snapshot(image, name))
     for name in volume.take:
         if not name.startswith(SCHEDULED) or is_known_good(ledger, volume, now):
-            yield ask.TakeSnapshot(volume.id, name)
-    if image.has_parent:
-        yield ask.Flatten(volume.id)
+            yield requests.TakeSnapshot(volume.id, name)
+
+    if image.has_parent:  # The image is a clone, and needs its own copy of the parent's data.
+        yield requests.Flatten(volume.id)
 
 
-def after_change(volume: ReplicatedVolume, made: ask.Request) -> ReplicatedVolume:
-    """Return the record without the order that was carried out."""
-    if isinstance(made, ask.Create):  # also if it was destroyed: it is missing then, and stays so
-        return replace(volume, created=True)
-    if isinstance(made, ask.Adopt) and volume.left is None:
-        return replace(volume, foreign=False)
-    if isinstance(made, ask.TakeSnapshot):
-        return replace(volume, take=tuple(each for each in volume.take if each != made.name))
-    if isinstance(made, ask.RemoveSnapshot):
-        return replace(volume, drop=tuple(each for each in volume.drop if each != made.name))
-    return volume
+def _time_of_snapshot(image: ImageState, name: str) -> float:
+    """Return when the snapshot was taken; 0 if the image has no such snapshot."""
+    return next((snapshot.at for snapshot in image.snapshots if snapshot.name == name), 0.0)
 
 
-def _cloned(ledger: Ledger, volume: ReplicatedVolume) -> set[str]:
-    """Return the snapshots of the volume from which another one is yet to be made."""
-    return {
-        each.source.snapshot
-        for each in ledger.replicated.of_pod(volume.pod)
-        if each.source is not None and each.source.volume_id == volume.id
-        if not each.created and each.left is None
-    }
+def _snapshots_needed_for_clones(ledger: Ledger, volume: ReplicatedVolume) -> set[str]:
+    """Return the names of the volume's snapshots from which a volume must still be created."""
+    names = set()
+    for clone in ledger.replicated.of_pod(volume.pod):
+        if clone.created or clone.left is not None:
+            continue
+        if clone.source is not None and clone.source.volume_id == volume.id:
+            names.add(clone.source.snapshot)
+    return names
 
 
-def _may_be_in_use(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
-    """A task in reach is stopped and unmounted first. The removal cuts off any other one, and one
-    that hangs."""
-    if was_just_copied(ledger, volume, PATIENCE_SECONDS, now):
+def _may_be_mounted(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
+    """Return whether the destruction of the volume must wait for a clean unmount.
+
+    A task on a reachable agent is stopped first, and gets time to unmount. The destruction waits
+    neither for an unreachable task nor for a task that hangs, because the removal fences them.
+    """
+    if may_conversion_be_unmounting(ledger, volume, UNMOUNT_WAIT_SECONDS, now):
         return True
-    places = (ledger.retired[id_] for id_ in ledger.index.left_by(volume.pod))
-    since = ledger.replicas.storages[volume.storage].since
-    formers = (left.former for left in places if not is_stuck(ledger, left, since, now))
-    return any(
-        task.live or (task.dead and 0 <= now - task.since < PATIENCE_SECONDS)
-        for pod in formers
-        if volume.id in pod.mounted
-        for task in pod.tasks
-    )
+    storage_usable_since = ledger.replicas.storages[volume.storage].since
+    for retired_id in ledger.index.left_by(volume.pod):
+        retired = ledger.retired[retired_id]  # a reservation that the instance has left
+        if is_stuck(ledger, retired, storage_usable_since, now):
+            continue
+        if volume.id not in retired.former.mounted:
+            continue
+        for task in retired.former.tasks:
+            has_just_ended = task.dead and 0 <= now - task.since < UNMOUNT_WAIT_SECONDS
+            if task.live or has_just_ended:
+                return True
+    return False
+
+
+# -- 3. the record after a request ----------------------------------------------------------------
+
+
+def record_after_change(volume: ReplicatedVolume, change: requests.Request) -> ReplicatedVolume:
+    """Return the record after Ceph has carried out `change`, so that it is not requested again."""
+    if isinstance(change, requests.Create):
+        # This also holds if the image was destroyed meanwhile. It then stays missing.
+        return replace(volume, created=True)
+    if isinstance(change, requests.Adopt) and volume.left is None:
+        return replace(volume, foreign=False)
+    if isinstance(change, requests.TakeSnapshot):
+        return replace(volume, take=tuple(name for name in volume.take if name != change.name))
+    if isinstance(change, requests.RemoveSnapshot):
+        return replace(volume, drop=tuple(name for name in volume.drop if name != change.name))
+    return volume

@@ -1,7 +1,13 @@
-"""Gives replicated volumes their keys.
+"""Decides how a replicated volume is encrypted, and requests or drops its key.
 
-The record of a volume decides whether it is encrypted, and its claim repeats that for lost records.
-A clone gets a copy of its original's key under its own id, so either can be destroyed alone.
+A replicated volume is an image in Ceph. Its record decides whether it is encrypted. Its claim (an
+object next to the image) repeats that fact, in case the records are lost. A key is either derived
+from a secret that svc.yml names, or made by the scheduler. The core never has a key: it only queues
+`KeepKey` and `DropKey` effects in the ledger, the service's records in memory.
+
+A clone of a snapshot needs the key of its original. The clone gets a copy of that key under its own
+id, so that either volume can be destroyed alone. The *origin* of a key is the id of the volume for
+which the key was first made.
 """
 
 from dataclasses import replace
@@ -16,89 +22,141 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import EncryptionSpec, ReplicatedVolumeSpec
 
 
-def asked_for(ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec) -> EncryptionSpec | None:
-    """What svc.yml wants encrypted is so also for an instance with a former definition."""
-    return ledger.service.encryption_of(type_of(name), wanted.path) or wanted.encryption
+def asked_for(
+    ledger: Ledger, instance: str, volume_spec: ReplicatedVolumeSpec
+) -> EncryptionSpec | None:
+    """Return the encryption that a new volume of the instance must have; None for a plain volume.
 
-
-def with_key(
-    ledger: Ledger, volume: ReplicatedVolume, asked: EncryptionSpec | None
-) -> ReplicatedVolume:
-    """Return the first record of a volume, and order its key. No key is made at another moment.
-
-    The original of a clone from another service is known only once that is created.
+    `volume_spec` may come from an older definition of the service. If the present svc.yml asks for
+    encryption, that request has priority.
     """
-    source, id_, service = volume.source, volume.id, ledger.service.name
+    in_present_definition = ledger.service.encryption_of(type_of(instance), volume_spec.path)
+    return in_present_definition or volume_spec.encryption
+
+
+def with_requested_key(
+    ledger: Ledger, volume: ReplicatedVolume, wanted: EncryptionSpec | None
+) -> ReplicatedVolume:
+    """Return the first record of a volume with its encryption, and request its key.
+
+    A new key is never made at any other moment.
+    """
+    source = volume.source
     if source is not None and source.volume_id:
-        its = _of_snapshot(ledger, source)
-        if its is not None and (its.identifier or not its.secret):
-            known = its.identifier if its.secret else ""
-            ledger.key_orders.append(KeepKey(id_, service, its.secret, known, its.origin))
-    else:
-        its = Encryption(asked.secret, new=source is None) if asked is not None else None
-        if its is not None and its.new:
-            ledger.key_orders.append(KeepKey(id_, service, its.secret))
-    return replace(volume, encryption=its)
+        return _with_key_of_original(ledger, volume, source)
+    if wanted is None:
+        return replace(volume, encryption=None)
+    if source is not None:
+        # The volume is a clone from another service. Its original is known only after its
+        # creation, and `with_inherited_key` requests the key then.
+        return replace(volume, encryption=Encryption(wanted.secret, new=False))
+    ledger.key_orders.append(KeepKey(volume.id, ledger.service.name, wanted.secret))
+    return replace(volume, encryption=Encryption(wanted.secret, new=True))
 
 
-def _of_snapshot(ledger: Ledger, source: Source) -> Encryption | None:
-    """The copy of a snapshot is encrypted as that is, whatever svc.yml says."""
-    known, id_ = ledger.replicas, source.volume_id
-    if id_ in known.volumes:
-        its = known.volumes[id_].encryption
-    else:
-        claim = known.foreign()[id_][1].claim
-        its = in_claim(id_, claim) if claim is not None else None
-    if its is None:
+def _with_key_of_original(
+    ledger: Ledger, clone: ReplicatedVolume, source: Source
+) -> ReplicatedVolume:
+    """Return the record of a clone whose original is known, and request a copy of the key.
+
+    A key that is derived from a secret is requested only if its identifier is known. Without the
+    identifier, the scheduler cannot check that the secret has the right value.
+    """
+    encryption = _encryption_of_snapshot(ledger, source)
+    if encryption is not None and (encryption.identifier or not encryption.secret):
+        identifier = encryption.identifier if encryption.secret else ""
+        ledger.key_orders.append(
+            KeepKey(clone.id, ledger.service.name, encryption.secret, identifier, encryption.origin)
+        )
+    return replace(clone, encryption=encryption)
+
+
+def _encryption_of_snapshot(ledger: Ledger, source: Source) -> Encryption | None:
+    """Return the encryption of a clone of the snapshot `source`; None if the snapshot is plain.
+
+    A clone is encrypted like its original, whatever svc.yml says.
+    """
+    original_id = source.volume_id
+    replicas = ledger.replicas
+    if original_id in replicas.volumes:
+        original = replicas.volumes[original_id].encryption
+    else:  # The original has no record, so only its claim describes it.
+        _, image = replicas.foreign()[original_id]
+        original = in_claim(original_id, image.claim) if image.claim is not None else None
+    if original is None:
         return None
-    kept = ledger.keys.known.get(id_)
-    identifier = its.identifier or (kept.identifier if kept is not None else "")
-    return Encryption(its.secret, its.new, identifier, origin=its.origin or id_)
+    identifier = original.identifier
+    key = ledger.keys.known.get(original_id)
+    if not identifier and key is not None:
+        identifier = key.identifier
+    origin = original.origin or original_id
+    return Encryption(original.secret, original.new, identifier, origin=origin)
 
 
-def key_name(volume: ReplicatedVolume) -> KeyName | None:
-    """Return what its claim is to say."""
-    its = volume.encryption
-    return KeyName(its.origin or volume.id, its.secret) if its is not None else None
-
-
-def in_claim(id_: str, claim: Claim) -> Encryption | None:
-    """Return what a claim tells. A volume with a file system may have been used."""
-    if (name := claim.encryption) is None:
+def key_name_for_claim(volume: ReplicatedVolume) -> KeyName | None:
+    """Return the name by which the volume's claim identifies the key; None for a plain volume."""
+    encryption = volume.encryption
+    if encryption is None:
         return None
-    origin = "" if name.origin == id_ else name.origin
-    return Encryption(name.secret, new=not claim.formatted, origin=origin)
+    return KeyName(encryption.origin or volume.id, encryption.secret)
+
+
+def in_claim(volume_id: str, claim: Claim) -> Encryption | None:
+    """Return the encryption that a claim describes; None for a plain volume.
+
+    A volume with a file system may have been used, so it does not count as new.
+    """
+    key_name = claim.encryption
+    if key_name is None:
+        return None
+    origin = "" if key_name.origin == volume_id else key_name.origin
+    return Encryption(key_name.secret, new=not claim.formatted, origin=origin)
 
 
 def keys_for_clone(keys: Keys, volume: ReplicatedVolume) -> tuple[str, ...]:
-    """Return the origins of the scheduler's own keys, if the volume is to get one of them."""
+    """Return the origins of all available keys that this scheduler has made.
+
+    A clone is created only if the key of its original is among them. The result is empty unless
+    the volume is a clone that needs such a key.
+    """
     if volume.source is None or volume.encryption is None or volume.encryption.secret:
         return ()
-    own = ((id_, key) for id_, key in keys.known.items() if not key.secret and not key.missing)
-    return tuple(sorted({key.origin or id_ for id_, key in own}))
+    origins = set()
+    for volume_id, key in keys.known.items():
+        if not key.secret and not key.missing:
+            origins.add(key.origin or volume_id)
+    return tuple(sorted(origins))
 
 
 def with_inherited_key(ledger: Ledger, volume: ReplicatedVolume, claim: Claim) -> ReplicatedVolume:
-    """Return the record of a clone with the origin of its key, and have that key copied.
+    """Return a clone's record with the key's origin from its claim, and request a copy of the key.
 
-    One that is derived from a secret is noted only with its proof: the value may be wrong so far.
+    The record of any other volume is returned unchanged. A key that is derived from a secret is not
+    requested here, because the secret's value may still be wrong. That key is recorded only when an
+    executor has proven it.
     """
-    its, told = volume.encryption, in_claim(volume.id, claim)
-    if its is None or told is None or not (claim.complete and told.origin) or volume.foreign:
+    encryption = volume.encryption
+    claimed = in_claim(volume.id, claim)
+    if encryption is None or claimed is None or volume.foreign:
         return volume
-    if volume.source is not None and not its.origin:
-        its = replace(its, origin=told.origin)
-    if its.origin and not its.secret and not volume.destroy and volume.id not in ledger.keys.known:
-        ledger.key_orders.append(KeepKey(volume.id, ledger.service.name, origin=its.origin))
-    return replace(volume, encryption=its)
+    if not claim.complete or not claimed.origin:
+        return volume
+    if volume.source is not None and not encryption.origin:
+        encryption = replace(encryption, origin=claimed.origin)
+    needs_copy = bool(encryption.origin) and not encryption.secret and not volume.destroy
+    if needs_copy and volume.id not in ledger.keys.known:
+        ledger.key_orders.append(KeepKey(volume.id, ledger.service.name, origin=encryption.origin))
+    return replace(volume, encryption=encryption)
 
 
-def drop_key(ledger: Ledger, id_: str) -> None:
-    """Call this when the storage has removed the volume.
+def drop_key(ledger: Ledger, volume_id: str) -> None:
+    """Request the destruction of a volume's key. Call this when Ceph has removed the volume.
 
-    A key that others have, too, leaves a record: their shredding must know that this copy is gone.
+    If other volumes have the same key, a record of the destroyed copy stays. An operator may shred
+    that key later (destroy all its copies), and the scheduler must know that this copy is gone.
     """
-    kept = ledger.keys.known.get(id_)
-    if kept is not None and kept.service == ledger.service.name:
-        is_shared = not kept.secret and bool(ledger.keys.sharing(id_))
-        ledger.key_orders.append(DropKey(id_, shred=is_shared))
+    key = ledger.keys.known.get(volume_id)
+    if key is None or key.service != ledger.service.name:
+        return
+    is_shared = not key.secret and bool(ledger.keys.sharing(volume_id))
+    ledger.key_orders.append(DropKey(volume_id, shred=is_shared))

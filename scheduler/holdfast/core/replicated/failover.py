@@ -1,4 +1,12 @@
-"""Takes an instance off its agent, so that it starts on another one with the same volumes."""
+"""Fails an instance over: it leaves its agent, and starts on another one with the same volumes.
+
+Only an instance with replicated volumes (images in Ceph that any agent can attach) can fail over.
+A failover does not wait for the old tasks to end. The next agent fences them in Ceph before it
+mounts the volumes.
+
+`fail_over` changes the records. It is called for `holdfast pod failover`, by the recovery when an
+agent is lost, and by `AttachFailureHandler` below when an agent cannot attach a volume.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -20,124 +28,32 @@ from holdfast.service.hostnames import hostname_warning
 from holdfast.service.instance_names import task_id
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 
-_OF_THE_VOLUME = (Fault.STALE, Fault.MISSING, Fault.DAMAGED, Fault.REPLAYING)
-"""Another agent would fail in the same way."""
+_FAULTS_OF_THE_VOLUME = (Fault.STALE, Fault.MISSING, Fault.DAMAGED, Fault.REPLAYING)
+"""The faults that cause no failover, because another agent would fail in the same way."""
+
+_OTHER_DRIVER_MESSAGES = (
+    "Unexpected termination of the subprocess",
+    "'mount' timed out",
+    "dvdcli",
+)
+"""Parts of an agent's message when a `dvdcli` fails that is not Holdfast's.
+
+`dvdcli` is the program by which Mesos mounts Docker volumes. See its docker/volume/driver.cpp."""
+
+_INSTALL_ADVICE = "Type `holdfast storage install` there"
 
 
-def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], now: float) -> str:
-    """Retire the place of the instance, and return what that means.
+# -- the failover ---------------------------------------------------------------------------------
 
-    Its tasks there may still run. The next agent cuts them off before it mounts the volumes.
+
+def agent_to_leave(
+    ledger: Ledger, name: str, unreachable_since: Map[str, float], force: bool
+) -> str:
+    """Check `holdfast pod failover` for the instance `name`, and return the id of its agent.
+
+    Raise `Conflict` if the instance cannot fail over, or if it seems to run and `force` is False.
+    The keys of `unreachable_since` are the ids of the unreachable agents.
     """
-    pod = ledger.pods[name]
-    assert pod.reservation is not None
-    cause = Cause(CauseCode.FAILED_OVER, why)
-    ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), cause, now))
-    ledger.put_pod(
-        replace(
-            pod,
-            reservation=None,
-            tasks=tuple(_carried_over(ledger, pod, task, cause, new_id, now) for task in pod.tasks),
-            moved=origin_of(pod) if has_served(pod) else pod.moved,
-            restart=None,
-            replace_at=None,
-        )
-    )
-    agent = pod.reservation.hostname
-    text = f"{name} leaves {agent}, and starts on another agent with its data"
-    warning = hostname_warning(ledger.service, name, agent) if has_served(pod) else None
-    return f"{text}. {warning}" if warning else text
-
-
-def _carried_over(
-    ledger: Ledger, pod: Pod, task: Task, cause: Cause, new_id: Callable[[], str], now: float
-) -> Task:
-    """Return what the instance keeps of a task: its goal. The id stays with the former agent."""
-    has_ended = task.dead and task.state is not TaskState.GONE_BY_OPERATOR
-    if not has_ended:
-        task = replace(task, state=TaskState.GONE, message=cause, since=now, last_status="")
-    elif task.message.code is CauseCode.DRAINED:  # it no longer waits for that agent
-        task = replace(task, message=cause)
-    id_ = task_id(ledger.service.name, pod.name, task.name, new_id())
-    pause = min(task.not_before, now)  # its failures still count, but it starts at once
-    return replace(task, id=id_, ready=False, not_before=pause, mount=None, fenced=(), ip=None)
-
-
-def attach_error(pod: Pod) -> StorageError | None:
-    """Return why the agent could not attach a volume, if the last launch has failed for that."""
-    if not pod.replicated or pod.reservation is None or not all(t.dead for t in pod.tasks):
-        return None
-    last = max((task.launched for task in pod.tasks), default=0.0)
-    for task in (each for each in pod.tasks if each.launched == last):
-        if task.failed and task.failed.at >= task.since and (error := launch_error(task)):
-            return error
-    return None
-
-
-def _cannot_encrypt(ledger: Ledger, pod: Pod) -> StorageError | None:
-    """Return why its agent's kernel cannot unlock a volume, if the last launch has shown that."""
-    faults = (its.fault for _, its in ledger.replicas.encrypted(pod.mounted))
-    if (
-        CANNOT_ENCRYPT not in faults
-        or pod.reservation is None
-        or not all(t.dead for t in pod.tasks)
-    ):
-        return None
-    last = max((t.failed for t in pod.tasks if t.failed), key=lambda each: each.at, default=None)
-    return StorageError(Fault.AGENT, last.text if last else "its kernel cannot encrypt")
-
-
-def launch_error(task: Task) -> StorageError | None:
-    """Return the error of the driver, if the last failure of the task was one."""
-    failed = task.failed
-    return driver_error(failed.text) if failed and failed.kind is FailureKind.NOT_STARTED else None
-
-
-def driver_error(message: str) -> StorageError | None:
-    """Return why a driver has failed a launch, if the message of a task tells that."""
-    if (error := error_in(message)) is None and any(sign in message for sign in _OF_A_DRIVER):
-        return StorageError(Fault.AGENT, f"{message}. {_INSTALL}")
-    return error
-
-
-_OF_A_DRIVER = ("Unexpected termination of the subprocess", "'mount' timed out", "dvdcli")
-"""What an agent says if `dvdcli` fails that is not Holdfast's (docker/volume/driver.cpp)."""
-
-_INSTALL = "Type `holdfast storage install` there"
-
-
-class FailedAttaches:
-    """Has another agent tried when one could not attach a volume."""
-
-    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str]) -> None:
-        self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._changes = ledger.changes.follow()
-        self._judged: dict[str, str | None] = {}
-        """By instance, the executor whose failure was last acted on."""
-
-    def step(self, now: float) -> list[str]:
-        """Return the instances whose attach has failed."""
-        pods = [self._ledger.pods.get(name) for name in self._changes]
-        self._changes.clear()
-        failed = []
-        for pod in filter(None, pods):
-            error = attach_error(pod) or _cannot_encrypt(self._ledger, pod)
-            if error is None or self._judged.get(pod.name) == pod.executor_id:
-                continue
-            assert pod.reservation is not None
-            self._judged[pod.name] = pod.executor_id
-            failed.append(pod.name)
-            if error.fault in _OF_THE_VOLUME or self._ledger.rank(pod.name) is None:
-                continue
-            unfit = f"it could not attach a volume: {error.text}"
-            pass_over(self._ledger, pod.reservation.agent_id, unfit, now)
-            why = f"{pod.reservation.hostname} could not attach its volume: {error.text}"
-            self._out.log(f"{fail_over(self._ledger, pod.name, why, self._new_id, now)}. {why}")
-        return failed
-
-
-def agent_to_leave(ledger: Ledger, name: str, away: Map[str, float], force: bool) -> str:
-    """Return the id of the agent that `pod failover` takes it from. Raises CommandRefused."""
     pod = known_pod(ledger, name)
     if not pod.replicated:
         raise Conflict(
@@ -148,11 +64,161 @@ def agent_to_leave(ledger: Ledger, name: str, away: Map[str, float], force: bool
         raise Conflict(f"{name} is being decommissioned. Nothing was changed")
     if pod.reservation is None:
         raise Conflict(f"{name} has no agent to leave. `holdfast explain {name}` tells why")
-    serves = pod.has_live_tasks and away_since(pod, away) is None
-    if serves and not force:
+    seems_to_run = pod.has_live_tasks and away_since(pod, unreachable_since) is None
+    if seems_to_run and not force:
         raise Conflict(
             f"{name} runs on {pod.reservation.hostname}, as far as Mesos knows. Nothing was"
             f" changed. `holdfast pod move {name}` stops it cleanly first. If that machine"
             " hangs, repeat the command with --force: writes that it has not synced are lost"
         )
     return pod.reservation.agent_id
+
+
+def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], now: float) -> str:
+    """Take the instance `name` off its agent, and return a message for the operator.
+
+    The old reservation and its tasks, which may still run, move into a separate *retired* record.
+    The instance keeps its volumes but has no reservation, so it is placed anew.
+    """
+    pod = ledger.pods[name]
+    assert pod.reservation is not None
+    cause = Cause(CauseCode.FAILED_OVER, why)
+    ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), cause, now))
+
+    tasks = tuple(_task_after_failover(ledger, pod, task, cause, new_id, now) for task in pod.tasks)
+    peers_know_address = has_served(pod)
+    ledger.put_pod(
+        replace(
+            pod,
+            reservation=None,
+            tasks=tasks,
+            moved=origin_of(pod) if peers_know_address else pod.moved,
+            restart=None,
+            replace_at=None,
+        )
+    )
+
+    hostname = pod.reservation.hostname
+    message = f"{name} leaves {hostname}, and starts on another agent with its data"
+    warning = hostname_warning(ledger.service, name, hostname) if peers_know_address else None
+    return f"{message}. {warning}" if warning else message
+
+
+def _task_after_failover(
+    ledger: Ledger, pod: Pod, task: Task, cause: Cause, new_id: Callable[[], str], now: float
+) -> Task:
+    """Return the record of a task that the instance keeps: an ended task with a new id.
+
+    The record still shows whether the task has reached its goal, so a finished task is not run
+    again. The old id stays with the retired record of the previous agent.
+    """
+    has_ended = task.dead and task.state is not TaskState.GONE_BY_OPERATOR
+    if not has_ended:
+        task = replace(task, state=TaskState.GONE, message=cause, since=now, last_status="")
+    elif task.message.code is CauseCode.DRAINED:
+        task = replace(task, message=cause)  # The task must not wait for the drained agent.
+    return replace(
+        task,
+        id=task_id(ledger.service.name, pod.name, task.name, new_id()),
+        ready=False,
+        not_before=min(task.not_before, now),  # Its failures still count, but it has no backoff.
+        mount=None,
+        fenced=(),
+        ip=None,
+    )
+
+
+# -- volumes that an agent cannot attach ----------------------------------------------------------
+
+
+class AttachFailureHandler:
+    """Fails an instance over when its agent could not attach or unlock a replicated volume."""
+
+    def __init__(self, ledger: Ledger, outbox: Outbox, new_id: Callable[[], str]) -> None:
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._outbox = outbox
+        """Collects the log lines."""
+        self._new_id = new_id
+        """Returns a new unique id."""
+        self._changed_instances = ledger.changes.follow()
+        """The names of the instances that have changed since the last call. The ledger fills it."""
+        self._handled_executors: dict[str, str | None] = {}
+        """By instance name, the id of the last executor whose failure was handled."""
+
+    def handle_new_failures(self, now: float) -> list[str]:
+        """Handle each failed attach once. Return the names of the instances with a new failure."""
+        changed_pods = [self._ledger.pods.get(name) for name in self._changed_instances]
+        self._changed_instances.clear()
+        failed_instances = []
+        for pod in changed_pods:
+            if pod is None:
+                continue
+            error = _attach_error(pod) or _encryption_error(self._ledger, pod)
+            if error is None or self._handled_executors.get(pod.name) == pod.executor_id:
+                continue
+            self._handled_executors[pod.name] = pod.executor_id
+            failed_instances.append(pod.name)
+            is_wanted = self._ledger.rank(pod.name) is not None
+            if is_wanted and error.fault not in _FAULTS_OF_THE_VOLUME:
+                self._try_another_agent(pod, error, now)
+        return failed_instances
+
+    def _try_another_agent(self, pod: Pod, error: StorageError, now: float) -> None:
+        """Avoid the instance's agent for a while, and fail the instance over."""
+        assert pod.reservation is not None
+        why_avoided = f"it could not attach a volume: {error.text}"
+        pass_over(self._ledger, pod.reservation.agent_id, why_avoided, now)
+        why = f"{pod.reservation.hostname} could not attach its volume: {error.text}"
+        message = fail_over(self._ledger, pod.name, why, self._new_id, now)
+        self._outbox.log(f"{message}. {why}")
+
+
+def _attach_error(pod: Pod) -> StorageError | None:
+    """Return the volume driver's error if it has failed the instance's last launch; else None."""
+    if not pod.replicated or not _has_ended_on_its_agent(pod):
+        return None
+    last_launch_at = max((task.launched for task in pod.tasks), default=0.0)
+    for task in pod.tasks:
+        if task.launched != last_launch_at:
+            continue
+        if task.failed is None or task.failed.at < task.since:  # This launch has not failed.
+            continue
+        if error := launch_error(task):
+            return error
+    return None
+
+
+def _encryption_error(ledger: Ledger, pod: Pod) -> StorageError | None:
+    """Return an error if the last launch has shown that the agent's kernel cannot encrypt."""
+    faults = (encryption.fault for _, encryption in ledger.replicas.encrypted(pod.mounted))
+    if CANNOT_ENCRYPT not in faults or not _has_ended_on_its_agent(pod):
+        return None
+    failures = [task.failed for task in pod.tasks if task.failed]
+    if not failures:
+        return StorageError(Fault.AGENT, "its kernel cannot encrypt")
+    last_failure = max(failures, key=lambda failure: failure.at)
+    return StorageError(Fault.AGENT, last_failure.text)
+
+
+def _has_ended_on_its_agent(pod: Pod) -> bool:
+    """Return whether the instance still has a reservation, and all its tasks have ended."""
+    return pod.reservation is not None and all(task.dead for task in pod.tasks)
+
+
+def launch_error(task: Task) -> StorageError | None:
+    """Return the volume driver's error if it has caused the task's last failure; else None."""
+    failure = task.failed
+    if failure is None or failure.kind is not FailureKind.NOT_STARTED:
+        return None
+    return driver_error(failure.text)
+
+
+def driver_error(message: str) -> StorageError | None:
+    """Return the error of a volume driver that a task's status message quotes; None if none."""
+    error = error_in(message)
+    if error is not None:
+        return error
+    if any(part in message for part in _OTHER_DRIVER_MESSAGES):
+        return StorageError(Fault.AGENT, f"{message}. {_INSTALL_ADVICE}")
+    return None

@@ -1,4 +1,13 @@
-"""Applies the operator's policy to new replicated volumes. No order overrules it."""
+"""Checks replicated volumes (images in Ceph) against the operator's policy.
+
+The policy puts each service into a *data class*. The rules of that class are the service's
+*guardrails*. They can limit the storage classes (Ceph pools) that the service uses, require
+encryption, require a number of copies and zones, and forbid clones of other services' data.
+
+The checks run before a volume is created, and before an instance returns to an old volume. Each
+returns a `Breach`, which names the broken rule, or None if the policy allows the volume. No command
+of an operator overrules a breach.
+"""
 
 from collections.abc import Iterator, Mapping
 
@@ -10,86 +19,122 @@ from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.policy.breach import Breach, Rule
 from holdfast.service.policy.guardrails import Guardrails
 
-_WITHIN_A_ZONE = ("osd", "host", "chassis")
-"""The failure domains with which all copies of a block may be in one zone."""
+_DOMAINS_WITHIN_A_ZONE = ("osd", "host", "chassis")
+"""Ceph's failure domains with which all copies of a block may be in one zone."""
 
 
 def forbidden_volumes(ledger: Ledger, spec: PodSpec) -> Breach | None:
-    """Return why no instance gets the volumes that the pod asks for, of whichever kind."""
-    rails = ledger.guardrails
-    if not rails.applies:
+    """Return the breach that forbids new volumes for a pod type, be they local or replicated."""
+    guardrails = ledger.guardrails
+    if not guardrails.applies:
         return None
-    pools = (of_pool(rails, ledger.replicas, each.storage) for each in spec.replicated_volumes)
-    return no_new_volumes(rails, spec) or next((each for pool in pools for each in pool), None)
+    if breach := no_new_volumes(guardrails, spec):
+        return breach
+    for volume_spec in spec.replicated_volumes:
+        if breach := _first_pool_breach(ledger, volume_spec.storage):
+            return breach
+    return None
 
 
 def forbidden_volume(
     ledger: Ledger, storage: str, encrypted: bool, source: Source | None = None
 ) -> Breach | None:
-    """Return why no volume is created in that storage class, empty or as a copy of `source`."""
-    rails = ledger.guardrails
-    if breach := rails.storage_class(storage):
+    """Return the breach that forbids a new volume in the storage class `storage`.
+
+    `source` is the snapshot that the volume is cloned from; None for an empty volume.
+    """
+    guardrails = ledger.guardrails
+    if breach := guardrails.storage_class(storage):
         return breach
-    if rails.rules.encryption_at_rest and not encrypted:
-        text = f"class {rails.class_name} requires encryption, which the volume lacks"
+    if guardrails.rules.encryption_at_rest and not encrypted:
+        text = f"class {guardrails.class_name} requires encryption, which the volume lacks"
         return Breach(Rule.ENCRYPTION_AT_REST, text)
     if source is not None and source.service.strip("/") != ledger.service.name.strip("/"):
-        breach = forbidden_clone(rails, source.service, storage, ledger.classes)
-    return breach or next(of_pool(rails, ledger.replicas, storage), None)
+        breach = forbidden_clone(guardrails, source.service, storage, ledger.classes)
+        if breach is not None:
+            return breach
+    return _first_pool_breach(ledger, storage)
 
 
 def forbidden_return(ledger: Ledger, volume: ReplicatedVolume) -> Breach | None:
-    """Return why no instance begins again on that volume, or on a copy of one of its snapshots."""
-    rails = ledger.guardrails
+    """Return the breach that forbids a start on this old volume, or on a clone of its snapshot."""
     breach = forbidden_volume(ledger, volume.storage, volume.encryption is not None)
     if breach is None and volume.foreign:
-        return forbidden_clone(rails, ledger.service.name, volume.storage, {})
+        # Another installation with this service's name may have had another data class.
+        return forbidden_clone(ledger.guardrails, ledger.service.name, volume.storage, {})
     return breach
 
 
 def forbidden_clones(
-    rails: Guardrails, spec: ServiceSpec, classes: Mapping[str, str]
+    guardrails: Guardrails, spec: ServiceSpec, data_classes: Mapping[str, str]
 ) -> Iterator[str]:
-    """Yield why volumes of a new service must not be the clones that it asks for."""
-    for pod in spec.pods:
-        for volume in pod.replicated_volumes:
-            clone = volume.clone
-            if clone and (breach := forbidden_clone(rails, clone.service, volume.storage, classes)):
-                yield f"pods.{pod.type}: {breach}"
+    """Yield a message for each forbidden clone that the svc.yml of a new service asks for.
+
+    `data_classes` has the data class of each service of this framework, by the service's name.
+    """
+    for pod_spec in spec.pods:
+        for volume_spec in pod_spec.replicated_volumes:
+            clone = volume_spec.clone
+            if clone is None:
+                continue
+            breach = forbidden_clone(guardrails, clone.service, volume_spec.storage, data_classes)
+            if breach is not None:
+                yield f"pods.{pod_spec.type}: {breach}"
 
 
 def forbidden_clone(
-    rails: Guardrails, source: str, storage: str, classes: Mapping[str, str]
+    guardrails: Guardrails, source_service: str, storage: str, data_classes: Mapping[str, str]
 ) -> Breach | None:
-    """Return why the service must not get the data of `source`. `classes` are those of the
-    framework's services. A volume does not tell its class, so that of any other service may have
-    each class that may use its storage."""
-    policy, name = rails.policy, source.strip("/")
-    if name in classes or policy.assigned(name):
-        return rails.reads(f"the data of {name}", name, [classes.get(name, "")])
-    possible = [
-        each.name
-        for each in policy.classes.values()
-        if each.storage_classes is None or storage in each.storage_classes
+    """Return the breach that forbids a clone of the data of `source_service`.
+
+    The source's data class is known if the policy assigns one, or if `data_classes` has the source.
+    That mapping has the services of this framework. A volume does not show its data class, so any
+    other source may have each data class that is allowed to use `storage`.
+    """
+    policy = guardrails.policy
+    source_name = source_service.strip("/")
+    if source_name in data_classes or policy.assigned(source_name):
+        source_class = data_classes.get(source_name, "")
+        return guardrails.reads(f"the data of {source_name}", source_name, [source_class])
+    possible_classes = [
+        data_class.name
+        for data_class in policy.classes.values()
+        if data_class.storage_classes is None or storage in data_class.storage_classes
     ]
-    data = f"until `services` of the policy lists {name}, its data"
-    return rails.reads(data, name, possible or [rails.class_name])
+    description = f"until `services` of the policy lists {source_name}, its data"
+    return guardrails.reads(description, source_name, possible_classes or [guardrails.class_name])
 
 
-def of_pool(rails: Guardrails, known: Replicas, storage: str) -> Iterator[Breach]:
-    """Yield the rules on copies that the pool of a storage class breaks, if it has answered."""
-    seen, rules = known.storages.get(storage), rails.rules
-    if seen is None or (pool := seen.pool) is None:
+def of_pool(guardrails: Guardrails, replicas: Replicas, storage: str) -> Iterator[Breach]:
+    """Yield the breaches of a storage class whose pool has too few copies or zones.
+
+    Yield nothing until Ceph has reported the state of the pool.
+    """
+    observed = replicas.storages.get(storage)
+    if observed is None or observed.pool is None:
         return
-    asks = f"class {rails.class_name} requires"
+    pool = observed.pool
+    rules = guardrails.rules
+    class_requires = f"class {guardrails.class_name} requires"
+
     if pool.copies < rules.min_copies:
-        text = f"{asks} {rules.min_copies} copies, but storage {storage} keeps {pool.copies}"
+        text = (
+            f"{class_requires} {rules.min_copies} copies, but storage {storage} keeps {pool.copies}"
+        )
         command = f"ceph osd pool set {pool.pool} size {rules.min_copies}"
         yield Breach(Rule.MIN_COPIES, text, what=storage, commands=(command,))
-    zones = 1 if pool.failure_domain in _WITHIN_A_ZONE else min(pool.copies, len(pool.zones))
-    if zones < rules.min_zones:
+
+    if pool.failure_domain in _DOMAINS_WITHIN_A_ZONE:
+        guaranteed_zones = 1
+    else:
+        guaranteed_zones = min(pool.copies, len(pool.zones))
+    if guaranteed_zones < rules.min_zones:
         text = (
-            f"{asks} copies in {rules.min_zones} zones, but storage {storage} guarantees {zones}."
-            " Give its pool a CRUSH rule that chooses zones"
+            f"{class_requires} copies in {rules.min_zones} zones, but storage {storage} guarantees"
+            f" {guaranteed_zones}. Give its pool a CRUSH rule that chooses zones"
         )
         yield Breach(Rule.MIN_ZONES, text, what=storage)
+
+
+def _first_pool_breach(ledger: Ledger, storage: str) -> Breach | None:
+    return next(of_pool(ledger.guardrails, ledger.replicas, storage), None)

@@ -1,4 +1,10 @@
-"""Tells whether writes to replicated volumes hang. A task that waits for one cannot be stopped."""
+"""Detects hanging writes to replicated volumes, which are images in Ceph.
+
+If Ceph is full or unreachable, a write blocks in the kernel, and the writing task cannot be killed.
+A planned stop of such an instance would never end, so the scheduler asks `why_stop_would_hang`
+first. The destruction of a volume and an uninstall ask `is_kill_stuck`, so that they notice a kill
+that does not end.
+"""
 
 from holdfast.agent.ceph.rules.state import PoolState
 from holdfast.core.evidence.known import Evidence
@@ -8,28 +14,42 @@ from holdfast.core.records.replicated import Replicas
 from holdfast_executor.contract.replicated import mounted_epochs
 
 STUCK_SECONDS = 120.0
-"""A task hangs if it has run for so much longer than it may take to stop."""
+"""A killed task counts as stuck when it outlives its allowed time to stop by this long."""
 
 
 def is_full(pool: PoolState) -> bool:
-    """Ceph can stop writes before it marks the pool as full."""
+    """Return whether the pool takes no writes for lack of space.
+
+    Ceph can stop writes before it marks the pool as full, so the used share (0 to 1) counts too.
+    """
     return pool.full or pool.used >= 1
 
 
-def hangs_since(evidence: Evidence, pod: Pod, id_: str) -> float | None:
-    """Return since when a write of the instance's executor to that volume hangs."""
-    known = evidence.volumes.get(id_)
-    if known is None or known.hangs is None or not pod.has_live_tasks:
+def hangs_since(evidence: Evidence, pod: Pod, volume_id: str) -> float | None:
+    """Return since when a write of the instance to the volume has been hanging; None if none is.
+
+    `evidence` has the reports of the executors. Only a report of the present executor counts. That
+    executor is recognized by its epoch, the number of the launch that has mounted the volume.
+    """
+    measurement = evidence.volumes.get(volume_id)
+    if measurement is None or measurement.hangs is None or not pod.has_live_tasks:
         return None
-    return known.hangs if known.epoch == mounted_epochs(pod.executor or {}).get(id_) else None
+    present_epoch = mounted_epochs(pod.executor or {}).get(volume_id)
+    if measurement.epoch != present_epoch:
+        return None
+    return measurement.hangs
 
 
-def why_unstoppable(known: Replicas, evidence: Evidence, pod: Pod) -> str | None:
-    """Return why a stop of the instance would not end; None if nothing says so."""
-    for volume in filter(None, map(known.volumes.get, pod.replicated)):
-        if why := known.why_away(volume.storage):
+def why_unstoppable(replicas: Replicas, evidence: Evidence, pod: Pod) -> str | None:
+    """Return why a stop of the instance would not end; None if nothing suggests that."""
+    for volume_id in pod.replicated:
+        volume = replicas.volumes.get(volume_id)
+        if volume is None:
+            continue
+        if why := replicas.why_away(volume.storage):
             return why
-        if (pool := known.storages[volume.storage].pool) is not None and is_full(pool):
+        pool = replicas.storages[volume.storage].pool
+        if pool is not None and is_full(pool):
             return f"storage {volume.storage} is full, so its writes and its stop would hang"
         if hangs_since(evidence, pod, volume.id) is not None:
             return (
@@ -39,11 +59,17 @@ def why_unstoppable(known: Replicas, evidence: Evidence, pod: Pod) -> str | None
     return None
 
 
-def is_stuck(ledger: Ledger, left: Retired, since: float, now: float) -> bool:
-    """Return whether a task that its instance has left does not end. It is killed `since` then."""
-    if not left.former.has_live_tasks:
+def is_stuck(ledger: Ledger, retired: Retired, killable_since: float, now: float) -> bool:
+    """Return whether a task on a retired reservation still runs long after it should have ended.
+
+    `retired` is a reservation that its instance has left, so its tasks are being killed. The time
+    counts from the retirement or from `killable_since`, whichever is later.
+    """
+    if not retired.former.has_live_tasks:
         return False
-    tasks = (task for pod in ledger.service.pods for task in pod.tasks)
-    grace = max((task.kill_grace_period for task in tasks), default=0)
-    may_take = ledger.shutdown_delay(left.former.type) + grace
-    return now - max(left.at, since) >= may_take + STUCK_SECONDS
+    grace_periods: list[float] = []
+    for pod_spec in ledger.service.pods:
+        grace_periods.extend(task.kill_grace_period for task in pod_spec.tasks)
+    allowed_seconds = ledger.shutdown_delay(retired.former.type) + max(grace_periods, default=0)
+    stopping_since = max(retired.at, killable_since)
+    return now - stopping_since >= allowed_seconds + STUCK_SECONDS

@@ -1,7 +1,15 @@
-"""Keeps instances from starting on a guess if their records were lost during a restore.
+"""Keeps an instance from starting on a guessed volume after its records were lost in a restore.
 
-The volume of the last launch may be empty then, and the one before it is what the operator wanted
-to leave. The same holds if the last volume was forgotten. Only an operator can tell which is right.
+After a loss of the records, `--rebuild` makes new ones. The replicated volumes (images in Ceph) are
+then *found* by their claims, which are objects next to the images. Normally an instance continues
+with its volume of the highest *epoch*, which is the number of the last launch on a volume.
+
+That rule is wrong if a restore or a replacement was under way. The newest volume may then be empty,
+and the volume before it has the data that the operator wanted to leave. The rule is also wrong if
+an operator had forgotten the newest volume (`volumes forget`). In these cases the found volumes are
+*held*: their instance does not start until an operator chooses one with `volumes restore`.
+
+A volume's record has `left` while its instance does not use it. `left.reason` marks a held volume.
 """
 
 from collections.abc import Container, Iterator
@@ -12,112 +20,170 @@ from holdfast.core.records.groups import returns_alone
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
-from holdfast.core.replicated.copies import is_half_copy, left_local
+from holdfast.core.replicated.copies import is_half_copy, retired_local_volume_ids
 
-_LOST = "lost"
+_HELD_SUBJECT = "lost"
+"""The stored subject that distinguishes `UNDECIDED` from other causes with the same code."""
+
 UNDECIDED = Cause(
-    CauseCode.VOLUME_RESTORED, "the records were lost while its instance got other data", _LOST
+    CauseCode.VOLUME_RESTORED,
+    "the records were lost while its instance got other data",
+    _HELD_SUBJECT,
 )
+"""The reason in the record of a held volume."""
 
 
 def is_rebuilt(pod: Pod) -> bool:
-    """Return whether `--rebuild` has made the record, and only the claims name its volumes."""
+    """Return whether `--rebuild` has made this record, so that only the claims name its volumes.
+
+    Such a record is recognized by being bare: it has no volume, task, hook or replacement.
+    """
     return not (pod.replicated or pod.tasks or pod.hook or pod.replaced)
 
 
-def was_being_filled(known: Replicas, volume: ReplicatedVolume) -> bool:
-    """Return whether its last launch was to restore a backup. It may be empty, without a mark."""
-    image = known.image_of(volume)
+def is_held(volume: ReplicatedVolume) -> bool:
+    """Return whether the volume waits for an operator's choice."""
+    if volume.left is None:
+        return False
+    reason = volume.left.reason
+    return reason.code is CauseCode.VOLUME_RESTORED and reason.subject == _HELD_SUBJECT
+
+
+def was_being_filled(replicas: Replicas, volume: ReplicatedVolume) -> bool:
+    """Return whether the volume's last launch was meant to restore a backup into it.
+
+    Such a volume may be empty, and nothing in its claim shows whether the restore has ended.
+    """
+    image = replicas.image_of(volume)
     return image is not None and image.claim is not None and image.claim.is_for_restore
 
 
 def hold_back(ledger: Ledger) -> Iterator[str]:
-    """Retire the volumes of rebuilt instances that must not choose one. Yield why they wait.
+    """Hold the found volumes of rebuilt instances that are in doubt. Yield a warning for each.
 
-    That is stored, because the evidence ends with the restore of another instance.
+    The hold is stored, because the evidence for it can disappear: it may be the unfinished restore
+    of another instance.
     """
-    rebuilt = [pod for pod in ledger.pods.values() if is_rebuilt(pod) and not pod.reservation]
-    wanted = [pod for pod in rebuilt if ledger.rank(pod.name) is not None]
-    pods = ledger.pods.values() if wanted else ()
-    restored = {pod.type for pod in pods if _is_being_restored(ledger, pod)}
-    for pod in wanted:
-        found = [each for each in _own(ledger, pod.name) if each.is_found]
-        if not found or not _is_in_doubt(ledger, pod, restored):
-            continue
-        for volume in found:
-            assert volume.left is not None
-            together = tuple(sorted(v.id for v in found if v.used and v.epoch == volume.epoch))
-            left = replace(volume.left, reason=UNDECIDED, together=together)
-            ledger.replicated.put(replace(volume, left=left))
-        yield f"{pod.name} does not start: {why_undecided(ledger, pod.name)}"
+    unplaced_pods = [pod for pod in ledger.pods.values() if is_rebuilt(pod) and not pod.reservation]
+    wanted_pods = [pod for pod in unplaced_pods if ledger.rank(pod.name) is not None]
+    if not wanted_pods:
+        return
+    types_in_restore = {pod.type for pod in ledger.pods.values() if _is_being_restored(ledger, pod)}
+    for pod in wanted_pods:
+        found_volumes = [volume for volume in own_volumes(ledger, pod.name) if volume.is_found]
+        if found_volumes and _is_in_doubt(ledger, pod, types_in_restore):
+            _hold(ledger, found_volumes)
+            yield f"{pod.name} does not start: {why_undecided(ledger, pod.name)}"
 
 
-def why_undecided(ledger: Ledger, name: str) -> str:
-    """Return the choice that an operator has for an instance that is held back; else ""."""
-    held, forgotten = _held(ledger, name), _forgotten_last(ledger, name)
-    if not held and forgotten is None:
-        return ""
-    used = sorted((v for v in held if v.used and not v.destroy), key=lambda v: (-v.epoch, v.id))
-    filled = [v.id for v in used if was_being_filled(ledger.replicas, v)]
-    former = [v.id for v in used if v.id not in filled]
-    told = ["its records were lost during a restore or a replacement, so its data is not known"]
-    if forgotten is not None:
-        told = [
-            f"its records were lost, and its last volume was forgotten. `holdfast volumes restore"
-            f" {forgotten.id}` takes that back"
+def _hold(ledger: Ledger, volumes: list[ReplicatedVolume]) -> None:
+    """Mark one instance's found volumes as held. Volumes of the same launch return together."""
+    for volume in volumes:
+        assert volume.left is not None
+        same_launch_ids = [
+            other.id for other in volumes if other.used and other.epoch == volume.epoch
         ]
-    for id_ in (*former[:1], *left_local(ledger, name)):
-        told.append(f"`holdfast volumes restore {id_}` continues with data from before")
-    for id_ in filled[:1]:
-        told.append(f"If the restore had ended, `holdfast volumes restore {id_}` continues with it")
-    return ". ".join(told)
+        retirement = replace(volume.left, reason=UNDECIDED, together=tuple(sorted(same_launch_ids)))
+        ledger.replicated.put(replace(volume, left=retirement))
 
 
-def _is_in_doubt(ledger: Ledger, pod: Pod, restored: Container[str]) -> bool:
-    """`restored` are the pod types of which an instance is being restored."""
-    if _held(ledger, pod.name) or _has_empty_one(ledger, pod) or _forgotten_last(ledger, pod.name):
+def _is_in_doubt(ledger: Ledger, pod: Pod, types_in_restore: Container[str]) -> bool:
+    """Return whether only an operator can know which volume has the instance's right data.
+
+    `types_in_restore` has the pod types of which some instance is being restored.
+    """
+    if _held_volumes(ledger, pod.name) or _has_unformatted_successor(ledger, pod):
+        return True
+    if _forgotten_newest_volume(ledger, pod.name) is not None:
         return True
     if returns_alone(ledger.service.pod(pod.type)):
         return _is_being_restored(ledger, pod)
-    return pod.type in restored
+    # The instances are copies of each other, so the restore of one concerns all of them.
+    return pod.type in types_in_restore
 
 
-def _held(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
-    return list(filter(is_held, _own(ledger, name)))
+def why_undecided(ledger: Ledger, instance: str) -> str | None:
+    """Return why the instance waits for an operator, and the choices; None if it does not wait."""
+    held_volumes = _held_volumes(ledger, instance)
+    forgotten = _forgotten_newest_volume(ledger, instance)
+    if forgotten is not None:
+        sentences = [
+            f"its records were lost, and its last volume was forgotten. `holdfast volumes restore"
+            f" {forgotten.id}` takes that back"
+        ]
+    elif held_volumes:
+        sentences = [
+            "its records were lost during a restore or a replacement, so its data is not known"
+        ]
+    else:
+        return None
+
+    candidates = [volume for volume in held_volumes if volume.used and not volume.destroy]
+    restore_target_ids = []
+    previous_ids = []
+    for volume in _newest_first(candidates):
+        if was_being_filled(ledger.replicas, volume):
+            restore_target_ids.append(volume.id)
+        else:
+            previous_ids.append(volume.id)
+
+    # Of each kind of replicated volume, only the newest is proposed.
+    for volume_id in (*previous_ids[:1], *retired_local_volume_ids(ledger, instance)):
+        sentences.append(f"`holdfast volumes restore {volume_id}` continues with data from before")
+    if restore_target_ids:
+        sentences.append(
+            f"If the restore had ended, `holdfast volumes restore {restore_target_ids[0]}`"
+            " continues with it"
+        )
+    return ". ".join(sentences)
 
 
-def _forgotten_last(ledger: Ledger, name: str) -> ReplicatedVolume | None:
-    """Return a forgotten volume of the instance, if it has used no other one since."""
-    used = max((each.epoch for each in _own(ledger, name) if each.used), default=0)
-    for volume in sorted(ledger.replicated.of_pod(name), key=lambda each: (-each.epoch, each.id)):
-        image = ledger.replicas.image_of(volume) if volume.foreign else None
+def own_volumes(ledger: Ledger, instance: str) -> list[ReplicatedVolume]:
+    """Return the volumes, in use or not, that may have the instance's data.
+
+    This excludes foreign volumes (forgotten, or of another installation) and half copies of moves.
+    """
+    volumes = ledger.replicated.of_pod(instance)
+    return [volume for volume in volumes if not volume.foreign and not is_half_copy(volume)]
+
+
+def _held_volumes(ledger: Ledger, instance: str) -> list[ReplicatedVolume]:
+    return [volume for volume in own_volumes(ledger, instance) if is_held(volume)]
+
+
+def _newest_first(volumes: list[ReplicatedVolume]) -> list[ReplicatedVolume]:
+    return sorted(volumes, key=lambda volume: (-volume.epoch, volume.id))
+
+
+def _newest_volume(ledger: Ledger, instance: str) -> ReplicatedVolume | None:
+    return max(own_volumes(ledger, instance), key=lambda volume: volume.epoch, default=None)
+
+
+def _forgotten_newest_volume(ledger: Ledger, instance: str) -> ReplicatedVolume | None:
+    """Return a forgotten volume of the instance, if the instance has used no other volume since."""
+    used_epochs = [volume.epoch for volume in own_volumes(ledger, instance) if volume.used]
+    last_used_epoch = max(used_epochs, default=0)
+    for volume in _newest_first(ledger.replicated.of_pod(instance)):
+        if not volume.foreign:
+            continue
+        image = ledger.replicas.image_of(volume)
         if image is None or image.claim is None or not image.claim.is_forgotten:
             continue
-        if not is_half_copy(volume) and volume.epoch >= used:
+        if not is_half_copy(volume) and volume.epoch >= last_used_epoch:
             return volume
     return None
 
 
-def is_held(volume: ReplicatedVolume) -> bool:
-    """Return whether it waits for an operator's choice."""
-    why = volume.left.reason if volume.left is not None else None
-    return why is not None and why.code is CauseCode.VOLUME_RESTORED and why.subject == _LOST
-
-
-def _own(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
-    return [v for v in ledger.replicated.of_pod(name) if not v.foreign and not is_half_copy(v)]
-
-
-def _newest(ledger: Ledger, name: str) -> ReplicatedVolume | None:
-    return max(_own(ledger, name), key=lambda each: each.epoch, default=None)
-
-
-def _has_empty_one(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether its newest volume was never formatted, and is not its first."""
-    newest = _newest(ledger, pod.name)
+def _has_unformatted_successor(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether the instance's newest volume was never formatted, and is not its first."""
+    newest = _newest_volume(ledger, pod.name)
     return newest is not None and not newest.used and newest.epoch > 1
 
 
 def _is_being_restored(ledger: Ledger, pod: Pod) -> bool:
-    newest = _newest(ledger, pod.name) if is_rebuilt(pod) else None
-    return was_being_filled(ledger.replicas, newest) if newest else pod.source is not None
+    """Return whether the record or the newest claim shows an unfinished restore of a backup."""
+    if is_rebuilt(pod):
+        newest = _newest_volume(ledger, pod.name)
+        if newest is not None:
+            return was_being_filled(ledger.replicas, newest)
+    return pod.source is not None  # `source` is the backup that the instance is filled from.

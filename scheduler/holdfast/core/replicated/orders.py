@@ -1,4 +1,14 @@
-"""What a pool adds to the orders in `volumes/`: claims, missing images and snapshots."""
+"""Carries out operators' commands on replicated volumes: destroy, forget and snapshot.
+
+A replicated volume is an image in Ceph. The commands in `core/volumes/` handle all kinds of volume,
+and call this module for the part that concerns Ceph. A command only checks and changes the volume's
+record in the ledger, the service's records in memory. The storage runner later sends the requests
+to Ceph. A refused command raises an error; otherwise it returns the reply for the operator.
+
+Each image has a *claim*, an object next to it that names its owner. The claim can outlast the
+image. A *foreign* volume is ignored: another installation with the same service name owns it, or an
+operator has forgotten it. A *found* volume is one that Ceph has shown, and the records had lacked.
+"""
 
 import re
 from collections import Counter
@@ -14,131 +24,242 @@ from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.changes import SCHEDULED, stamp
 from holdfast.core.replicated.copies import is_half_copy
-from holdfast.core.replicated.supply import (
-    why_missing,
-    why_no_new_volume,
-)
+from holdfast.core.replicated.supply import why_missing, why_no_new_volume
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
-_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
+OF_ANOTHER_INSTALLATION = Cause(CauseCode.OTHER, "it is from another installation with this name")
+"""Why no instance uses a volume that another installation has left in Ceph."""
+
+_SNAPSHOT_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
+"""The form of the names that an operator may give to snapshots."""
+
+_RESERVED_SNAPSHOTS = 2
+"""So many of an image's snapshots stay free: the schedule and a clone each need one briefly."""
+
 _UNCHANGED = "Nothing was changed"
-IGNORED = Cause(CauseCode.OTHER, "it is from another installation with this name")
 
 
 def is_replicated(ledger: Ledger, target: str) -> bool:
-    """Return whether it names a replicated volume, or a snapshot of one as `ID@NAME`."""
-    id_ = target.partition("@")[0]
-    return id_ in ledger.replicated.volumes or id_ in ledger.replicas.foreign()
+    """Return whether `target` is the id of a replicated volume, or names its snapshot `ID@NAME`."""
+    volume_id = target.partition("@")[0]
+    return volume_id in ledger.replicated.volumes or volume_id in ledger.replicas.foreign()
 
 
-def record_of(ledger: Ledger, id_: str, now: float) -> ReplicatedVolume:
-    """Return the record of a volume; for one of another installation the one that it would get."""
-    if id_ in ledger.replicated.volumes:
-        return ledger.replicated.volumes[id_]
-    foreign = ledger.replicas.foreign()
-    if id_ not in foreign:
-        raise NotFound(f"there is no replicated volume {id_}; `holdfast volumes list` shows all")
-    storage, image = foreign[id_]
-    volume = found_volume(storage, id_, image, now)
+def record_of(ledger: Ledger, volume_id: str, now: float) -> ReplicatedVolume:
+    """Return the record of a volume. Raise `NotFound` if the id is unknown.
+
+    A volume of another installation may have no record. Then one is made, but not stored.
+    """
+    if volume_id in ledger.replicated.volumes:
+        return ledger.replicated.volumes[volume_id]
+    unrecorded_images = ledger.replicas.foreign()
+    if volume_id not in unrecorded_images:
+        raise NotFound(
+            f"there is no replicated volume {volume_id}; `holdfast volumes list` shows all"
+        )
+    storage, image = unrecorded_images[volume_id]
+    volume = found_volume(storage, volume_id, image, now)
     assert volume.left is not None
-    return replace(volume, foreign=True, left=replace(volume.left, reason=IGNORED))
+    return replace(volume, foreign=True, left=replace(volume.left, reason=OF_ANOTHER_INSTALLATION))
 
 
 def usable_image(ledger: Ledger, volume: ReplicatedVolume) -> ImageState:
-    known = ledger.replicas
-    if why := known.why_away(volume.storage) or why_missing(known, volume):
-        raise Conflict(f"{why}. {_UNCHANGED}")
-    image = known.image_of(volume)
+    """Return the state of the volume's image. Raise `Conflict` unless the image can be used now."""
+    replicas = ledger.replicas
+    problem = replicas.why_away(volume.storage) or why_missing(replicas, volume)
+    if problem:
+        raise Conflict(f"{problem}. {_UNCHANGED}")
+    image = replicas.image_of(volume)
     if image is None or not image.usable or volume.destroy:
         state = "is being destroyed" if volume.destroy else "is not created"
         raise Conflict(f"volume {volume.id} {state}. {_UNCHANGED}")
     return image
 
 
-# -- giving up --------------------------------------------------------------------------------
+# -- `volumes destroy` and `volumes forget` -------------------------------------------------------
 
 
-def to_destroy(ledger: Ledger, id_: str, now: float) -> tuple[ReplicatedVolume, str | None]:
-    """Return the record of a volume that nothing may use, and its framework if it is foreign."""
-    volume = record_of(ledger, id_, now)
+def to_destroy(ledger: Ledger, volume_id: str, now: float) -> tuple[ReplicatedVolume, str | None]:
+    """Check that an unused volume can be destroyed. Return its record and its foreign owner.
+
+    The owner is the framework id in the claim of a foreign volume, which the operator must confirm.
+    It is None for any other volume.
+    """
+    volume = record_of(ledger, volume_id, now)
     if volume.is_found:
         _require_no_unrecorded_user(ledger, volume)
     if not volume.foreign:
         return volume, None
-    # Its image may be deleted, or half destroyed. The claim is left then.
+    # The image may be deleted or half destroyed. Its remaining claim can still be destroyed.
     image = None if ledger.replicas.why_away(volume.storage) else ledger.replicas.image_of(volume)
     if image is None or image.claim is None or image.displaced:
-        image = usable_image(ledger, volume)
+        image = usable_image(ledger, volume)  # This raises the fitting refusal.
     assert image.claim is not None
     return replace(volume, epoch=image.claim.epoch), image.claim.owner.framework_id
 
 
+def _require_no_unrecorded_user(ledger: Ledger, volume: ReplicatedVolume) -> None:
+    """Raise `Conflict` if a task that the records lack may be using the found volume."""
+    unrecorded_tasks = ledger.observed.unrecorded
+    if unrecorded_tasks.asks:
+        raise Conflict(
+            f"Mesos has not told yet whether a task uses volume {volume.id}. {_UNCHANGED}. Repeat"
+            " the command later"
+        )
+    if task_id := unrecorded_tasks.instance(volume.pod, ledger.task_prefix):
+        raise Conflict(
+            f"{task_id}, which no record knows, may use volume {volume.id}. {_UNCHANGED}. To kill"
+            f" the task first, type `holdfast orphans --free {task_id}`"
+        )
+
+
 def destroy(ledger: Ledger, volume: ReplicatedVolume) -> str:
-    """Have the storage remove it."""
+    """Mark a volume for destruction. `volume` is the result of `check_destruction`."""
     ledger.replicated.put(replace(volume, destroy=True))
-    away = ledger.replicas.why_away(volume.storage)
-    return f"volume {volume.id} will be destroyed with its snapshots{away and f'. For now, {away}'}"
+    reply = f"volume {volume.id} will be destroyed with its snapshots"
+    if outage := ledger.replicas.why_away(volume.storage):
+        return f"{reply}. For now, {outage}"
+    return reply
 
 
-def forget(ledger: Ledger, id_: str, now: float) -> str:
-    """Leave a volume to whoever else may want it: it is never used or destroyed by itself."""
-    volume = record_of(ledger, id_, now)
+def forget(ledger: Ledger, volume_id: str, now: float) -> str:
+    """Make a volume foreign: it stays in Ceph, and is never used or destroyed automatically.
+
+    If the image no longer exists, the record is dropped instead. But if the claim of such a volume
+    names another framework, the record stays: without it, the claim would block the instance.
+    """
+    volume = record_of(ledger, volume_id, now)
     image = ledger.replicas.image_of(volume)
     if volume.destroy:
-        return _take_back(ledger, volume, image)
+        return _forget_instead_of_destroying(ledger, volume, image)
+
     claim = image.claim if image is not None else None
-    is_others = claim is not None and claim.owner.framework_id not in ledger.framework.all
-    if volume.created and image is not None and image.size_mb is None and not is_others:
-        if id_ in ledger.replicated.volumes:
-            ledger.replicated.drop(id_)
-        seen = ledger.replicas.storages[volume.storage]
-        assert seen.images is not None  # its claim would count as that of another installation
-        ledger.replicated.note_storage(
-            volume.storage, replace(seen, images=seen.images.delete(id_))
-        )
-        return f"volume {id_}, which the storage does not have, was forgotten"
+    is_image_gone = volume.created and image is not None and image.size_mb is None
+    has_other_owner = claim is not None and claim.owner.framework_id not in ledger.framework.all
+    if is_image_gone and not has_other_owner:
+        _drop_record_and_listing(ledger, volume)
+        return f"volume {volume_id}, which the storage does not have, was forgotten"
+
     ledger.replicated.put(replace(volume, foreign=True))
-    if claim is not None and image is not None and image.size_mb is None and volume.created:
+    if is_image_gone and claim is not None:
         return (
-            f"volume {id_}, which the storage does not have, was forgotten. To remove its claim,"
-            f" too, type `holdfast volumes destroy {id_} --owner {claim.owner.framework_id}`"
+            f"volume {volume_id}, which the storage does not have, was forgotten. To remove its"
+            f" claim, too, type `holdfast volumes destroy {volume_id} --owner"
+            f" {claim.owner.framework_id}`"
         )
     return (
-        f"volume {id_} was forgotten, but not destroyed: it stays in storage {volume.storage}, also"
-        " after an uninstall"
+        f"volume {volume_id} was forgotten, but not destroyed: it stays in storage"
+        f" {volume.storage}, also after an uninstall"
     )
 
 
-def _take_back(ledger: Ledger, volume: ReplicatedVolume, image: ImageState | None) -> str:
-    """Forget a volume that was to be destroyed. Without a record it would be found again."""
+def _drop_record_and_listing(ledger: Ledger, volume: ReplicatedVolume) -> None:
+    """Drop the volume's record, and its entry in the last listing of its storage.
+
+    A listed claim without a record would count as the claim of another installation.
+    """
+    if volume.id in ledger.replicated.volumes:
+        ledger.replicated.drop(volume.id)
+    observed = ledger.replicas.storages[volume.storage]
+    assert observed.images is not None
+    without_volume = replace(observed, images=observed.images.delete(volume.id))
+    ledger.replicated.note_storage(volume.storage, without_volume)
+
+
+def _forget_instead_of_destroying(
+    ledger: Ledger, volume: ReplicatedVolume, image: ImageState | None
+) -> str:
+    """Forget a volume that is marked for destruction.
+
+    The record stays, because the volume would otherwise be found again. A destruction that has
+    begun is given up only during an uninstall, or while the storage is unavailable.
+    """
     has_begun = image is not None and image.claim is not None and image.claim.removed
-    begun = f"the destruction of volume {volume.id} has begun, and cannot be undone"
+    begun_message = f"the destruction of volume {volume.id} has begun, and cannot be undone"
     if has_begun and ledger.uninstalling is None and not ledger.replicas.why_away(volume.storage):
-        raise Conflict(f"{begun}. {_UNCHANGED}. `holdfast volumes list` shows what it waits for")
+        raise Conflict(
+            f"{begun_message}. {_UNCHANGED}. `holdfast volumes list` shows what it waits for"
+        )
     ledger.replicated.put(replace(volume, destroy=False, foreign=True))
     if has_begun:
-        return f"{begun}. It was forgotten: what is left stays in storage {volume.storage}"
+        return f"{begun_message}. It was forgotten: what is left stays in storage {volume.storage}"
     return (
         f"volume {volume.id} was forgotten, and stays in storage {volume.storage}. But if a request"
         " to destroy it is under way, that cannot be undone"
     )
 
 
-def _require_no_unrecorded_user(ledger: Ledger, volume: ReplicatedVolume) -> None:
-    if ledger.observed.unrecorded.asks:
-        raise Conflict(
-            f"Mesos has not told yet whether a task uses volume {volume.id}. {_UNCHANGED}. Repeat"
-            " the command later"
-        )
-    if task := ledger.observed.unrecorded.instance(volume.pod, ledger.task_prefix):
-        raise Conflict(
-            f"{task}, which no record knows, may use volume {volume.id}. {_UNCHANGED}. To kill the"
-            f" task first, type `holdfast orphans --free {task}`"
-        )
+# -- snapshots ------------------------------------------------------------------------------------
 
 
-def _require_own(volume: ReplicatedVolume) -> None:
+def snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
+    """Request a snapshot of each volume that `target` names: a volume id, instance or pod type.
+
+    An empty `name` is replaced by one with the time. If one volume is refused, none is changed.
+    """
+    name = name or f"manual-{stamp(now)}"
+    if not _SNAPSHOT_NAME.fullmatch(name) or name.startswith((SCHEDULED, FOR_CLONE)):
+        raise Invalid(
+            f"{name!r} is no name for a snapshot: use up to 63 letters, digits and `_.-`, and do"
+            f" not begin with {SCHEDULED} or {FOR_CLONE}. {_UNCHANGED}"
+        )
+    volumes = _volumes_in_use(ledger, target) or [record_of(ledger, target, now)]
+    for volume in volumes:
+        _require_snapshot_possible(ledger, volume, name)
+    for volume in volumes:
+        ledger.replicated.put(replace(volume, take=(*volume.take, name)))
+    snapshot_ids = [f"{volume.id}@{name}" for volume in volumes]
+    return f"taking {', '.join(snapshot_ids)}"
+
+
+def _volumes_in_use(ledger: Ledger, target: str) -> list[ReplicatedVolume]:
+    """Return the volumes in use that a volume id, an instance's name or a pod type selects."""
+    volumes = [
+        volume
+        for volume in ledger.replicated.volumes.values()
+        if volume.left is None and target in (volume.id, volume.pod, type_of(volume.pod))
+    ]
+    # The length puts `db-2` before `db-10`.
+    return sorted(volumes, key=lambda volume: (len(volume.pod), volume.pod, volume.path))
+
+
+def _require_snapshot_possible(ledger: Ledger, volume: ReplicatedVolume, name: str) -> None:
+    """Raise `Conflict` unless the volume can get a new snapshot with this name."""
+    _require_not_foreign(volume)
+    if is_half_copy(volume):
+        raise Conflict(f"volume {volume.id} is only the half copy of a move. {_UNCHANGED}")
+    existing_names = [existing.name for existing in usable_image(ledger, volume).snapshots]
+    if name in volume.take or name in existing_names:
+        raise Conflict(f"volume {volume.id} has a snapshot {name} already. {_UNCHANGED}")
+    count = len(existing_names) + len(volume.take)
+    if count >= MOST_SNAPSHOTS - _RESERVED_SNAPSHOTS:
+        raise Conflict(f"{too_many_snapshots(volume.id, count)}. {_UNCHANGED}")
+    if not volume.used:
+        raise Conflict(f"{volume.pod} has not started on its volume yet. {_UNCHANGED}")
+
+
+def destroy_snapshot(ledger: Ledger, target: str, now: float) -> str:
+    """Request the removal of the snapshot `target`, which has the form `ID@NAME`."""
+    volume_id, _, name = target.partition("@")
+    volume = record_of(ledger, volume_id, now)
+    require_snapshot(ledger, volume, name)
+    _require_not_foreign(volume)
+    names_without_duplicates = dict.fromkeys((*volume.drop, name))
+    ledger.replicated.put(replace(volume, drop=tuple(names_without_duplicates)))
+    return f"snapshot {name} of volume {volume_id} will be destroyed"
+
+
+def require_snapshot(ledger: Ledger, volume: ReplicatedVolume, name: str) -> None:
+    """Raise `NotFound` unless the volume has this snapshot, and its removal is not requested."""
+    image = usable_image(ledger, volume)
+    names = [existing.name for existing in image.snapshots if existing.name not in volume.drop]
+    if name not in names:
+        alternatives = f"it has {', '.join(names)}" if names else "it has none"
+        raise NotFound(f"volume {volume.id} has no snapshot {name}; {alternatives}. {_UNCHANGED}")
+
+
+def _require_not_foreign(volume: ReplicatedVolume) -> None:
     if volume.foreign:
         raise Conflict(
             f"volume {volume.id} is not this service's. {_UNCHANGED}. `holdfast volumes restore"
@@ -146,78 +267,32 @@ def _require_own(volume: ReplicatedVolume) -> None:
         )
 
 
-# -- snapshots --------------------------------------------------------------------------------
+# -- free space, for commands that grow or add volumes --------------------------------------------
 
 
-def snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
-    """Order a snapshot of a volume, or of each volume of an instance or of a pod type."""
-    name = name or f"manual-{stamp(now)}"
-    if not _NAME.fullmatch(name) or name.startswith((SCHEDULED, FOR_CLONE)):
-        raise Invalid(
-            f"{name!r} is no name for a snapshot: use up to 63 letters, digits and `_.-`, and do"
-            f" not begin with {SCHEDULED} or {FOR_CLONE}. {_UNCHANGED}"
-        )
-    volumes = _in_use(ledger, target) or [record_of(ledger, target, now)]
-    for volume in volumes:
-        _require_own(volume)
-        if is_half_copy(volume):
-            raise Conflict(f"volume {volume.id} is only the half copy of a move. {_UNCHANGED}")
-        if name in (*volume.take, *(each.name for each in usable_image(ledger, volume).snapshots)):
-            raise Conflict(f"volume {volume.id} has a snapshot {name} already. {_UNCHANGED}")
-        count = len(usable_image(ledger, volume).snapshots) + len(volume.take)
-        if count >= MOST_SNAPSHOTS - 2:  # the schedule and a clone each need one for a moment
-            raise Conflict(f"{too_many_snapshots(volume.id, count)}. {_UNCHANGED}")
-        if not volume.used:
-            raise Conflict(f"{volume.pod} has not started on its volume yet. {_UNCHANGED}")
-    for volume in volumes:
-        ledger.replicated.put(replace(volume, take=(*volume.take, name)))
-    return f"taking {', '.join(f'{volume.id}@{name}' for volume in volumes)}"
+def lack_of_room(ledger: Ledger, storages: Iterable[str], size_mb: int) -> str:
+    """Return warnings to append to a reply, for pools with too little free space; "" if none.
 
-
-def destroy_snapshot(ledger: Ledger, target: str, now: float) -> str:
-    """Have the snapshot `ID@NAME` removed."""
-    id_, _, name = target.partition("@")
-    volume = record_of(ledger, id_, now)
-    require_snapshot(ledger, volume, name)
-    _require_own(volume)
-    ledger.replicated.put(replace(volume, drop=tuple(dict.fromkeys((*volume.drop, name)))))
-    return f"snapshot {name} of volume {id_} will be destroyed"
-
-
-def require_snapshot(ledger: Ledger, volume: ReplicatedVolume, name: str) -> None:
-    names = [s.name for s in usable_image(ledger, volume).snapshots if s.name not in volume.drop]
-    if name not in names:
-        there = f"it has {', '.join(names)}" if names else "it has none"
-        raise NotFound(f"volume {volume.id} has no snapshot {name}; {there}. {_UNCHANGED}")
-
-
-def _in_use(ledger: Ledger, target: str) -> list[ReplicatedVolume]:
-    """Return the volumes in use that an id, an instance or a pod type names."""
-    used = (each for each in ledger.replicated.volumes.values() if each.left is None)
-    found = [each for each in used if target in (each.id, each.pod, type_of(each.pod))]
-    return sorted(found, key=lambda each: (len(each.pod), each.pod, each.path))
-
-
-# -- sizes ------------------------------------------------------------------------------------
-
-
-def lack_of_room(ledger: Ledger, storages: Iterable[str], size: int) -> str:
-    """Return a sentence for each storage that has less free than its volumes are to have."""
-    told = ""
-    for storage, count in sorted(Counter(storages).items()):
-        seen = ledger.replicas.storages.get(storage)
-        if seen is not None and seen.pool is not None and count * size > seen.pool.free_mb:
-            told += (
-                f". WARNING: storage {storage} has only {seen.pool.free_mb} MB free. Once it is"
+    `storages` has the storage class of each volume that grows to `size_mb`, so names can repeat.
+    """
+    warnings = ""
+    for storage, volume_count in sorted(Counter(storages).items()):
+        observed = ledger.replicas.storages.get(storage)
+        if observed is None or observed.pool is None:
+            continue
+        if volume_count * size_mb > observed.pool.free_mb:
+            warnings += (
+                f". WARNING: storage {storage} has only {observed.pool.free_mb} MB free. Once it is"
                 " full, writes to all its volumes hang"
             )
-    return told
+    return warnings
 
 
-def why_no_room(ledger: Ledger, spec: PodSpec, megabytes: float) -> str:
-    """Return why the pod gets no new replicated volumes for so much data; "" if it does.
+def why_no_room(ledger: Ledger, spec: PodSpec, megabytes: float) -> str | None:
+    """Return why a pod type cannot get new replicated volumes for so much data; None if it can.
 
-    A full pool stops all of its services. Which volume gets how much is not known.
+    A full pool stops all services that use it. The free space of the pod type's pools is added up,
+    because it is not known which volume gets how much of the data.
     """
     if why := why_no_new_volume(ledger.replicas, spec):
         return (
@@ -225,18 +300,19 @@ def why_no_room(ledger: Ledger, spec: PodSpec, megabytes: float) -> str:
             " and wait until there is room"
         )
     storages = sorted({volume.storage for volume in spec.replicated_volumes})
-    free = sum(pool.free_mb for each in storages if (pool := ledger.replicas.storages[each].pool))
-    if megabytes <= free:
-        return ""
+    pools = [ledger.replicas.storages[storage].pool for storage in storages]
+    free_mb = sum(pool.free_mb for pool in pools if pool is not None)
+    if megabytes <= free_mb:
+        return None
     return (
         f"the present volumes are kept, so the data needs {megabytes:.0f} MB again, and storage"
-        f" {', '.join(storages)} has {free:.0f} MB free. Add disks, or destroy retired volumes and"
-        " snapshots that you can do without. --force tries all the same, but a full pool stops all"
-        " of its services"
+        f" {', '.join(storages)} has {free_mb:.0f} MB free. Add disks, or destroy retired volumes"
+        " and snapshots that you can do without. --force tries all the same, but a full pool stops"
+        " all of its services"
     )
 
 
 def require_room(ledger: Ledger, spec: PodSpec, megabytes: float = 0) -> None:
-    """Raise Conflict with that reason."""
+    """Raise `Conflict` if a pod type cannot get new replicated volumes for so much data."""
     if why := why_no_room(ledger, spec, megabytes):
         raise Conflict(f"{_UNCHANGED}: {why}")

@@ -1,4 +1,13 @@
-"""Tells which volumes of an instance return with one that is restored, and which stay."""
+"""Decides which replicated volumes of an instance return to older data together.
+
+`holdfast volumes restore ID` gives an instance a retired volume back, which is a volume that the
+instance has left. `holdfast volumes restore ID@NAME` gives it the data of a snapshot. An instance
+can have several volumes, such as `data` and `log`, whose contents must fit together. So the volumes
+that it has used at the same time return too, where that is possible. The others stay as they are.
+
+`Replicas` is the snapshot of the service's volume records and of their images in Ceph. A volume's
+record has `left` if the volume is retired.
+"""
 
 from holdfast.core.instances.homes import former_replicated
 from holdfast.core.records.groups import why_too_few
@@ -10,46 +19,73 @@ from holdfast.service.model import PodSpec
 
 
 def returning_with(
-    known: Replicas, volume: ReplicatedVolume, snapshot: str = ""
+    replicas: Replicas, volume: ReplicatedVolume, snapshot: str = ""
 ) -> list[ReplicatedVolume]:
-    """Return it and those that its instance had beside it, if they have that snapshot, too."""
+    """Return `volume`, followed by the volumes that return with it.
+
+    Those are volumes that its instance has used at the same time. With the name of a `snapshot`,
+    they must have a snapshot of that name too. Without one, they must be retired.
+    """
     if volume.left is None:
-        beside = _present(known, volume.pod)
+        companions = _volumes_in_use(replicas, volume.pod)
     else:
-        beside = [known.volumes[id_] for id_ in volume.left.together if id_ in known.volumes]
-    others = [v for v in beside if v.path != volume.path and not (v.destroy or v.foreign)]
-    if not snapshot:
-        return [volume, *(each for each in others if each.left is not None)]
-    return [volume, *(each for each in others if _has_snapshot(known, each, snapshot))]
+        companions = [
+            replicas.volumes[id_] for id_ in volume.left.together if id_ in replicas.volumes
+        ]
+    returning = [volume]
+    for other in companions:
+        if other.path == volume.path or other.destroy or other.foreign:
+            continue
+        can_return = (
+            _has_snapshot(replicas, other, snapshot) if snapshot else other.left is not None
+        )
+        if can_return:
+            returning.append(other)
+    return returning
 
 
-def staying(known: Replicas, volume: ReplicatedVolume, snapshot: str = "") -> list[str]:
-    """Return the ids of the volumes that its instance keeps in use, with their present data."""
-    paths = {each.path for each in returning_with(known, volume, snapshot)}
-    return [each.id for each in _present(known, volume.pod) if each.path not in paths]
+def staying(replicas: Replicas, volume: ReplicatedVolume, snapshot: str = "") -> list[str]:
+    """Return the ids of the instance's volumes that keep their present data if `volume` returns."""
+    replaced_paths = {returning.path for returning in returning_with(replicas, volume, snapshot)}
+    present_volumes = _volumes_in_use(replicas, volume.pod)
+    return [present.id for present in present_volumes if present.path not in replaced_paths]
 
 
-def _present(known: Replicas, name: str) -> list[ReplicatedVolume]:
-    used = (each for each in known.volumes.values() if each.pod == name and each.left is None)
-    return sorted(used, key=lambda each: each.path)
+def before_restore(service: StoredService, pod: Pod, spec: PodSpec) -> str:
+    """Return the id of a volume with the instance's data from before the restore of a backup.
 
-
-def _has_snapshot(known: Replicas, volume: ReplicatedVolume, name: str) -> bool:
-    image = known.image_of(volume)
-    if image is None or not image.usable or name in volume.drop:
-        return False
-    return any(each.name == name for each in image.snapshots)
-
-
-def before_restore(view: StoredService, pod: Pod, spec: PodSpec) -> str:
-    """Return the volume from before a restore, if all that left with it can return; or ""."""
-    known = view.replicas
-    volume = former_replicated(known.volumes.values(), pod.name)
+    Return "" if there is none, or if a return to it is impossible. The instances that were restored
+    together can only return together, so all their previous volumes must be intact.
+    """
+    replicas = service.replicas
+    volume = former_replicated(replicas.volumes.values(), pod.name)
     if volume is None:
         return ""
-    group = known.left_with(volume)
-    whole = not any(
-        each.destroy or why_missing(known, each) or (each.left and each.left.partial)
-        for each in group.values()
-    )
-    return volume.id if whole and not why_too_few(spec, group, pod.name) else ""
+    volume_by_instance = replicas.left_with(volume)
+    if not all(_is_intact(replicas, member) for member in volume_by_instance.values()):
+        return ""
+    if why_too_few(spec, volume_by_instance, pod.name):
+        return ""
+    return volume.id
+
+
+def _is_intact(replicas: Replicas, volume: ReplicatedVolume) -> bool:
+    """Return whether the volume is neither being destroyed, nor missing, nor only partly filled."""
+    if volume.destroy or why_missing(replicas, volume):
+        return False
+    return volume.left is None or not volume.left.partial
+
+
+def _volumes_in_use(replicas: Replicas, instance: str) -> list[ReplicatedVolume]:
+    """Return the volumes that the instance uses, sorted by path."""
+    volumes = replicas.volumes.values()
+    in_use = [volume for volume in volumes if volume.pod == instance and volume.left is None]
+    return sorted(in_use, key=lambda volume: volume.path)
+
+
+def _has_snapshot(replicas: Replicas, volume: ReplicatedVolume, name: str) -> bool:
+    """Return whether the volume's image is usable, and has and keeps this snapshot."""
+    image = replicas.image_of(volume)
+    if image is None or not image.usable or name in volume.drop:
+        return False
+    return any(snapshot.name == name for snapshot in image.snapshots)

@@ -1,12 +1,27 @@
-"""Asks the storage how it is, has the changes made that volumes need, and takes in the answers."""
+"""Keeps the images in Ceph in line with the records of a service's replicated volumes.
+
+A replicated volume is an image in a Ceph pool, and a *storage* (or storage class) is the operator's
+name for such a pool. The core does no input or output. So `StorageRunner` puts each request into
+the outbox as an `AskStorage` effect, and gets the response later as a `StorageAnswered` event.
+
+There are two kinds of request:
+
+- An *inspection* lists a storage's health and images. Each storage in use is inspected regularly.
+  The images' *claims* (metadata with the owner and the last launch) then correct the records.
+- A *change* creates, grows, snapshots, flattens or removes one image. `changes.py` decides which
+  change a volume needs. To *flatten* a clone is to copy its original's data into it.
+
+The runner's own state is not stored. Each request may be repeated, so a new scheduler simply
+inspects the storages, and derives the changes again from the ledger: the records in memory.
+"""
 
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from immutables import Map
 
-from holdfast.agent.ceph.rules import requests as ask
+from holdfast.agent.ceph.rules import requests
 from holdfast.agent.ceph.rules.faults import Fault
 from holdfast.agent.ceph.rules.state import ImageState, PoolState, StorageState, why_unfit
 from holdfast.core.effects import AskStorage
@@ -14,319 +29,521 @@ from holdfast.core.events import StorageAnswered
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.kept_kind import has_storages
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.replicated import StorageSeen, Trouble
-from holdfast.core.replicated.adoption import matters, note_all_listed, take_in
-from holdfast.core.replicated.changes import after_change, brought_up_to_date, next_change
+from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen, Trouble
+from holdfast.core.replicated.adoption import drop_rebuild_counts, matters, update_record_from_claim
+from holdfast.core.replicated.changes import brought_up_to_date, next_change, record_after_change
 from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.encryption import drop_key
-from holdfast.core.replicated.failover import FailedAttaches
+from holdfast.core.replicated.failover import AttachFailureHandler
 from holdfast.core.replicated.guardrails import forbidden_volume
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.lost_restores import hold_back
-from holdfast.core.replicated.search import Search, classes_of
+from holdfast.core.replicated.search import LostVolumeSearch, classes_of
 from holdfast.core.replicated.supply import supply, why_missing
 from holdfast.service.model import PodSpec
 
 INSPECT_SECONDS = 20.0
-AGAIN_SECONDS = 5.0
-"""Between two looks at a storage, and after a request has failed."""
+"""The time between two inspections of a storage that works."""
 
-ANSWER_SECONDS = 15.0
-"""An answer that takes longer counts as of this time after its question: it may be that old."""
+RETRY_SECONDS = 5.0
+"""The pause after a failed request, and the time between two scans of all volumes' records."""
+
+RESPONSE_SECONDS = 15.0
+"""A slower response to an inspection is dated this long after its request: it may be that old."""
 
 INSPECTION_LOST_SECONDS = 120.0
-CHANGE_LOST_SECONDS = 300.0
-LONG_CHANGE_LOST_SECONDS = 3600.0
-"""By then an answer is not waited for any more. To copy or remove a large image takes long."""
+"""After this time without a response, an inspection counts as failed."""
 
-CUT_OFF_SECONDS = 3000.0
-"""A copy that ends without a result after so long has met its time limit, and is continued."""
+CHANGE_TIMEOUT_SECONDS = 300.0
+"""After this time without a response, a change counts as failed."""
 
-FILLING, EMPTIED = 0.8, 0.75
-"""A pool is filling from the first share of it on, until it is below the second."""
+SLOW_CHANGE_TIMEOUT_SECONDS = 3600.0
+"""The same for the `_SLOW_CHANGES`."""
 
-MOST_CHANGES = 3
-"""So many are under way at a time, and of those only one copy and one removal."""
+FLATTEN_LIMIT_SECONDS = 3000.0
+"""A flatten that ends without a result after this time has met its time limit, and is continued."""
 
-_LONG = (ask.Flatten, ask.Remove)
-_INACTIVE = "parts of its pool take no reads or writes. `ceph health detail` tells why"
+FILLING_FROM_SHARE = 0.8
+"""The used share of a pool from which it counts as filling."""
+
+FILLING_UNTIL_SHARE = 0.75
+"""The used share below which a filling pool no longer counts as filling."""
+
+MAX_PENDING_CHANGES = 3
+"""How many changes may be in flight. At most one of them is a flatten, and one a removal."""
+
+_SLOW_CHANGES = (requests.Flatten, requests.Remove)
+"""The changes that take long on a large image."""
+
+_POOL_INACTIVE = "parts of its pool take no reads or writes. `ceph health detail` tells why"
 
 
 @dataclass(slots=True)
-class _Asked:
-    """A request under way. The answer to an inspection is `outdated` for volumes changed since."""
+class _PendingRequest:
+    """A request to a storage that has no response yet."""
 
     storage: str
-    request: ask.Request
-    at: float
-    outdated: set[str]
+    request: requests.Request
+    sent_at: float
+    changed_ids: set[str] = field(default_factory=set)
+    """The volumes that were changed since `sent_at`. An inspection may show their older state."""
 
     @property
-    def patience(self) -> float:
-        if isinstance(self.request, ask.Inspect):
+    def timeout_seconds(self) -> float:
+        if isinstance(self.request, requests.Inspect):
             return INSPECTION_LOST_SECONDS
-        return LONG_CHANGE_LOST_SECONDS if isinstance(self.request, _LONG) else CHANGE_LOST_SECONDS
+        if isinstance(self.request, _SLOW_CHANGES):
+            return SLOW_CHANGE_TIMEOUT_SECONDS
+        return CHANGE_TIMEOUT_SECONDS
 
 
 class StorageRunner:
-    """Keeps the replicated volumes of one ledger as their records ask."""
+    """The part of the core that sends one service's requests to Ceph, and handles the responses."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
+        outbox: Outbox,
         new_id: Callable[[], str],
-        classes: Mapping[str, Collection[str] | None],
+        users_by_class: Mapping[str, Collection[str] | None],
     ) -> None:
-        """`classes` is as in CoreSettings."""
-        self._ledger, self._out, self._new_id = ledger, out, new_id
+        """`users_by_class` has the services that may use each storage class; None means all."""
+        self._ledger = ledger
+        self._outbox = outbox
+        self._new_id = new_id
         self._records = ledger.replicated
-        self._in_use = {v.storage for pod in ledger.service.pods for v in pod.replicated_volumes}
-        self._in_use.update(volume.storage for volume in self._records.volumes.values())
-        for pod in (each for each in ledger.pods.values() if each.replicated):
-            self._in_use.update(has_storages(pod, ledger.replicas).values())
-        self._records.keep_storages(self._in_use)
-        self._search = Search(ledger, self._in_use, classes_of(ledger.service.name, classes))
-        self._changes = ledger.changes.follow() if self._in_use else {}
-        self._attaches = FailedAttaches(ledger, out, new_id) if self._in_use else None
-        self._framework_id = ledger.framework_id
-        self._asked: dict[str, _Asked] = {}
-        self._inspect_at: dict[str, float] = {}
-        self._last_asked: dict[str, float] = {}
-        """By class, when the last inspection began that has shown its images."""
-        self._retry_at: dict[str, float] = {}
-        self._passed: dict[str, set[ask.Change]] = {}
-        """By volume, the changes that have failed, and wait until the others have had a turn."""
-        self._all_at = 0.0
-        self._failed_at: dict[str, float] = {}
-        """The instances whose attach has failed since the storage was last asked, and when."""
-        self.waiting: set[str] = set()
-        """The instances that are looked at again with each answer."""
+        """The volumes' records, and the last observed state of their storages."""
+        self._storages_in_use = _storages_in_use(ledger)
+        """The storages that are inspected regularly. Without any, the runner does nothing."""
+        self._records.keep_storages(self._storages_in_use)
 
-    def supply(self, name: str, spec: PodSpec, now: float) -> str | None:
-        """Order the volumes that the instance lacks. Return why it cannot start yet."""
-        if not self._in_use:
+        allowed_storages = classes_of(ledger.service.name, users_by_class)
+        self._search = LostVolumeSearch(ledger, self._storages_in_use, allowed_storages)
+        """Adds further storages to inspect, if the records were lost."""
+        self._changed_instances = ledger.changes.follow() if self._storages_in_use else {}
+        """The names of the instances that have changed since the last step. The ledger fills it."""
+        self._attach_failures = (
+            AttachFailureHandler(ledger, outbox, new_id) if self._storages_in_use else None
+        )
+        """Moves instances off the agents that cannot attach their volumes."""
+        self._framework_id = ledger.framework_id
+        """The framework id that the runner has last seen."""
+
+        self._pending: dict[str, _PendingRequest] = {}
+        """The requests in flight, by request id."""
+        self._next_inspection_at: dict[str, float] = {}
+        """By storage, when its next inspection is due. Without an entry it is due immediately."""
+        self._listing_requested_at: dict[str, float] = {}
+        """By storage, when the last inspection was sent that has listed its images."""
+        self._retry_at: dict[str, float] = {}
+        """By volume id, the earliest time for the volume's next change."""
+        self._failed_changes: dict[str, set[requests.Change]] = {}
+        """By volume id, the changes that have failed. The volume's other changes go first."""
+        self._next_full_scan_at = 0.0
+        """When all volumes are checked again for due changes."""
+        self._attach_failed_at: dict[str, float] = {}
+        """By instance name, when an attach has failed. A later inspection removes the entry."""
+        self.waiting: set[str] = set()
+        """The names of the instances whose start is decided again after the next response."""
+
+    # -- calls from other parts of the core -------------------------------------------------------
+
+    def supply(self, instance: str, spec: PodSpec, now: float) -> str | None:
+        """Request the missing volumes. Return why the instance cannot start; None if it can."""
+        if not self._storages_in_use:
             return None
-        doubt = why_in_doubt(self._ledger, name, spec)
-        if doubt or spec.replicated_volumes or self._records.of_pod(name):
-            self.waiting.add(name)
-        if doubt or not spec.replicated_volumes:
+        doubt = why_in_doubt(self._ledger, instance, spec)
+        if doubt or spec.replicated_volumes or self._records.of_pod(instance):
+            self.waiting.add(instance)
+        if doubt:
             return doubt
-        if why_not := self._search.why_not_over(name):
-            return why_not
-        if name in self._failed_at:
+        if not spec.replicated_volumes:
+            return None
+        if why := self._search.why_instance_waits(instance):
+            return why
+        if instance in self._attach_failed_at:
             return "its volume could not be attached, so its storage is checked first"
-        before = self._ledger.pods.get(name)
-        why = supply(self._ledger, name, spec, self._new_id, now)
-        if why is None and self._ledger.pods.get(name) is not before:
-            return "it continues with a volume that was found in its storage"  # so with other tasks
+
+        pod_before = self._ledger.pods.get(instance)
+        why = supply(self._ledger, instance, spec, self._new_id, now)
+        if why is None and self._ledger.pods.get(instance) is not pod_before:
+            # Other tasks may be due on that volume, so the caller must decide the start again.
+            return "it continues with a volume that was found in its storage"
         return why
 
     def has_answered(self, storage: str, since: float) -> bool:
-        """Return whether its images were looked at `since` then. If not, that is asked for."""
-        if self._last_asked.get(storage, -math.inf) >= since:
+        """Return whether an inspection sent at or after `since` has listed the storage's images.
+
+        If not, the next inspection becomes due immediately.
+        """
+        if self._listing_requested_at.get(storage, -math.inf) >= since:
             return True
-        self._inspect_at.pop(storage, None)
+        self._next_inspection_at.pop(storage, None)
         return False
 
     def prepare(self, now: float) -> bool:
-        """Act on failed attaches before starts are decided. Return whether there was one."""
-        if self._attaches is None:
+        """Handle failed attaches and a new framework id. Call this before starts are decided.
+
+        Return whether an attach has newly failed.
+        """
+        if self._attach_failures is None:
             return False
-        if self._framework_id != self._ledger.framework_id:  # claims name it
+        if self._framework_id != self._ledger.framework_id:  # All claims must name the new id.
             self._framework_id = self._ledger.framework_id
-            self._wake()
-        failed = self._attaches.step(now)
-        self._failed_at |= dict.fromkeys(failed, now)
-        return bool(failed)
+            self._recheck_volumes_and_starts()
+        failed_instances = self._attach_failures.handle_new_failures(now)
+        for instance in failed_instances:
+            self._attach_failed_at[instance] = now
+        return bool(failed_instances)
 
     def step(self, now: float) -> None:
-        """Send the requests that are due."""
-        if not self._in_use:
+        """Fail the requests that have timed out, and send the requests that are due."""
+        if not self._storages_in_use:
             return
-        for id_, asked in list(self._asked.items()):
-            if now - asked.at > asked.patience:
-                self.answered(StorageAnswered(id_, "", None, Fault.UNREACHABLE, "no answer"), now)
-        self._inspect(now)
-        ids = [volume.id for name in self._changes for volume in self._records.of_pod(name)]
-        if now >= self._all_at:
-            ids, self._all_at = sorted(self._records.volumes), now + AGAIN_SECONDS
-        self._changes.clear()
-        self._change(ids, now)
-
-    def _inspect(self, now: float) -> None:
-        busy = {a.storage for a in self._asked.values() if isinstance(a.request, ask.Inspect)}
-        for storage in sorted((self._in_use | self._search.due()) - busy):
-            if self._failed_at or now >= self._inspect_at.get(storage, 0.0):
-                own = self._records.volumes.values()
-                known = sorted(v.id for v in own if v.storage == storage)
-                self._ask(storage, ask.Inspect(tuple(known)), now)
-
-    def _change(self, ids: Iterable[str], now: float) -> None:
-        for id_ in ids:
-            volume = brought_up_to_date(self._ledger, self._records.volumes[id_], now)
-            self._records.put(volume)
-            if self._records.now.why_away(volume.storage) or now < self._retry_at.get(id_, 0.0):
-                continue
-            change = next_change(self._ledger, volume, now, self._passed.get(id_, ()))
-            if isinstance(change, ask.Flatten) and not self._has_room(change):
-                change = next_change(self._ledger, volume, now)
-            if change is None:
-                self._records.note_trouble(id_, None)
-                self._passed.pop(id_, None)
-            elif isinstance(change, ask.Create) and (
-                breach := forbidden_volume(
-                    self._ledger, volume.storage, bool(volume.encryption), volume.source
-                )
-            ):  # the policy has changed since it was ordered
-                known = self._records.now.troubles.get(id_)
-                since = known.since if known else now
-                self._records.note_trouble(id_, Trouble(Fault.REFUSED, str(breach), since))
-            elif self._has_room(change):
-                if change in self._passed.get(id_, ()):
-                    del self._passed[id_]
-                self._ask(volume.storage, change, now)
-
-    def _has_room(self, change: ask.Change) -> bool:
-        """A copy may take hours. It holds up only the removal of its volume and of its original."""
-        asked = [a.request for a in self._asked.values() if not isinstance(a.request, ask.Inspect)]
-        if isinstance(change, _LONG) and any(type(each) is type(change) for each in asked):
-            return False
-        for copy in (each for each in asked if isinstance(each, ask.Flatten)):
-            volume = self._records.volumes.get(copy.volume_id)
-            original = volume.source.volume_id if volume and volume.source else ""
-            if isinstance(change, ask.Remove) and change.volume_id in (copy.volume_id, original):
-                return False
-        own = (each for each in asked if each.volume_id == change.volume_id)
-        return len(asked) < MOST_CHANGES and all(isinstance(each, ask.Flatten) for each in own)
-
-    def _ask(self, storage: str, request: ask.Request, now: float) -> None:
-        id_ = self._new_id()
-        self._asked[id_] = _Asked(storage, request, now, set())
-        self._out.send(AskStorage(id_, self._ledger.service.name, storage, request))
+        for request_id, pending in list(self._pending.items()):
+            if now - pending.sent_at > pending.timeout_seconds:
+                timeout = StorageAnswered(request_id, "", None, Fault.UNREACHABLE, "no answer")
+                self.answered(timeout, now)
+        self._send_due_inspections(now)
+        self._send_due_changes(self._take_volumes_to_check(now), now)
 
     def answered(self, event: StorageAnswered, now: float) -> None:
-        """Take in the answer to a request of this core."""
-        asked = self._asked.pop(event.id, None)
-        if asked is None:
+        """Handle the response to a request. A response that is not awaited is ignored."""
+        pending = self._pending.pop(event.id, None)
+        if pending is None:
             return
-        if isinstance(asked.request, ask.Inspect):
-            self._inspected(asked, event, now)
-            self._records.keep_storages(self._in_use | self._search.open)
+        request = pending.request
+        if isinstance(request, requests.Inspect):
+            self._on_inspection_ended(pending, event, now)
+            self._records.keep_storages(self._storages_in_use | self._search.unsearched)
         elif isinstance(event.state, ImageState):
-            self._changed(asked.storage, asked.request, event.state, now)
-        elif _was_cut_off(asked, event, now):
-            self._out.log(f"the copy into volume {asked.request.volume_id} takes long, and goes on")
+            self._on_change_made(pending.storage, request, event.state, now)
+        elif _has_flatten_met_time_limit(pending, event, now):
+            self._outbox.log(f"the copy into volume {request.volume_id} takes long, and goes on")
         else:
-            self._failed(asked.request, event, now)
-        self._wake()
+            self._on_change_failed(request, event, now)
+        self._recheck_volumes_and_starts()
 
-    def _wake(self) -> None:
-        self._all_at = 0.0
-        for name in sorted(self.waiting):
-            self._ledger.changes.look_again(name)
+    def _recheck_volumes_and_starts(self) -> None:
+        """Make the scan of all volumes due, and have the waiting starts decided again."""
+        self._next_full_scan_at = 0.0
+        for instance in sorted(self.waiting):
+            self._ledger.changes.look_again(instance)
         self.waiting.clear()
 
-    def _inspected(self, asked: _Asked, event: StorageAnswered, now: float) -> None:
-        storage, state = asked.storage, event.state
-        before = seen = self._records.now.storages.get(storage, StorageSeen())
-        self._failed_at = {name: at for name, at in self._failed_at.items() if at > asked.at}
-        is_out = not isinstance(state, StorageState) or state.images is None or is_full(state.pool)
-        if is_out and storage in self._in_use:
-            self._records.unfit.clear()  # no agent could have attached a volume
-        at = now
-        if isinstance(state, StorageState):
-            at = min(now, asked.at + ANSWER_SECONDS)
-            seen = replace(seen, pool=state.pool, at=at, began=_began(state.pool, seen, now))
-        if not isinstance(state, StorageState) or state.images is None:
-            since = before.trouble.since if before.trouble else at
-            trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text or _INACTIVE, since)
-            self._records.note_storage(storage, replace(seen, trouble=trouble))
-            self._inspect_at[storage] = now + AGAIN_SECONDS
-            self._search.failed(storage)
-            if before.trouble is None:
-                self._out.log(self._records.now.why_away(storage), warning=True)
-            return
-        fresh = {id_: each for id_, each in state.images.items() if id_ not in asked.outdated}
-        fresh = {id_: each for id_, each in fresh.items() if matters(self._ledger, id_, each)}
-        kept = {id_: each for id_, each in (before.images or {}).items() if id_ in asked.outdated}
-        since = now if before.trouble or before.images is None else before.since
-        images = {**fresh, **kept}
-        unusable = {id_: before.unusable.get(id_, now) for id_ in images if not images[id_].usable}
-        seen = replace(seen, images=Map(images), unusable=Map(unusable), trouble=None, since=since)
-        self._records.note_storage(storage, seen)
-        self._last_asked[storage] = asked.at
-        self._inspect_at[storage] = at + INSPECT_SECONDS
-        if before.trouble is not None:
-            self._out.log(f"storage {storage} can be used again")
-        for id_, image in sorted(fresh.items()):
-            if told := take_in(self._ledger, storage, id_, image, now):
-                self._out.log(told, warning=True)
-        if self._search.answered(storage):
-            self._in_use.add(storage)
-        if not any(map(self._records.now.why_away, self._in_use)):
-            note_all_listed(self._ledger)
-        for told in hold_back(self._ledger):
-            self._out.log(told, warning=True)
+    # -- sending requests -------------------------------------------------------------------------
 
-    def _changed(self, storage: str, made: ask.Change, image: ImageState, now: float) -> None:
-        id_, seen = made.volume_id, self._records.now.storages[storage]
-        volume = self._records.volumes.get(id_)
-        # The answer may be older than the inspection that has found the volume missing.
+    def _send_due_inspections(self, now: float) -> None:
+        """Inspect each storage that is due. After a failed attach, all storages are due."""
+        being_inspected = {
+            pending.storage
+            for pending in self._pending.values()
+            if isinstance(pending.request, requests.Inspect)
+        }
+        storages = self._storages_in_use | self._search.classes_to_inspect()
+        for storage in sorted(storages - being_inspected):
+            if self._attach_failed_at or now >= self._next_inspection_at.get(storage, 0.0):
+                volumes = self._records.volumes.values()
+                volume_ids = sorted(volume.id for volume in volumes if volume.storage == storage)
+                self._send(storage, requests.Inspect(tuple(volume_ids)), now)
+
+    def _take_volumes_to_check(self, now: float) -> list[str]:
+        """Return the ids of all volumes if a full scan is due, else those of changed instances."""
+        volume_ids: list[str] = []
+        if now >= self._next_full_scan_at:
+            volume_ids = sorted(self._records.volumes)
+            self._next_full_scan_at = now + RETRY_SECONDS
+        else:
+            for instance in self._changed_instances:
+                for volume in self._records.of_pod(instance):
+                    volume_ids.append(volume.id)
+        self._changed_instances.clear()
+        return volume_ids
+
+    def _send_due_changes(self, volume_ids: Iterable[str], now: float) -> None:
+        """Update the record of each volume, and send its next change if its storage works."""
+        for volume_id in volume_ids:
+            volume = brought_up_to_date(self._ledger, self._records.volumes[volume_id], now)
+            self._records.put(volume)
+            if self._records.now.why_away(volume.storage):
+                continue
+            if now >= self._retry_at.get(volume_id, 0.0):
+                self._send_next_change(volume, now)
+
+    def _send_next_change(self, volume: ReplicatedVolume, now: float) -> None:
+        """Send the change that the volume needs, unless the policy or other requests prevent it."""
+        failed_changes = self._failed_changes.get(volume.id, ())
+        change = next_change(self._ledger, volume, now, failed_changes)
+        if isinstance(change, requests.Flatten) and not self._may_send(change):
+            # A flatten that must wait does not delay the retry of the failed changes.
+            change = next_change(self._ledger, volume, now)
+        if change is None:
+            self._records.note_trouble(volume.id, None)
+            self._failed_changes.pop(volume.id, None)
+            return
+        if isinstance(change, requests.Create) and self._refuse_forbidden_creation(volume, now):
+            return
+        if not self._may_send(change):
+            return
+        if change in failed_changes:  # All other changes were tried, so a new round begins.
+            del self._failed_changes[volume.id]
+        self._send(volume.storage, change, now)
+
+    def _refuse_forbidden_creation(self, volume: ReplicatedVolume, now: float) -> bool:
+        """Record a failure if the operator's policy forbids the volume. Return whether it does.
+
+        The policy may have changed since the volume's record was made.
+        """
+        is_encrypted = volume.encryption is not None
+        breach = forbidden_volume(self._ledger, volume.storage, is_encrypted, volume.source)
+        if breach is None:
+            return False
+        previous_failure = self._records.now.troubles.get(volume.id)
+        since = previous_failure.since if previous_failure else now
+        self._records.note_trouble(volume.id, Trouble(Fault.REFUSED, str(breach), since))
+        return True
+
+    def _may_send(self, change: requests.Change) -> bool:
+        """Return whether the changes in flight allow this further change.
+
+        A volume has one change at a time. A flatten is the exception, because it may take hours: it
+        blocks only other flattens, and the removal of its volume and of that volume's original.
+        """
+        in_flight = [
+            pending.request
+            for pending in self._pending.values()
+            if not isinstance(pending.request, requests.Inspect)
+        ]
+        if len(in_flight) >= MAX_PENDING_CHANGES:
+            return False
+        for other in in_flight:
+            if isinstance(change, _SLOW_CHANGES) and type(other) is type(change):
+                return False
+            if isinstance(other, requests.Flatten):
+                if isinstance(change, requests.Remove) and self._flatten_uses(
+                    other, change.volume_id
+                ):
+                    return False
+            elif other.volume_id == change.volume_id:
+                return False
+        return True
+
+    def _flatten_uses(self, flatten: requests.Flatten, volume_id: str) -> bool:
+        """Return whether the flatten writes to this volume, or reads from it."""
+        clone = self._records.volumes.get(flatten.volume_id)
+        original_id = clone.source.volume_id if clone and clone.source else ""
+        return volume_id in (flatten.volume_id, original_id)
+
+    def _send(self, storage: str, request: requests.Request, now: float) -> None:
+        request_id = self._new_id()
+        self._pending[request_id] = _PendingRequest(storage, request, sent_at=now)
+        self._outbox.send(AskStorage(request_id, self._ledger.service.name, storage, request))
+
+    # -- responses to inspections -----------------------------------------------------------------
+
+    def _on_inspection_ended(
+        self, pending: _PendingRequest, event: StorageAnswered, now: float
+    ) -> None:
+        """Handle the result of an inspection: pool and images, only the pool, or a failure."""
+        storage = pending.storage
+        state = event.state if isinstance(event.state, StorageState) else None
+        self._attach_failed_at = {
+            instance: failed_at
+            for instance, failed_at in self._attach_failed_at.items()
+            if failed_at > pending.sent_at
+        }
+        is_unusable = state is None or state.images is None or is_full(state.pool)
+        if is_unusable and storage in self._storages_in_use:
+            # No agent could have attached a volume, so no agent is avoided for its failure.
+            self._records.unfit.clear()
+
+        observed = self._records.now.storages.get(storage, StorageSeen())
+        if state is None:
+            self._on_storage_failed(storage, observed, event, now, now)
+            return
+        observed_at = min(now, pending.sent_at + RESPONSE_SECONDS)
+        bad_states = _bad_states_since(state.pool, observed, now)
+        observed = replace(observed, pool=state.pool, at=observed_at, began=bad_states)
+        if state.images is None:
+            self._on_storage_failed(storage, observed, event, observed_at, now)
+        else:
+            self._on_images_listed(pending, observed, state.images, now)
+
+    def _on_storage_failed(
+        self,
+        storage: str,
+        observed: StorageSeen,
+        event: StorageAnswered,
+        failed_at: float,
+        now: float,
+    ) -> None:
+        """Add the failure to the `observed` state of the storage, and inspect it again soon."""
+        previous_failure = observed.trouble
+        since = previous_failure.since if previous_failure else failed_at
+        failure = Trouble(event.fault or Fault.UNREACHABLE, event.text or _POOL_INACTIVE, since)
+        self._records.note_storage(storage, replace(observed, trouble=failure))
+        self._next_inspection_at[storage] = now + RETRY_SECONDS
+        self._search.on_inspection_failed(storage)
+        if previous_failure is None:
+            self._outbox.log(self._records.now.why_away(storage), warning=True)
+
+    def _on_images_listed(
+        self,
+        pending: _PendingRequest,
+        observed: StorageSeen,
+        listed_images: Mapping[str, ImageState],
+        now: float,
+    ) -> None:
+        """Add the listed images to the `observed` state of the storage, and correct the records."""
+        storage = pending.storage
+        fresh_images = {
+            volume_id: image
+            for volume_id, image in listed_images.items()
+            if volume_id not in pending.changed_ids and matters(self._ledger, volume_id, image)
+        }
+        # For a volume that was changed meanwhile, the response to that change is more recent.
+        images = dict(fresh_images)
+        for volume_id, image in (observed.images or {}).items():
+            if volume_id in pending.changed_ids:
+                images[volume_id] = image
+
+        self._records.note_storage(storage, _with_listing(observed, images, now))
+        self._listing_requested_at[storage] = pending.sent_at
+        self._next_inspection_at[storage] = observed.at + INSPECT_SECONDS
+        if observed.trouble is not None:
+            self._outbox.log(f"storage {storage} can be used again")
+        self._correct_records(storage, fresh_images, now)
+
+    def _correct_records(self, storage: str, images: Mapping[str, ImageState], now: float) -> None:
+        """Update the records from the claims of a storage's images, and log the findings."""
+        for volume_id, image in sorted(images.items()):
+            if warning := update_record_from_claim(self._ledger, storage, volume_id, image, now):
+                self._outbox.log(warning, warning=True)
+        is_in_use = self._search.on_images_listed(storage)
+        if is_in_use:
+            self._storages_in_use.add(storage)
+        if not any(self._records.now.why_away(name) for name in self._storages_in_use):
+            drop_rebuild_counts(self._ledger)
+        for warning in hold_back(self._ledger):
+            self._outbox.log(warning, warning=True)
+
+    # -- responses to changes ---------------------------------------------------------------------
+
+    def _on_change_made(
+        self, storage: str, change: requests.Change, image: ImageState, now: float
+    ) -> None:
+        """Handle a successful change. `image` is the state of the image after the change."""
+        volume_id = change.volume_id
+        volume = self._records.volumes.get(volume_id)
+        # The response may be older than an inspection that has found the image missing.
         if volume is None or not why_missing(self._records.now, volume):
-            for other in self._asked.values():
-                other.outdated.add(id_)
-            images = (seen.images or Map()).set(id_, image)
-            self._records.note_storage(storage, replace(seen, images=images))
-        if id_ not in self._passed:  # else it is of a change that is still to be made
-            self._records.note_trouble(id_, None)
-        self._retry_at.pop(id_, None)
+            self._remember_changed_image(storage, volume_id, image)
+        if volume_id not in self._failed_changes:  # Otherwise another change still fails.
+            self._records.note_trouble(volume_id, None)
+        self._retry_at.pop(volume_id, None)
         if volume is None:
             return
-        if isinstance(made, ask.Remove) and image.size_mb is None:
-            self._records.drop(id_)
-            self._records.unlist(id_)
-            drop_key(self._ledger, id_)
-            self._passed.pop(id_, None)
-            self._out.log(f"destroyed volume {id_} of {volume.pod} in storage {storage}")
+        if isinstance(change, requests.Remove) and image.size_mb is None:
+            self._drop_destroyed_volume(storage, volume)
             return
-        self._records.put(after_change(volume, made))
-        take_in(self._ledger, storage, id_, image, now)
-        if isinstance(made, ask.Create):
-            self._out.log(f"created volume {id_} of {volume.pod} in storage {storage}")
-        elif isinstance(made, ask.Grow):
-            self._out.log(f"volume {volume.path} of {volume.pod} has {image.size_mb} MB now")
-        volume = self._records.volumes.get(id_)
-        if volume is not None and next_change(self._ledger, volume, now) == made:
-            self._retry_at[id_] = now + AGAIN_SECONDS
 
-    def _failed(self, change: ask.Change, event: StorageAnswered, now: float) -> None:
-        id_ = change.volume_id
-        volume, before = self._records.volumes.get(id_), self._records.now.troubles.get(id_)
+        self._records.put(record_after_change(volume, change))
+        update_record_from_claim(self._ledger, storage, volume_id, image, now)
+        if isinstance(change, requests.Create):
+            self._outbox.log(f"created volume {volume_id} of {volume.pod} in storage {storage}")
+        elif isinstance(change, requests.Grow):
+            self._outbox.log(f"volume {volume.path} of {volume.pod} has {image.size_mb} MB now")
+
+        # If the same change is still due, pause before it is repeated.
+        updated = self._records.volumes.get(volume_id)
+        if updated is not None and next_change(self._ledger, updated, now) == change:
+            self._retry_at[volume_id] = now + RETRY_SECONDS
+
+    def _remember_changed_image(self, storage: str, volume_id: str, image: ImageState) -> None:
+        """Remember the image's new state, and protect it from the inspections in flight."""
+        for pending in self._pending.values():
+            pending.changed_ids.add(volume_id)
+        observed = self._records.now.storages[storage]
+        images = (observed.images or Map()).set(volume_id, image)
+        self._records.note_storage(storage, replace(observed, images=images))
+
+    def _drop_destroyed_volume(self, storage: str, volume: ReplicatedVolume) -> None:
+        """Drop the record, the observed image and the key of a volume that Ceph has removed."""
+        self._records.drop(volume.id)
+        self._records.unlist(volume.id)
+        drop_key(self._ledger, volume.id)
+        self._failed_changes.pop(volume.id, None)
+        self._outbox.log(f"destroyed volume {volume.id} of {volume.pod} in storage {storage}")
+
+    def _on_change_failed(
+        self, change: requests.Change, event: StorageAnswered, now: float
+    ) -> None:
+        """Record the failure, delay the volume's next change, and inspect all storages again."""
+        volume_id = change.volume_id
+        volume = self._records.volumes.get(volume_id)
         if volume is None:
             return
-        since = before.since if before else now
-        trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text, since)
-        if before is not None and id_ in self._passed:  # the first that fails is the one shown
-            trouble = before
-        self._passed.setdefault(id_, set()).add(change)
-        self._records.note_trouble(id_, trouble)
-        self._retry_at[id_] = now + AGAIN_SECONDS
-        self._inspect_at.clear()
-        if before is None or before.text != trouble.text:
-            self._out.log(f"volume {id_} of {volume.pod}: {trouble.text}", warning=True)
+        previous_failure = self._records.now.troubles.get(volume_id)
+        if previous_failure is not None and volume_id in self._failed_changes:
+            failure = previous_failure  # Of several failing changes, the first stays on display.
+        else:
+            since = previous_failure.since if previous_failure else now
+            failure = Trouble(event.fault or Fault.UNREACHABLE, event.text, since)
+        self._failed_changes.setdefault(volume_id, set()).add(change)
+        self._records.note_trouble(volume_id, failure)
+        self._retry_at[volume_id] = now + RETRY_SECONDS
+        self._next_inspection_at.clear()
+        if previous_failure is None or previous_failure.text != failure.text:
+            self._outbox.log(f"volume {volume_id} of {volume.pod}: {failure.text}", warning=True)
 
 
-def _was_cut_off(asked: _Asked, event: StorageAnswered, now: float) -> bool:
-    is_late = now - asked.at >= CUT_OFF_SECONDS and event.fault is Fault.UNREACHABLE
-    return is_late and isinstance(asked.request, ask.Flatten)
+def _storages_in_use(ledger: Ledger) -> set[str]:
+    """Return the storage classes that svc.yml, the volumes' records or the instances name."""
+    storages: set[str] = set()
+    for pod_spec in ledger.service.pods:
+        storages.update(volume_spec.storage for volume_spec in pod_spec.replicated_volumes)
+    storages.update(volume.storage for volume in ledger.replicated.volumes.values())
+    for pod in ledger.pods.values():
+        if pod.replicated:
+            storages.update(has_storages(pod, ledger.replicas).values())
+    return storages
 
 
-def _began(pool: PoolState, before: StorageSeen, now: float) -> Map[str, float]:
+def _has_flatten_met_time_limit(
+    pending: _PendingRequest, event: StorageAnswered, now: float
+) -> bool:
+    """Return whether a request without a result is a flatten that has only run out of time."""
+    if not isinstance(pending.request, requests.Flatten):
+        return False
+    return event.fault is Fault.UNREACHABLE and now - pending.sent_at >= FLATTEN_LIMIT_SECONDS
+
+
+def _with_listing(
+    observed: StorageSeen, images: Mapping[str, ImageState], now: float
+) -> StorageSeen:
+    """Return the state of a storage that works, and has listed these images."""
+    was_usable = observed.trouble is None and observed.images is not None
+    unusable_since = {
+        volume_id: observed.unusable.get(volume_id, now)
+        for volume_id, image in images.items()
+        if not image.usable
+    }
+    return replace(
+        observed,
+        images=Map(images),
+        unusable=Map(unusable_since),
+        trouble=None,
+        since=observed.since if was_usable else now,
+    )
+
+
+def _bad_states_since(pool: PoolState, previous: StorageSeen, now: float) -> Map[str, float]:
+    """Return since when the pool has been in each of its present bad states."""
+    filling_share = FILLING_UNTIL_SHARE if "filling" in previous.began else FILLING_FROM_SHARE
     states = {
         "degraded": bool(pool.degraded or pool.unfound or pool.inconsistent),
         "unfit": bool(why_unfit(pool)),
         "full": is_full(pool),
-        "filling": pool.used >= (EMPTIED if "filling" in before.began else FILLING),
+        "filling": pool.used >= filling_share,
     }
-    return Map({state: before.began.get(state, now) for state, holds in states.items() if holds})
+    return Map({state: previous.began.get(state, now) for state, holds in states.items() if holds})

@@ -1,6 +1,12 @@
-"""Looks for the volumes of rebuilt instances in every class that the service may use.
+"""Searches all allowed storage classes for the volumes of instances whose records were lost.
 
-An instance keeps its class until it is converted, so svc.yml does not tell where its data is.
+A storage class is the operator's name for a Ceph pool. Normally the storage runner inspects only
+the classes that svc.yml or the records name. After `--rebuild` has replaced lost records, that is
+not enough. An instance keeps its class until a move converts it, so svc.yml does not show where its
+data is. Example: svc.yml says `fast`, but `db-2` still has its volume in `slow`.
+
+So each class that the service may use is inspected until it has listed its images once. A rebuilt
+instance does not start before that, because it might choose an older volume.
 """
 
 from collections.abc import Collection, Mapping
@@ -8,68 +14,108 @@ from collections.abc import Collection, Mapping
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import StorageSeen
-from holdfast.core.replicated.copies import is_half_copy
-from holdfast.core.replicated.lost_restores import is_rebuilt
+from holdfast.core.replicated.lost_restores import is_rebuilt, own_volumes
 from holdfast.core.replicated.supply import settle_found
 
 
-def classes_of(service: str, classes: Mapping[str, Collection[str] | None]) -> set[str]:
-    """Return those that the service may use. `classes` is as in CoreSettings."""
-    return {name for name, users in classes.items() if users is None or service.strip("/") in users}
+def classes_of(service: str, users_by_class: Mapping[str, Collection[str] | None]) -> set[str]:
+    """Return the names of the storage classes that the service may use.
+
+    `users_by_class` has for each class the services that may use it, or None if all services may.
+    """
+    return {
+        storage
+        for storage, users in users_by_class.items()
+        if users is None or service.strip("/") in users
+    }
 
 
-class Search:
-    """Knows the classes that are asked only because the records were lost."""
+class LostVolumeSearch:
+    """The search through the storage classes that are inspected only because records were lost."""
 
     def __init__(self, ledger: Ledger, in_use: Collection[str], allowed: Collection[str]) -> None:
-        self._ledger, self._first = ledger, sorted(in_use)
-        known, pods = ledger.replicated.volumes, ledger.pods.values() if in_use else ()
-        is_lost = any(self._waits(p) or any(id_ not in known for id_ in p.replicated) for p in pods)
-        self.open = set(allowed).difference(in_use) if is_lost else set()
+        """svc.yml or the records name the classes `in_use`. The service may use all `allowed`."""
+        self._ledger = ledger
+        """The service's records in memory."""
+        self._classes_in_use = sorted(in_use)
+        """The classes that are inspected anyway."""
+        self.unsearched: set[str] = set()
+        """The other classes that must still list their images. It is empty if nothing was lost."""
+        if in_use and any(self._has_lost_volumes(pod) for pod in ledger.pods.values()):
+            self.unsearched = set(allowed).difference(in_use)
 
-    def due(self) -> set[str]:
-        """Return those to ask. They come last: of two classes with one pool, svc.yml's counts."""
-        return self.open if self.open and not self._unanswered(self._first) else set()
+    def classes_to_inspect(self) -> set[str]:
+        """Return the unsearched classes, but only after all classes in use have answered.
 
-    def answered(self, storage: str) -> bool:
-        """Note that its images were taken in. Return whether the service has volumes there."""
-        if storage not in self.open:
+        Two classes can name the same pool. A volume is recorded under the class that lists it
+        first, and that should be the class of svc.yml.
+        """
+        if not self.unsearched or self._first_unanswered(self._classes_in_use):
+            return set()
+        return self.unsearched
+
+    def on_images_listed(self, storage: str) -> bool:
+        """End the search in a class whose listing was processed.
+
+        Return whether the class is in use, so that the runner must go on inspecting it.
+        """
+        if storage not in self.unsearched:
             return True
-        self.open.remove(storage)
+        self.unsearched.remove(storage)
         ledger = self._ledger
-        found = [each for each in ledger.replicated.volumes.values() if each.storage == storage]
-        for volume in found:
-            if volume.pod in ledger.pods and ledger.pods[volume.pod].replicated:
-                settle_found(ledger, volume.pod, volume.path)  # it runs, or an operator has chosen
-        return bool(found)
+        all_volumes = ledger.replicated.volumes.values()
+        found_volumes = [volume for volume in all_volumes if volume.storage == storage]
+        for volume in found_volumes:
+            pod = ledger.pods.get(volume.pod)
+            if pod is not None and pod.replicated:
+                # The instance runs already, or an operator has chosen its volume.
+                settle_found(ledger, volume.pod, volume.path)
+        return bool(found_volumes)
 
-    def failed(self, storage: str) -> None:
-        """Give the class up, unless an instance waits for it."""
-        if storage in self.open and not any(map(self._waits, self._ledger.pods.values())):
-            self.open.remove(storage)
+    def on_inspection_failed(self, storage: str) -> None:
+        """End the search in a class that fails, unless an instance still lacks its volumes."""
+        if storage not in self.unsearched:
+            return
+        if not any(self._awaits_its_volumes(pod) for pod in self._ledger.pods.values()):
+            self.unsearched.remove(storage)
 
-    def why_not_over(self, name: str) -> str:
-        """Return why the newest volume of the instance may not be found yet; "" if it must be."""
-        ledger, pod = self._ledger, self._ledger.pods.get(name)
-        if pod is None or not self._waits(pod):
-            return ""
-        if not (storage := self._unanswered((*self._first, *sorted(self.open)))):
-            return ""
+    def why_instance_waits(self, instance: str) -> str | None:
+        """Return why the instance must wait for the search; None if it need not wait."""
+        ledger = self._ledger
+        pod = ledger.pods.get(instance)
+        if pod is None or not self._awaits_its_volumes(pod):
+            return None
+        storage = self._first_unanswered((*self._classes_in_use, *sorted(self.unsearched)))
+        if not storage:
+            return None
+
         why = f"its records were lost, and {ledger.replicas.why_away(storage)}"
-        own = (v for v in ledger.replicated.of_pod(name) if not v.foreign and not is_half_copy(v))
-        last = max((v for v in own if v.used), key=lambda each: each.epoch, default=None)
-        if last is None or ledger.replicas.storages.get(storage, StorageSeen()).trouble is None:
+        is_failing = ledger.replicas.storages.get(storage, StorageSeen()).trouble is not None
+        used_volumes = [volume for volume in own_volumes(ledger, instance) if volume.used]
+        if not is_failing or not used_volumes:
             return why
+        newest = max(used_volumes, key=lambda volume: volume.epoch)  # Epochs number the launches.
         return (
-            f"{why}. Its newest volume may be there. If {name} has never used that class, `holdfast"
-            f" volumes restore {last.id}` continues with the newest one that was found"
+            f"{why}. Its newest volume may be there. If {instance} has never used that class,"
+            f" `holdfast volumes restore {newest.id}` continues with the newest one that was found"
         )
 
-    def _waits(self, pod: Pod) -> bool:
-        if not is_rebuilt(pod) or pod.reservation or self._ledger.rank(pod.name) is None:
-            return False
-        return bool(self._ledger.service.pod(pod.type).replicated_volumes)
+    def _has_lost_volumes(self, pod: Pod) -> bool:
+        """Return whether the records lack a replicated volume of the instance."""
+        if self._awaits_its_volumes(pod):
+            return True
+        return any(id_ not in self._ledger.replicated.volumes for id_ in pod.replicated)
 
-    def _unanswered(self, storages: Collection[str]) -> str:
-        seen = self._ledger.replicas.storages
-        return next((each for each in storages if seen.get(each, StorageSeen()).images is None), "")
+    def _awaits_its_volumes(self, pod: Pod) -> bool:
+        """Return whether the instance is rebuilt, and needs replicated volumes to start."""
+        if not is_rebuilt(pod) or pod.reservation is not None:
+            return False
+        is_wanted = self._ledger.rank(pod.name) is not None
+        return is_wanted and bool(self._ledger.service.pod(pod.type).replicated_volumes)
+
+    def _first_unanswered(self, storages: Collection[str]) -> str | None:
+        """Return the first of these classes that has never listed its images; None if all have."""
+        for storage in storages:
+            if self._ledger.replicas.storages.get(storage, StorageSeen()).images is None:
+                return storage
+        return None

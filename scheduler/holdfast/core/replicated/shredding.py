@@ -1,41 +1,68 @@
-"""Decides which replicated volumes go with a key that is shredded. A clone has the same key."""
+"""Checks replicated volumes (images in Ceph) before the key of an encrypted volume is shredded.
+
+To *shred* a volume is to destroy all copies of its key, so that its data can never be read again.
+`core/volumes/shred.py` carries the command out, and calls these checks first.
+
+A clone has the same key as its original. So the key is gone only if the copies of all these volumes
+are destroyed, and none of these volumes may still be needed. A check that fails raises `Conflict`,
+which refuses the operator's command.
+"""
 
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
 
 
-def refuse_in_use(ledger: Ledger, id_: str) -> None:
-    """Raise CommandRefused if an instance has that replicated volume, be it without a record."""
-    if user := next((pod.name for pod in ledger.pods.values() if id_ in pod.replicated), None):
-        raise Conflict(
-            f"{user} uses volume {id_}. Nothing was changed. `holdfast pod move {user} --storage"
-            " NAME --recopy` copies it to one with a new key"
-        )
+def refuse_in_use(ledger: Ledger, volume_id: str) -> None:
+    """Raise `Conflict` if an instance uses the volume, even if the volume itself has no record."""
+    for pod in ledger.pods.values():
+        if volume_id in pod.replicated:
+            raise Conflict(
+                f"{pod.name} uses volume {volume_id}. Nothing was changed. `holdfast pod move"
+                f" {pod.name} --storage NAME --recopy` copies it to one with a new key"
+            )
 
 
-def with_same_key(ledger: Ledger, id_: str) -> list[str]:
-    """Return the other volumes that have its key, or had it. Raises CommandRefused unless each is
-    destroyed, or was named to be."""
-    kept, volumes = ledger.keys.known, ledger.replicas.volumes
-    origin = kept[id_].origin or id_
-    ordered = (v.id for v, its in ledger.replicas.encrypted(volumes) if its.origin == origin)
-    others = sorted({*ledger.keys.sharing(id_), *ordered} - {id_})
-    for other in others:
-        key, volume = kept.get(other), volumes.get(other)
-        if (key is not None and key.shredded) or (volume is not None and volume.destroy):
+def with_same_key(ledger: Ledger, volume_id: str) -> list[str]:
+    """Return the ids of the other volumes whose copies of this volume's key must be shredded too.
+
+    Raise `Conflict` if one of the volumes with that key is still needed: its key is not shredded,
+    and it is not marked for destruction.
+    """
+    keys = ledger.keys.known
+    volumes = ledger.replicas.volumes
+    origin = keys[volume_id].origin or volume_id  # the volume for which the key was first made
+
+    ids_with_key = set(ledger.keys.sharing(volume_id))
+    # A new clone has the origin in its record before its copy of the key exists.
+    for clone, encryption in ledger.replicas.encrypted(volumes):
+        if encryption.origin == origin:
+            ids_with_key.add(clone.id)
+    other_ids = sorted(ids_with_key - {volume_id})
+
+    for other_id in other_ids:
+        key = keys.get(other_id)
+        volume = volumes.get(other_id)
+        is_shredded = key is not None and key.shredded
+        is_being_destroyed = volume is not None and volume.destroy
+        if is_shredded or is_being_destroyed:
             continue
-        whose = volume.pod if volume is not None else f"service {kept[other].service}"
+        owner = volume.pod if volume is not None else f"service {keys[other_id].service}"
         raise Conflict(
-            f"volume {id_} cannot be shredded: volume {other} of {whose} has the same key, because"
-            " one is a clone of the other. Nothing was changed. Destroy that one first. If it is in"
-            " use, `holdfast pod move POD --storage NAME --recopy` copies it to one with a new key"
+            f"volume {volume_id} cannot be shredded: volume {other_id} of {owner} has the same key,"
+            " because one is a clone of the other. Nothing was changed. Destroy that one first. If"
+            " it is in use, `holdfast pod move POD --storage NAME --recopy` copies it to one with a"
+            " new key"
         )
-    return [other for other in others if other in kept]
+    return [other_id for other_id in other_ids if other_id in keys]
 
 
-def was_forgotten(ledger: Ledger, id_: str) -> bool:
-    """Return whether this service has forgotten the volume, which then stays in its storage."""
-    volume = ledger.replicas.volumes.get(id_)
+def was_forgotten(ledger: Ledger, volume_id: str) -> bool:
+    """Return whether `volumes forget` has left this service's own volume in Ceph.
+
+    Such a volume is marked as foreign, like a volume of another installation. The two differ in
+    the owner that the claim (an object next to the image) names.
+    """
+    volume = ledger.replicas.volumes.get(volume_id)
     if volume is None or not volume.foreign:
         return False
     image = ledger.replicas.image_of(volume)
@@ -43,11 +70,17 @@ def was_forgotten(ledger: Ledger, id_: str) -> bool:
     return claim is None or claim.owner.framework_id in ledger.framework.all
 
 
-def require_listings(ledger: Ledger, id_: str) -> None:
-    """Raise CommandRefused unless all storages answer. One of them may have the volume in use."""
-    asked = {each.storage for pod in ledger.service.pods for each in pod.replicated_volumes}
-    if why := next(filter(None, map(ledger.replicas.why_away, sorted(asked))), ""):
-        raise Conflict(
-            f"volume {id_} has no record, so only its storage can tell whether it is in use, but"
-            f" {why}. Nothing was changed"
-        )
+def require_listings(ledger: Ledger, volume_id: str) -> None:
+    """Raise `Conflict` unless each storage class of svc.yml has listed its images and is available.
+
+    Call this for a volume without a record. Any of these storages may have that volume in use.
+    """
+    storages: set[str] = set()
+    for pod_spec in ledger.service.pods:
+        storages.update(volume_spec.storage for volume_spec in pod_spec.replicated_volumes)
+    for storage in sorted(storages):
+        if why := ledger.replicas.why_away(storage):
+            raise Conflict(
+                f"volume {volume_id} has no record, so only its storage can tell whether it is in"
+                f" use, but {why}. Nothing was changed"
+            )

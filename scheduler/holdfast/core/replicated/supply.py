@@ -1,4 +1,21 @@
-"""Gives an instance its replicated volumes before it starts, or says why it must wait."""
+"""Gives an instance its replicated volumes before it starts, or explains why it must wait.
+
+A replicated volume is an image in Ceph. For each volume that svc.yml asks for, `supply_volumes`
+keeps the present volume, continues with a found one, or stores the record of a new one. The storage
+runner creates the image later. The main rule: while an instance's data may exist somewhere, the
+instance never gets an empty volume without an operator's command.
+
+The terms:
+
+- The *ledger* has the service's records in memory. `ledger.replicas` is a snapshot of the volumes'
+  records, and of the images that each *storage* (a Ceph pool) has listed.
+- The *claim* of an image is an object next to it, with the owner and the *epoch*: the number of the
+  last launch. The claims correct records that are lost or outdated.
+- A volume is *retired* (its record has `left`) while its instance does not use it. It is *found* if
+  its claim shows a use that the records lacked. It is *foreign* if it belongs to another
+  installation, or if an operator has forgotten it.
+- An instance is *rebuilt* if `--rebuild` has made its record, which then names no volume.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -16,14 +33,15 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.preparation import on_data
 from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
-from holdfast.core.replicated.copies import is_half_copy, left_local
-from holdfast.core.replicated.encryption import asked_for, with_key
+from holdfast.core.replicated.copies import is_half_copy, retired_local_volume_ids
+from holdfast.core.replicated.encryption import asked_for, with_requested_key
 from holdfast.core.replicated.foreign import choice
 from holdfast.core.replicated.guardrails import forbidden_volume
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.lost_restores import (
     is_held,
     is_rebuilt,
+    own_volumes,
     was_being_filled,
     why_undecided,
 )
@@ -31,8 +49,15 @@ from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
-_ANEW = "anew"
-ORDERED_ANEW = Cause(CauseCode.NEVER_STARTED, "svc.yml changed before it was created", _ANEW)
+"""Why a volume is retired if its instance continues with a newer volume."""
+
+_REQUESTED_AGAIN_SUBJECT = "anew"
+"""The stored subject that distinguishes `REQUESTED_AGAIN` from other causes with the same code."""
+
+REQUESTED_AGAIN = Cause(
+    CauseCode.NEVER_STARTED, "svc.yml changed before it was created", _REQUESTED_AGAIN_SUBJECT
+)
+"""Why a volume is retired that could not be created, and was replaced by a corrected request."""
 
 _MAY_BE_LOCAL = (
     "If it was not converted yet, its data is on an agent that was away. When that is back, stop"
@@ -42,318 +67,487 @@ _WITHOUT_RECORD = "its volume {} has no record, and is not found in the storage"
 
 
 def supply(
-    ledger: Ledger, name: str, spec: PodSpec, new_id: Callable[[], str], now: float
+    ledger: Ledger, instance: str, spec: PodSpec, new_id: Callable[[], str], now: float
 ) -> str | None:
-    """Order the volumes that the instance lacks. Return why it cannot start yet; None if it can."""
-    if why := _why_not_now(ledger, name, spec):
+    """Give the instance each volume of `spec`. Return why it cannot start yet; None if it can."""
+    if why := _why_volumes_uncertain(ledger, instance, spec):
         return why
-    for wanted in spec.replicated_volumes:
-        own, asked = volume_at(ledger, name, wanted.path), wanted
-        if own is not None and (corrected := _corrected(ledger, own, wanted)) is not None:
-            for each in (*_of_the_former_source(ledger, own, wanted), own):
-                _give_up(ledger, each, now)
-            own, asked = None, corrected
-        if (later := _found_later(ledger, name, wanted.path, own)) is not None:
-            _continue_with(ledger, replace(later, size_mb=later.size_mb or wanted.size_mb))
-        elif own is None and (why := _order(ledger, name, asked, new_id, now)):
+    for volume_spec in spec.replicated_volumes:
+        if why := _supply_one(ledger, instance, volume_spec, new_id, now):
             return why
-        settle_found(ledger, name, wanted.path)
-    return why_unusable(ledger.replicas, ledger.pods.get(name))
+        settle_found(ledger, instance, volume_spec.path)
+    return why_unusable(ledger.replicas, ledger.pods.get(instance))
 
 
-def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
-    """Return why it is not known which volumes the instance has. It gets no empty one then."""
-    known, pod = ledger.replicas, ledger.pods.get(name)
-    for wanted in spec.replicated_volumes:
-        own = volume_at(ledger, name, wanted.path)
-        if why := known.why_away(own.storage if own else wanted.storage):
-            return why
-        later = _found_later(ledger, name, wanted.path, own)
-        if later is not None and was_being_filled(known, later):
-            return (
-                f"the records know nothing of a restore into volume {later.id}, which may be empty."
-                f" If that had ended, `holdfast volumes restore {later.id}` continues with it."
-                f" `holdfast volumes forget {later.id}` leaves it alone"
-            )
+def _supply_one(
+    ledger: Ledger,
+    instance: str,
+    volume_spec: ReplicatedVolumeSpec,
+    new_id: Callable[[], str],
+    now: float,
+) -> str | None:
+    """Give the instance a volume at one path. Return why that is impossible; None on success."""
+    present = volume_at(ledger, instance, volume_spec.path)
+    spec_to_request = volume_spec
+    if present is not None:
+        corrected_spec = _corrected_spec(ledger, present, volume_spec)
+        if corrected_spec is not None:
+            for volume in (*_clones_of_outdated_source(ledger, present, volume_spec), present):
+                _withdraw_request(ledger, volume, now)
+            present = None
+            spec_to_request = corrected_spec
+
+    found = _newest_if_found(ledger, instance, volume_spec.path, present)
+    if found is not None:
+        _continue_with(ledger, replace(found, size_mb=found.size_mb or volume_spec.size_mb))
+        return None
+    if present is None:
+        return _request_volume(ledger, instance, spec_to_request, new_id, now)
+    return None
+
+
+def volume_at(ledger: Ledger, instance: str, path: str) -> ReplicatedVolume | None:
+    """Return the volume that the instance uses at this path; None if it has none with a record."""
+    pod = ledger.pods.get(instance)
     if pod is None:
         return None
-    empty = f"To start it EMPTY, type `holdfast pod replace {name} --confirm {name}:empty`"
-    if id_ := next((each for each in pod.replicated if each not in known.volumes), None):
-        _, image = known.foreign().get(id_, (None, None))
-        if image is not None and image.claim is not None:
+    for volume_id in pod.replicated:
+        volume = ledger.replicated.volumes.get(volume_id)
+        if volume is not None and volume.path == path:
+            return volume
+    return None
+
+
+def _existing_or_new_pod(ledger: Ledger, instance: str) -> Pod:
+    """Return the instance's record, or the record of a new instance that owes its `create` hook."""
+    return ledger.pods.get(instance) or Pod(*type_and_index(instance), hook=CREATE)
+
+
+# -- is it certain where the instance's data is? --------------------------------------------------
+
+
+def _why_volumes_uncertain(ledger: Ledger, instance: str, spec: PodSpec) -> str | None:
+    """Return why it is not certain which volumes have the instance's data; None if it is."""
+    for volume_spec in spec.replicated_volumes:
+        present = volume_at(ledger, instance, volume_spec.path)
+        if why := ledger.replicas.why_away(present.storage if present else volume_spec.storage):
+            return why
+        found = _newest_if_found(ledger, instance, volume_spec.path, present)
+        if found is not None and was_being_filled(ledger.replicas, found):
             return (
-                f"framework {image.claim.owner.framework_id} has taken its volume {id_} over."
-                f" `holdfast volumes restore {id_}` takes it back. {empty}"
+                f"the records know nothing of a restore into volume {found.id}, which may be empty."
+                f" If that had ended, `holdfast volumes restore {found.id}` continues with it."
+                f" `holdfast volumes forget {found.id}` leaves it alone"
             )
-        return f"{_WITHOUT_RECORD.format(id_)}. {empty}"
-    if is_rebuilt(pod) and (why := why_undecided(ledger, name)):
-        return f"{why}. {empty}"
-    if is_rebuilt(pod) and (local := left_local(ledger, name)):
-        found = (_found_later(ledger, name, each.path, None) for each in spec.replicated_volumes)
-        ids = (*local, *[each.id for each in found if each is not None and each.used][:1])
-        commands = " or ".join(f"`holdfast volumes restore {id_}`" for id_ in ids)
-        return f"its records were lost, and a local volume may have its data. Type {commands}"
-    for wanted in spec.replicated_volumes if is_rebuilt(pod) else ():
-        if _found_later(ledger, name, wanted.path, None) is None:
-            lacks = f"storage {wanted.storage} has no volume {wanted.path} of it"
-            return (
-                choice(known, name, wanted.path)
-                or f"its records were lost, and {lacks}. {_MAY_BE_LOCAL}. {empty}"
-            )
-    if (other := _left_behind(ledger, pod, spec)) is not None:
+
+    pod = ledger.pods.get(instance)
+    if pod is None:
+        return None
+    for volume_id in pod.replicated:
+        if volume_id not in ledger.replicas.volumes:
+            why = _describe_missing_record(ledger.replicas, volume_id)
+            return f"{why}. {_start_empty_advice(instance)}"
+    if is_rebuilt(pod):
+        why_waiting = _why_rebuilt_instance_waits(ledger, instance, spec)
+        if why_waiting:
+            return why_waiting
+    separated = _separated_volume(ledger, pod, spec)
+    if separated is not None:
         return (
-            f"its volume {other.path} has not returned with the others. `holdfast volumes restore"
-            f" {other.id}` brings it back. {empty}"
+            f"its volume {separated.path} has not returned with the others. `holdfast volumes"
+            f" restore {separated.id}` brings it back. {_start_empty_advice(instance)}"
         )
     return None
 
 
-def _left_behind(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolume | None:
-    """Return a volume that the instance lacks, and has last used beside one that it has.
+def _start_empty_advice(instance: str) -> str:
+    return f"To start it EMPTY, type `holdfast pod replace {instance} --confirm {instance}:empty`"
 
-    Other retired volumes return together, but lost records and `forget` part them.
-    """
-    own = [each for each in ledger.replicated.of_pod(pod.name) if each.used and not each.destroy]
-    launches = {_last_launch(ledger.replicas, v) for v in own if v.id in pod.replicated} - {None}
-    for wanted in spec.replicated_volumes:
-        path = wanted.path
-        if volume_at(ledger, pod.name, path) or _found_later(ledger, pod.name, path, None):
+
+def _describe_missing_record(replicas: Replicas, volume_id: str) -> str:
+    """Return what became of a volume that its instance names, but that has no record."""
+    _, image = replicas.foreign().get(volume_id, (None, None))
+    if image is None or image.claim is None:
+        return _WITHOUT_RECORD.format(volume_id)
+    return (
+        f"framework {image.claim.owner.framework_id} has taken its volume {volume_id} over."
+        f" `holdfast volumes restore {volume_id}` takes it back"
+    )
+
+
+def _why_rebuilt_instance_waits(ledger: Ledger, instance: str, spec: PodSpec) -> str | None:
+    """Return why an operator must choose the volumes of a rebuilt instance; None if not."""
+    if why := why_undecided(ledger, instance):
+        return f"{why}. {_start_empty_advice(instance)}"
+
+    candidate_ids = retired_local_volume_ids(ledger, instance)
+    if candidate_ids:
+        # Propose one replicated volume too, if one with data was found.
+        for volume_spec in spec.replicated_volumes:
+            found = _newest_if_found(ledger, instance, volume_spec.path, None)
+            if found is not None and found.used:
+                candidate_ids.append(found.id)
+                break
+        commands = " or ".join(f"`holdfast volumes restore {id_}`" for id_ in candidate_ids)
+        return f"its records were lost, and a local volume may have its data. Type {commands}"
+
+    for volume_spec in spec.replicated_volumes:
+        if _newest_if_found(ledger, instance, volume_spec.path, None) is not None:
             continue
-        for each in (v for v in own if v.path == path and (v.foreign or is_held(v))):
-            if _last_launch(ledger.replicas, each) in launches and not is_half_copy(each):
-                return each
+        if why := choice(ledger.replicas, instance, volume_spec.path):
+            return why
+        return (
+            f"its records were lost, and storage {volume_spec.storage} has no volume"
+            f" {volume_spec.path} of it. {_MAY_BE_LOCAL}. {_start_empty_advice(instance)}"
+        )
     return None
 
 
-def _last_launch(known: Replicas, volume: ReplicatedVolume) -> tuple[int, str] | None:
-    """An epoch alone may be that of another installation."""
-    image = known.image_of(volume)
+def _separated_volume(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolume | None:
+    """Return a volume that the instance lacks, but last used together with a volume that it has.
+
+    Retired volumes normally return together. But a volume that was forgotten, or that is held for
+    an operator's choice after a loss of the records, can stay retired when the others return.
+    """
+    replicas = ledger.replicas
+    all_volumes = ledger.replicated.of_pod(pod.name)
+    with_data = [volume for volume in all_volumes if volume.used and not volume.destroy]
+    in_use = [volume for volume in with_data if volume.id in pod.replicated]
+    present_launches = {_last_launch(replicas, volume) for volume in in_use} - {None}
+    for volume_spec in spec.replicated_volumes:
+        path = volume_spec.path
+        if volume_at(ledger, pod.name, path) or _newest_if_found(ledger, pod.name, path, None):
+            continue
+        for volume in with_data:
+            if volume.path != path or is_half_copy(volume):
+                continue
+            is_set_aside = volume.foreign or is_held(volume)
+            if is_set_aside and _last_launch(replicas, volume) in present_launches:
+                return volume
+    return None
+
+
+def _last_launch(replicas: Replicas, volume: ReplicatedVolume) -> tuple[int, str] | None:
+    """Return the epoch and the name of the last launch on the volume; None without a claim.
+
+    The epoch alone is not enough, because another installation may have reached the same epoch.
+    """
+    image = replicas.image_of(volume)
     if image is None or image.claim is None:
         return None
     return volume.epoch, image.claim.launch.removesuffix(FORGOTTEN)
 
 
-def has_lost_storage(ledger: Ledger, wanted: Requirement) -> bool:
-    """Return whether a replicated volume has become unusable since that start was decided."""
-    if not wanted.spec.replicated_volumes:
-        return False
-    has_all = all(volume_at(ledger, wanted.name, v.path) for v in wanted.spec.replicated_volumes)
-    if has_all and why_unusable(ledger.replicas, ledger.pods.get(wanted.name)) is None:
-        return False
-    ledger.changes.look_again(wanted.name)
-    return True
+# -- found volumes --------------------------------------------------------------------------------
 
 
-def volume_at(ledger: Ledger, name: str, path: str) -> ReplicatedVolume | None:
-    """Return the volume that the instance uses at that path."""
-    pod = ledger.pods.get(name)
-    used = (ledger.replicated.volumes.get(id_) for id_ in (pod.replicated if pod else ()))
-    return next((each for each in used if each is not None and each.path == path), None)
+def _newest_if_found(
+    ledger: Ledger, instance: str, path: str, present: ReplicatedVolume | None
+) -> ReplicatedVolume | None:
+    """Return the volume that the instance has last used at `path`, if that is a found volume.
+
+    `present` is the volume that the records give the instance there. It wins a tie.
+    """
+    if present is None and activities(ledger, instance, [Activity.RESTORE]):
+        return None  # A backup is always restored into a new volume.
+    volumes = [volume for volume in own_volumes(ledger, instance) if volume.path == path]
+    if not volumes:
+        return None
+    newest = max(volumes, key=lambda volume: (volume.used, volume.epoch, volume is present))
+    return newest if newest.is_found and not newest.destroy else None
 
 
-def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
-    """Return why a new executor of the instance would not get its volumes; None if it would."""
-    for id_ in pod.replicated if pod is not None else ():
-        volume = known.volumes.get(id_)
-        if volume is None:
-            return _WITHOUT_RECORD.format(id_)
-        if why := known.why_away(volume.storage):
-            return why
-        if why := why_missing(known, volume):
-            return why + _older_data(known, volume)
-        if (pool := known.storages[volume.storage].pool) is not None and is_full(pool):
-            return f"storage {volume.storage} is full, so no volume can be attached"
-        if not volume.created or volume.foreign:
-            trouble, made = known.troubles.get(id_), "taken over" if volume.foreign else "created"
-            state = f"cannot be {made}: {trouble.text}" if trouble else f"is being {made}"
-            back = way_back(known, volume) if trouble else ""
-            return f"its volume {volume.path} in storage {volume.storage} {state}{back}"
-    return None
+def _continue_with(ledger: Ledger, found: ReplicatedVolume) -> None:
+    """Give a found volume to its instance, and retire the instance's volume at the same path."""
+    pod = _existing_or_new_pod(ledger, found.pod)
+    volumes = ledger.replicated.volumes
+    other_ids = [
+        id_ for id_ in pod.replicated if id_ in volumes and volumes[id_].path != found.path
+    ]
+    hook = CREATE if is_rebuilt(pod) else pod.hook
+    pod = replace(pod, replicated=(*other_ids, found.id), hook=hook)
+    if found.used:
+        pod = on_data(ledger, pod)  # First-time tasks and hooks must not run on existing data.
+    ledger.put_pod(pod, leaves=OLDER)
+    ledger.replicated.put(replace(found, left=None))
 
 
-def _older_data(known: Replicas, volume: ReplicatedVolume) -> str:
-    """Return a further sentence on the latest volume that was found beside a missing one, or ""."""
-    own = (v for v in known.volumes.values() if (v.pod, v.path) == (volume.pod, volume.path))
-    for each in sorted(own, key=lambda each: -each.epoch):
-        left, image = each.left, known.image_of(each)
-        if left is None or left.done is not None or left.partial or each.destroy or each.foreign:
-            continue
-        if each.used and image is not None and image.usable:
-            return f". If it is lost, `holdfast volumes restore {each.id}` returns to OLDER data"
-    return ""
+def settle_found(ledger: Ledger, instance: str, path: str) -> None:
+    """Turn the instance's found volumes at `path` into ordinary retired volumes, which are kept.
+
+    Call this once the instance has its volume there, so that it never changes to a found one.
+    """
+    for volume in ledger.replicated.of_pod(instance):
+        if volume.left is not None and volume.is_found and volume.path == path:
+            ledger.replicated.put(replace(volume, left=replace(volume.left, reason=OLDER)))
 
 
-def way_back(known: Replicas, volume: ReplicatedVolume) -> str:
-    """Return a further sentence on the volume that its instance has left for this one, or ""."""
-    for each in known.volumes.values() if volume.left is None and not volume.created else ():
-        successor = known.volumes.get(each.left.reason.subject or "") if each.left else None
-        is_former = successor is not None and successor.left is None
-        is_former = is_former and (each.pod, each.path) == (volume.pod, volume.path)
-        if is_former and not (each.destroy or known.lacking([each.id])):
-            return f". To return to its former data, type `holdfast volumes restore {each.id}`"
-    return ""
+# -- new volumes ----------------------------------------------------------------------------------
 
 
-def why_no_new_volume(known: Replicas, spec: PodSpec) -> str:
-    """Return why a storage that `spec` asks for takes no new volume now; "" if all do."""
-    for storage in sorted({volume.storage for volume in spec.replicated_volumes}):
-        if why := known.why_away(storage):
-            return why
-        pool = known.storages[storage].pool
-        if pool is not None and (why := "it is full" if is_full(pool) else why_unfit(pool)):
-            return f"storage {storage} takes no new volume, because {why}"
-    return ""
+def wanted_size(ledger: Ledger, instance: str, volume_spec: ReplicatedVolumeSpec) -> int:
+    """Return the size in MB from svc.yml, or a larger size that a command has requested."""
+    return max(volume_spec.size_mb, ledger.ordered_size(instance, volume_spec.path))
 
 
-def why_missing(known: Replicas, volume: ReplicatedVolume) -> str:
-    """Return what is wrong with the image of a volume that was created; "" if nothing is known."""
-    image = known.image_of(volume)
-    if image is None or image.usable or not volume.created or volume.destroy:
-        return ""
-    if image.displaced:
-        missing = f"volume {volume.id} of {volume.pod} is missing in storage {volume.storage}"
-        return f"{missing}: {image.displaced}"
-    what = "has no claim" if image.size_mb is not None else "does not exist"
-    if image.unreadable:
-        what = f"has a claim that cannot be read ({image.unreadable})"
-    return f"volume {volume.id} of {volume.pod} {what} in storage {volume.storage}"
-
-
-def wanted_size(ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec) -> int:
-    return max(wanted.size_mb, ledger.ordered_size(name, wanted.path))
-
-
-def _order(
-    ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec, new_id: Callable[[], str], now: float
+def _request_volume(
+    ledger: Ledger,
+    instance: str,
+    volume_spec: ReplicatedVolumeSpec,
+    new_id: Callable[[], str],
+    now: float,
 ) -> str | None:
-    """Store the record of a new volume; the runner has it created."""
-    known = ledger.replicas
-    pool = known.storages[wanted.storage].pool
-    if pool is not None and (why := why_unfit(pool)):
-        return f"storage {wanted.storage} is refused, because {why}"
-    if ledger.framework_id is None:
+    """Give the instance the record of a new volume. Return why it gets none; None on success."""
+    pool = ledger.replicas.storages[volume_spec.storage].pool
+    pool_flaws = why_unfit(pool) if pool is not None else ""
+    if pool_flaws:
+        return f"storage {volume_spec.storage} is refused, because {pool_flaws}"
+    if ledger.framework_id is None:  # The claim must name the framework.
         return "its volume is created when the scheduler has subscribed to Mesos"
-    if why := choice(known, name, wanted.path):
+    if why := choice(ledger.replicas, instance, volume_spec.path):
         return why
-    pod = _pod(ledger, name)
-    source = _source(ledger, pod, wanted)
-    if breach := forbidden_volume(
-        ledger, wanted.storage, bool(asked_for(ledger, name, wanted)), source
-    ):
+
+    pod = _existing_or_new_pod(ledger, instance)
+    source = _clone_source(ledger, pod, volume_spec)
+    is_encrypted = asked_for(ledger, instance, volume_spec) is not None
+    if breach := forbidden_volume(ledger, volume_spec.storage, is_encrypted, source):
         return f"it gets no volume: {breach}"
-    volume = new_volume(ledger, name, wanted, new_id(), now, source)
+
+    volume = new_volume(ledger, instance, volume_spec, new_id(), now, source)
     pod = replace(pod, replicated=(*pod.replicated, volume.id))
-    ledger.put_pod(on_data(ledger, pod) if source else pod)
+    if source is not None:
+        pod = on_data(ledger, pod)  # First-time tasks and hooks must not run on cloned data.
+    ledger.put_pod(pod)
     return None
 
 
 def new_volume(
     ledger: Ledger,
-    name: str,
-    wanted: ReplicatedVolumeSpec,
-    id_: str,
+    instance: str,
+    volume_spec: ReplicatedVolumeSpec,
+    volume_id: str,
     now: float,
     source: Source | None = None,
 ) -> ReplicatedVolume:
-    """Store and return the record of a volume that is yet to be created."""
+    """Store and return the record of a volume that must be created, empty or from `source`."""
     volume = ReplicatedVolume(
-        id=id_,
-        pod=name,
-        path=wanted.path,
-        storage=wanted.storage,
-        size_mb=wanted_size(ledger, name, wanted),
+        id=volume_id,
+        pod=instance,
+        path=volume_spec.path,
+        storage=volume_spec.storage,
+        size_mb=wanted_size(ledger, instance, volume_spec),
         at=now,
-        epoch=ledger.replicated.next_epoch(name),
+        epoch=ledger.replicated.next_epoch(instance),
         source=source,
         used=source is not None,
     )
-    volume = with_key(ledger, volume, asked_for(ledger, name, wanted))
+    volume = with_requested_key(ledger, volume, asked_for(ledger, instance, volume_spec))
     ledger.replicated.put(volume)
     return volume
 
 
-def _source(ledger: Ledger, pod: Pod, wanted: ReplicatedVolumeSpec) -> Source | None:
-    """Only the first volume of an instance is a clone."""
-    had = (v for v in ledger.replicated.of_pod(pod.name) if v.path == wanted.path and not v.foreign)
-    former = (each.left.reason for each in had if each.left is not None)
-    is_first = not activities(ledger, pod.name, NEW_DATA) and all(
-        each.code is CauseCode.NEVER_STARTED and each.subject == _ANEW for each in former
-    )
-    clone = wanted.clone if is_first else None
-    return Source(clone.service, snapshot=clone.snapshot) if clone else None
+def _clone_source(ledger: Ledger, pod: Pod, volume_spec: ReplicatedVolumeSpec) -> Source | None:
+    """Return the snapshot that a new volume is cloned from; None if the volume starts empty.
 
-
-def _corrected(
-    ledger: Ledger, own: ReplicatedVolume, wanted: ReplicatedVolumeSpec
-) -> ReplicatedVolumeSpec | None:
-    """Return what svc.yml asks for by now, if that differs from a volume that cannot be created.
-
-    The storage has just shown that it was not: old records may not know of its data.
+    `clone` in svc.yml applies only to the instance's first volume at a path, and not to the volume
+    of a replacement or a restore. A withdrawn request does not count as a first volume.
     """
-    known, pod = ledger.replicas, ledger.pods[own.pod]
-    is_restore = own.source is not None and bool(own.source.volume_id)
-    if own.created or own.foreign or is_restore or own.id not in known.troubles:
+    if volume_spec.clone is None or activities(ledger, pod.name, NEW_DATA):
         return None
-    asked = (v for p in ledger.service.pods if p.type == pod.type for v in p.replicated_volumes)
-    storage = next((each.storage for each in asked if each.path == own.path), own.storage)
-    pool = None if known.why_away(storage) else known.storages[storage].pool
+    for volume in ledger.replicated.of_pod(pod.name):
+        if volume.path != volume_spec.path or volume.foreign or volume.left is None:
+            continue
+        reason = volume.left.reason
+        if reason.code is not CauseCode.NEVER_STARTED or reason.subject != _REQUESTED_AGAIN_SUBJECT:
+            return None
+    return Source(volume_spec.clone.service, snapshot=volume_spec.clone.snapshot)
+
+
+def _corrected_spec(
+    ledger: Ledger, volume: ReplicatedVolume, volume_spec: ReplicatedVolumeSpec
+) -> ReplicatedVolumeSpec | None:
+    """Return a new request to replace a volume whose creation fails; None to keep the volume.
+
+    The volume is replaced if svc.yml has changed its storage, clone source or encryption, or has
+    reduced its size. The storage must just have failed the creation. The record alone proves
+    nothing, because an outdated record may not know that the volume exists and has data.
+    """
+    replicas = ledger.replicas
+    pod = ledger.pods[volume.pod]
+    is_snapshot_restore = volume.source is not None and bool(volume.source.volume_id)
+    if volume.created or volume.foreign or is_snapshot_restore:
+        return None
+    if volume.id not in replicas.troubles:
+        return None
+    storage = _storage_in_present_definition(ledger, pod, volume)
+    pool = None if replicas.why_away(storage) else replicas.storages[storage].pool
     if pool is None or why_unfit(pool):
         return None
-    is_same = (own.storage, own.source) == (storage, _source(ledger, pod, wanted))
-    is_same = is_same and spec_of_key(own.encryption) == asked_for(ledger, own.pod, wanted)
-    if is_same and own.size_mb <= wanted_size(ledger, own.pod, wanted):
-        return None
-    return replace(wanted, storage=storage)
+    still_fits = (
+        volume.storage == storage
+        and volume.source == _clone_source(ledger, pod, volume_spec)
+        and spec_of_key(volume.encryption) == asked_for(ledger, volume.pod, volume_spec)
+        and volume.size_mb <= wanted_size(ledger, volume.pod, volume_spec)
+    )
+    return None if still_fits else replace(volume_spec, storage=storage)
 
 
-def _of_the_former_source(
-    ledger: Ledger, own: ReplicatedVolume, wanted: ReplicatedVolumeSpec
+def _storage_in_present_definition(ledger: Ledger, pod: Pod, volume: ReplicatedVolume) -> str:
+    """Return the storage class that svc.yml names for the volume; its own if svc.yml names none."""
+    for pod_spec in ledger.service.pods:
+        if pod_spec.type != pod.type:
+            continue
+        for volume_spec in pod_spec.replicated_volumes:
+            if volume_spec.path == volume.path:
+                return volume_spec.storage
+    return volume.storage
+
+
+def _clones_of_outdated_source(
+    ledger: Ledger, volume: ReplicatedVolume, volume_spec: ReplicatedVolumeSpec
 ) -> list[ReplicatedVolume]:
-    """Return the other clones of an instance that has never started, if its source changes."""
-    pod = ledger.pods[own.pod]
-    if pod.tasks or own.source in (None, _source(ledger, pod, wanted)):
+    """Return the instance's other clones of `volume`'s source, if svc.yml has changed that source.
+
+    They must be replaced together with `volume`, but only if the instance has never started.
+    """
+    pod = ledger.pods[volume.pod]
+    if pod.tasks or volume.source is None:
         return []
-    others = (ledger.replicated.volumes[id_] for id_ in pod.replicated if id_ != own.id)
-    return [each for each in others if each.source == own.source]
+    if volume.source == _clone_source(ledger, pod, volume_spec):
+        return []
+    others = [ledger.replicated.volumes[id_] for id_ in pod.replicated if id_ != volume.id]
+    return [other for other in others if other.source == volume.source]
 
 
-def _give_up(ledger: Ledger, volume: ReplicatedVolume, now: float) -> None:
-    """Its record stays, because a request may still create it. Nothing ever starts on it."""
-    pod, known = ledger.pods[volume.pod], ledger.replicated.volumes
+def _withdraw_request(ledger: Ledger, volume: ReplicatedVolume, now: float) -> None:
+    """Take a volume that was never used from its instance, so that no task ever starts on it.
+
+    The volume's record stays, because a request in flight may still create the image.
+    """
+    pod = ledger.pods[volume.pod]
     pod = replace(pod, replicated=tuple(id_ for id_ in pod.replicated if id_ != volume.id))
-    if volume.source is not None and not any(known[id_].used for id_ in pod.replicated):
+    volumes = ledger.replicated.volumes
+    if volume.source is not None and not any(volumes[id_].used for id_ in pod.replicated):
+        # The instance has no cloned data any more, so its first-time work is due again.
         pod = replace(pod, hook=CREATE, spared={})
-    ledger.put_pod(pod, leaves=ORDERED_ANEW)
-    ledger.replicated.put(replace(volume, used=False, left=Left(ORDERED_ANEW, now, partial=True)))
+    ledger.put_pod(pod, leaves=REQUESTED_AGAIN)
+    retirement = Left(REQUESTED_AGAIN, now, partial=True)
+    ledger.replicated.put(replace(volume, used=False, left=retirement))
 
 
-def _pod(ledger: Ledger, name: str) -> Pod:
-    return ledger.pods.get(name) or Pod(*type_and_index(name), hook=CREATE)
+# -- can the volumes be attached? -----------------------------------------------------------------
 
 
-def _found_later(
-    ledger: Ledger, name: str, path: str, own: ReplicatedVolume | None
-) -> ReplicatedVolume | None:
-    """Return the volume that the instance has really used last, if its records are old or lost."""
-    if own is None and activities(ledger, name, [Activity.RESTORE]):
-        return None  # the backup goes onto a new one
-    there = [v for v in ledger.replicated.of_pod(name) if v.path == path and not v.foreign]
-    there = [each for each in there if not is_half_copy(each)]
-    last = max(there, key=lambda v: (v.used, v.epoch, v is own), default=None)
-    return last if last is not None and last.is_found and not last.destroy else None
+def has_lost_storage(ledger: Ledger, requirement: Requirement) -> bool:
+    """Return whether a volume has become unusable since the start `requirement` was decided.
+
+    If so, the instance is also marked as changed, so that its start is decided again.
+    """
+    volume_specs = requirement.spec.replicated_volumes
+    if not volume_specs:
+        return False
+    instance = requirement.name
+    has_all = all(volume_at(ledger, instance, volume_spec.path) for volume_spec in volume_specs)
+    if has_all and why_unusable(ledger.replicas, ledger.pods.get(instance)) is None:
+        return False
+    ledger.changes.look_again(instance)
+    return True
 
 
-def settle_found(ledger: Ledger, name: str, path: str) -> None:
-    """The instance has its volume. The others that were found are kept, like any that it left."""
-    for volume in ledger.replicated.of_pod(name):
-        if volume.left is not None and volume.is_found and volume.path == path:
-            ledger.replicated.put(replace(volume, left=replace(volume.left, reason=OLDER)))
+def why_unusable(replicas: Replicas, pod: Pod | None) -> str | None:
+    """Return why a new executor of the instance would not get its volumes; None if it would."""
+    if pod is None:
+        return None
+    for volume_id in pod.replicated:
+        volume = replicas.volumes.get(volume_id)
+        if volume is None:
+            return _WITHOUT_RECORD.format(volume_id)
+        if why := replicas.why_away(volume.storage):
+            return why
+        if why := why_missing(replicas, volume):
+            return why + _older_volume_advice(replicas, volume)
+        pool = replicas.storages[volume.storage].pool
+        if pool is not None and is_full(pool):
+            return f"storage {volume.storage} is full, so no volume can be attached"
+        if not volume.created or volume.foreign:
+            return _describe_pending_volume(replicas, volume)
+    return None
 
 
-def _continue_with(ledger: Ledger, volume: ReplicatedVolume) -> None:
-    pod, known = _pod(ledger, volume.pod), ledger.replicated.volumes
-    others = (id_ for id_ in pod.replicated if id_ in known and known[id_].path != volume.path)
-    hook = CREATE if is_rebuilt(pod) else pod.hook
-    pod = replace(pod, replicated=(*others, volume.id), hook=hook)
-    ledger.put_pod(on_data(ledger, pod) if volume.used else pod, leaves=OLDER)
-    ledger.replicated.put(replace(volume, left=None))
+def _describe_pending_volume(replicas: Replicas, volume: ReplicatedVolume) -> str:
+    """Return the state of a volume that must still be created, or taken over from its owner."""
+    subject = f"its volume {volume.path} in storage {volume.storage}"
+    action = "taken over" if volume.foreign else "created"
+    failure = replicas.troubles.get(volume.id)
+    if failure is None:
+        return f"{subject} is being {action}"
+    return f"{subject} cannot be {action}: {failure.text}{way_back(replicas, volume)}"
+
+
+def _older_volume_advice(replicas: Replicas, missing: ReplicatedVolume) -> str:
+    """Return a sentence to append, on the newest found volume beside `missing`; "" if none."""
+    same_place = [
+        volume
+        for volume in replicas.volumes.values()
+        if volume.pod == missing.pod and volume.path == missing.path
+    ]
+    for volume in sorted(same_place, key=lambda volume: -volume.epoch):
+        # Only a volume that was once found has a retirement that does not list the finished tasks.
+        if volume.left is None or volume.left.done is not None:
+            continue
+        if volume.left.partial or volume.destroy or volume.foreign:
+            continue
+        image = replicas.image_of(volume)
+        if volume.used and image is not None and image.usable:
+            return f". If it is lost, `holdfast volumes restore {volume.id}` returns to OLDER data"
+    return ""
+
+
+def way_back(replicas: Replicas, volume: ReplicatedVolume) -> str:
+    """Return a sentence to append, on the volume that the instance has left for `volume`.
+
+    Return "" unless `volume` is in use but not created, and the previous volume still exists.
+    """
+    if volume.left is not None or volume.created:
+        return ""
+    for previous in replicas.volumes.values():
+        if previous.left is None or previous.pod != volume.pod or previous.path != volume.path:
+            continue
+        # After `volumes restore`, the reason's subject is the id of a volume that took over.
+        successor = replicas.volumes.get(previous.left.reason.subject or "")
+        if successor is None or successor.left is not None:
+            continue
+        if not previous.destroy and not replicas.lacking([previous.id]):
+            return f". To return to its former data, type `holdfast volumes restore {previous.id}`"
+    return ""
+
+
+def why_no_new_volume(replicas: Replicas, spec: PodSpec) -> str:
+    """Return why a storage that `spec` names takes no new volume now; "" if all of them do."""
+    for storage in sorted({volume_spec.storage for volume_spec in spec.replicated_volumes}):
+        if why := replicas.why_away(storage):
+            return why
+        pool = replicas.storages[storage].pool
+        if pool is None:
+            continue
+        why = "it is full" if is_full(pool) else why_unfit(pool)
+        if why:
+            return f"storage {storage} takes no new volume, because {why}"
+    return ""
+
+
+def why_missing(replicas: Replicas, volume: ReplicatedVolume) -> str:
+    """Return what is wrong with the image of a created volume; "" if no problem is known."""
+    image = replicas.image_of(volume)
+    if image is None or image.usable or not volume.created or volume.destroy:
+        return ""
+    subject = f"volume {volume.id} of {volume.pod}"
+    if image.displaced:  # The image was renamed, moved to the trash, or exchanged for another.
+        return f"{subject} is missing in storage {volume.storage}: {image.displaced}"
+    if image.unreadable:
+        problem = f"has a claim that cannot be read ({image.unreadable})"
+    elif image.size_mb is not None:
+        problem = "has no claim"
+    else:
+        problem = "does not exist"
+    return f"{subject} {problem} in storage {volume.storage}"

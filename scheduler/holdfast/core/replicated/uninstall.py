@@ -1,4 +1,13 @@
-"""The part of an uninstall that destroys the service's replicated volumes."""
+"""Destroys the service's replicated volumes (images in Ceph) during an uninstall.
+
+`core/uninstall.py` calls `destroy_all`, which only marks the volumes' records. The storage runner
+then removes each image from Ceph, and drops its record. The uninstall waits until no volume
+remains. This module also describes that work as a phase of the uninstall plan.
+
+If Ceph refuses or stays unreachable, an operator can force the phase complete. The volumes are then
+*forgotten*: their records are dropped, and their images may stay in Ceph. A *foreign* volume is not
+destroyed. It belongs to another installation, or an operator has forgotten it earlier.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -12,72 +21,100 @@ from holdfast.core.records.uninstall import Forgotten, Left
 from holdfast.service.model import Strategy
 
 PHASE = "destroy-replicated-volumes"
+"""The name of the phase in the uninstall plan."""
+
 STORAGE = "storage "
-"""What stands before the class, where a forgotten volume has no host."""
+"""A replicated volume has no host. Reports show this prefix and its storage class instead."""
 
 BLOCKED_SECONDS = 120.0
+"""How long a destruction may fail before the uninstall counts as blocked."""
 
-_WAY_OUT = f"To leave the volumes there, type `holdfast plan force-complete deploy {PHASE}`"
+_FORCE_ADVICE = f"To leave the volumes there, type `holdfast plan force-complete deploy {PHASE}`"
 
 
 def remaining(ledger: Ledger) -> list[ReplicatedVolume]:
-    """Return the volumes that are still to be destroyed."""
-    own = (v for v in ledger.replicated.volumes.values() if v.destroy or not v.foreign)
-    return sorted(own, key=lambda volume: (volume.pod, volume.id))
+    """Return the volumes that the uninstall must still destroy."""
+    all_volumes = ledger.replicated.volumes.values()
+    volumes = [volume for volume in all_volumes if volume.destroy or not volume.foreign]
+    return sorted(volumes, key=lambda volume: (volume.pod, volume.id))
 
 
 def destroy_all(ledger: Ledger) -> None:
+    """Mark all remaining volumes for destruction."""
     for volume in remaining(ledger):
         ledger.replicated.put(replace(volume, destroy=True))
 
 
 def forget_all(ledger: Ledger, now: float) -> str:
-    """Leave them in their storage, and return the answer. Raises CommandRefused without any."""
-    record, volumes = ledger.uninstalling, remaining(ledger)
-    if record is None or not volumes:
+    """Forget all remaining volumes, and return the reply. Raise `Conflict` if none remains.
+
+    The record of the uninstall lists the forgotten volumes for the final report.
+    """
+    uninstall = ledger.uninstalling
+    volumes = remaining(ledger)
+    if uninstall is None or not volumes:
         raise Conflict("the service has no replicated volume any more; nothing was changed")
-    forgotten = (Forgotten(v.pod, STORAGE + v.storage, (v.id,), now) for v in volumes)
-    ledger.put_uninstalling(replace(record, forgotten=(*record.forgotten, *forgotten)))
+    forgotten = [
+        Forgotten(volume.pod, STORAGE + volume.storage, (volume.id,), now) for volume in volumes
+    ]
+    ledger.put_uninstalling(replace(uninstall, forgotten=(*uninstall.forgotten, *forgotten)))
     for volume in volumes:
         ledger.replicated.drop(volume.id)
-    return f"{', '.join(v.id for v in volumes)} were forgotten, and may still be in their storage"
+    volume_ids = ", ".join(volume.id for volume in volumes)
+    return f"{volume_ids} were forgotten, and may still be in their storage"
 
 
 def left(ledger: Ledger) -> Iterator[Left]:
-    """Yield what stays in the storage under the name of the service, and was not given up now."""
-    record, known = ledger.uninstalling, ledger.replicas
-    told = {id_ for each in record.forgotten for id_ in each.volumes} if record else set()
-    for storage, seen in sorted(known.storages.items()):
-        for id_, image in sorted((seen.images or {}).items()):
-            if image.size_mb is not None and image.claim is not None and id_ not in told:
-                framework = image.claim.owner.framework_id
-                owner = None if framework in ledger.framework.all else f"framework {framework}"
-                yield Left(id_, "volume", image.size_mb, STORAGE + storage, owner)
+    """Yield the images that stay in Ceph under the service's name, for the final report.
+
+    The volumes that this uninstall has forgotten are skipped, because the report has them already.
+    An image's owner is given only if its claim in Ceph names another framework.
+    """
+    forgotten_ids: set[str] = set()
+    if ledger.uninstalling is not None:
+        for forgotten in ledger.uninstalling.forgotten:
+            forgotten_ids.update(forgotten.volumes)
+    for storage, observed in sorted(ledger.replicas.storages.items()):
+        for volume_id, image in sorted((observed.images or {}).items()):
+            # An image without a size does not exist.
+            if image.size_mb is None or image.claim is None or volume_id in forgotten_ids:
+                continue
+            framework_id = image.claim.owner.framework_id
+            owner = None if framework_id in ledger.framework.all else f"framework {framework_id}"
+            yield Left(volume_id, "volume", image.size_mb, STORAGE + storage, owner)
 
 
 def phases(ledger: Ledger) -> list[Phase]:
-    steps = tuple(
-        Step(f"destroy-{volume.id}", volume.pod, (), Status.IN_PROGRESS, _state(ledger, volume)[0])
-        for volume in remaining(ledger)
-    )
-    return [Phase(PHASE, Strategy.PARALLEL, steps)] if steps else []
+    """Return the plan's phase with one step for each remaining volume; no phase if none remains."""
+    steps = []
+    for volume in remaining(ledger):
+        message = _describe_wait(volume, _failure_of(ledger, volume))
+        steps.append(Step(f"destroy-{volume.id}", volume.pod, (), Status.IN_PROGRESS, message))
+    return [Phase(PHASE, Strategy.PARALLEL, tuple(steps))] if steps else []
 
 
 def blocked(ledger: Ledger, now: float) -> list[str]:
-    """Return what the storage refuses, and what has failed for too long."""
-    states = (_state(ledger, volume) for volume in remaining(ledger))
-    return sorted({text for text, trouble in states if trouble and _lasts(trouble, now)})
+    """Return messages about destructions that Ceph refuses, or that have failed for long."""
+    messages = set()
+    for volume in remaining(ledger):
+        failure = _failure_of(ledger, volume)
+        if failure is None:
+            continue
+        if failure.fault is Fault.REFUSED or now - failure.since >= BLOCKED_SECONDS:
+            messages.add(_describe_wait(volume, failure))
+    return sorted(messages)
 
 
-def _lasts(trouble: Trouble, now: float) -> bool:
-    return trouble.fault is Fault.REFUSED or now - trouble.since >= BLOCKED_SECONDS
+def _failure_of(ledger: Ledger, volume: ReplicatedVolume) -> Trouble | None:
+    """Return the failure of the volume's storage, or else of its own requests; None without one."""
+    observed = ledger.replicas.storages.get(volume.storage)
+    if observed is not None and observed.trouble is not None:
+        return observed.trouble
+    return ledger.replicas.troubles.get(volume.id)
 
 
-def _state(ledger: Ledger, volume: ReplicatedVolume) -> tuple[str, Trouble | None]:
-    """Return what the volume waits for, and the trouble if it is one."""
-    known = ledger.replicas
-    seen = known.storages.get(volume.storage)
-    trouble = (seen.trouble if seen else None) or known.troubles.get(volume.id)
-    if trouble is None:
-        return "it is destroyed when its tasks have stopped", None
-    return f"storage {volume.storage} does not destroy volumes: {trouble.text}. {_WAY_OUT}", trouble
+def _describe_wait(volume: ReplicatedVolume, failure: Trouble | None) -> str:
+    """Return what the destruction of the volume waits for."""
+    if failure is None:
+        return "it is destroyed when its tasks have stopped"
+    return f"storage {volume.storage} does not destroy volumes: {failure.text}. {_FORCE_ADVICE}"

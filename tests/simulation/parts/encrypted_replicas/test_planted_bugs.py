@@ -67,8 +67,10 @@ def stores_no_proof_of_an_image(patch):
 
 def forgets_the_origin_of_a_key(patch):
     """The copy of a snapshot gets a new key."""
-    inherited = encryption._of_snapshot
-    patch.setattr(encryption, "_of_snapshot", lambda *at: replace(inherited(*at), origin=""))
+    inherited = encryption._encryption_of_snapshot
+    patch.setattr(
+        encryption, "_encryption_of_snapshot", lambda *at: replace(inherited(*at), origin="")
+    )
 
 
 PLANTED = [

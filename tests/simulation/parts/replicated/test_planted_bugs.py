@@ -93,11 +93,11 @@ def runs_the_replace_hook(patch):
 
 def does_not_look_for_lost_volumes(patch):
     patch.setattr(supply, "is_rebuilt", lambda pod: False)
-    patch.setattr(supply, "_found_later", lambda *arguments: None)
+    patch.setattr(supply, "_newest_if_found", lambda *arguments: None)
 
 
 def goes_by_old_records(patch):
-    patch.setattr(supply, "_found_later", lambda *arguments: None)
+    patch.setattr(supply, "_newest_if_found", lambda *arguments: None)
 
 
 def holds_nothing_back(patch):
@@ -110,11 +110,11 @@ def trusts_a_restore(patch):
 
 
 def forgets_only_in_the_records(patch):
-    patch.setattr(changes, "_forget", lambda *arguments: None)
+    patch.setattr(changes, "_forget_request", lambda *arguments: None)
 
 
 def goes_back_from_a_forgotten_volume(patch):
-    patch.setattr(lost_restores, "_forgotten_last", lambda *arguments: None)
+    patch.setattr(lost_restores, "_forgotten_newest_volume", lambda *arguments: None)
 
 
 def overlooks_a_deleted_image(patch):
@@ -122,7 +122,7 @@ def overlooks_a_deleted_image(patch):
 
 
 def recommends_any_foreign_volume(patch):
-    patch.setattr(foreign, "_lateness", lambda claim: 0)
+    patch.setattr(foreign, "_recency", lambda claim: 0)
 
 
 def spares_all_after_a_snapshot(patch):
