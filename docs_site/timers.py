@@ -10,7 +10,7 @@ TIMERS = {
     "core.tasks.status:DEFAULT_BACKOFF.most": "Longest backoff in a crash loop",
     "core.tasks.status:STEADY_SECONDS": "Uptime that resets a task's backoff",
     "core.tasks.reconciler:PERIOD": "Interval between reconciliations with Mesos",
-    "core.instances.data_loss:PATIENCE_SECONDS": "`pod replace` waits for the only copy",
+    "core.instances.data_loss:AGENT_RETURN_SECONDS": "`pod replace` waits for the only copy",
     "core.offers.unmounts:UNMOUNT_SECONDS": "Wait for an external volume to be unmounted",
     "core.disruption.disruption_check:VALID_SECONDS": "A disruption check's approval stays valid",
     "core.disruption.disruption_check:AGAIN_SECONDS": "First retry of a disruption check",

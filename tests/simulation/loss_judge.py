@@ -6,7 +6,7 @@ retired volume can be given back until it is destroyed.
 
 from collections.abc import Callable
 
-from holdfast.core.instances.data_loss import PATIENCE_SECONDS
+from holdfast.core.instances.data_loss import AGENT_RETURN_SECONDS
 from holdfast.core.orders import Verb
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode
@@ -75,11 +75,11 @@ class LossJudge:
             return
         lost = any(task.uncertain for task in left.tasks)  # Mesos notices that late
         away = self._away_since(left.reservation.agent_id)
-        patient = away is not None and self._now() - away >= PATIENCE_SECONDS
+        patient = away is not None and self._now() - away >= AGENT_RETURN_SECONDS
         drained = any(task.message.code is CauseCode.DRAINED for task in left.tasks)
         patient = patient or drained  # so was the order
         word = self._named if lost and not patient else self._meant
-        within = PATIENCE_SECONDS + LATELY if patient else LATELY
+        within = AGENT_RETURN_SECONDS + LATELY if patient else LATELY
         if by_policy or self._now() - word.get(left.pod, -1e9) > within:
             self._violate("I15", f"{left.pod} gives up what may be the only copy: {left.reason}")
 

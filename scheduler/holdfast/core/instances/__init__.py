@@ -1,4 +1,6 @@
-"""Rules about a single pod instance: what it needs, whether it is up, how it is replaced.
+"""Rules about a single pod instance, such as `db-0`.
 
-Commands, plans and recovery share them. Nothing here decides when that happens.
+The modules answer what an instance needs to start, whether it is down, which volumes it has, and
+which operations are under way for it. They also change its record for a restart, a replacement or a
+restore. Commands, plans and recovery share these rules. The callers decide when to apply them.
 """

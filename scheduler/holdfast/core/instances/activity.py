@@ -1,4 +1,16 @@
-"""Tells what is under way for an instance, and what that means by `activity_table.py`."""
+"""Finds the operations that are under way for a pod instance, and those that block another one.
+
+An *activity* is an operation such as a backup, a move or an update, or one stage of an operation.
+`activity_table.py` lists the activities, and says for each pair what the first does while the
+second is under way: go on, wait, be refused, avoid the instance, or cancel the second. For example,
+a move calls `why_blocked` before it stops `db-0`, and gets "it is stopped for a backup".
+
+Most activities are recognized from the stored records, by a function in `activity_signs.py`. The
+others, such as a drill, have no such function, and call `announce` instead.
+
+The functions read the *ledger* (all records of a service in memory) or a *view* (an immutable
+snapshot of the service for the API).
+"""
 
 from collections.abc import Container, Iterable, Mapping
 from functools import cache
@@ -20,66 +32,78 @@ from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_and_index
 
 HELD_UP = (WAIT, REFUSE)
+"""The responses that keep an operation from going on."""
 
 EVERY = "*"
-"""In an announcement, all instances that have no words of their own."""
+"""The key in an announcement for all instances that have no description of their own."""
 
 
 class UnderWay(NamedTuple):
-    """An `activity` of the instance `name`. In its `words`, `{it}` stands for the instance."""
+    """One activity that is under way for one instance."""
 
     activity: Activity
+    """The activity."""
     name: str
+    """The name of the instance."""
     words: str
+    """A sentence for operators. The placeholder `{it}` stands for the instance."""
 
     def about(self, subject: str = "it") -> str:
+        """Return the sentence, with `subject` in place of the placeholder."""
         return self.words.replace("{it}", subject)
 
 
 def activities(records: Records, name: str, among: Iterable[Activity] = LASTING) -> list[UnderWay]:
-    """Return what is under way for the instance, by the ledger or by a view."""
+    """Return the activities out of `among` that are under way for the instance, in that order."""
     pod = records.pods.get(name) or Pod(*type_and_index(name))
-    found = []
-    for each in among:
-        if (sign := each.value.sign) is not None:
-            words = sign(records, pod)
+    under_way = []
+    for activity in among:
+        sign = activity.value.sign
+        if sign is not None:
+            description = sign(records, pod)
         else:
-            told = records.announced.get(each.name, {})
-            words = told.get(name, told.get(EVERY, ""))
-        if words:
-            found.append(UnderWay(each, name, words))
-    return found
+            announced = records.announced.get(activity.name, {})
+            description = announced.get(name, announced.get(EVERY, ""))
+        if description:
+            under_way.append(UnderWay(activity, name, description))
+    return under_way
 
 
-def announce(ledger: Ledger, activity: Activity, words: Mapping[str, str]) -> None:
-    """Say for which instances an operation without a sign is under way now, and in which words.
+def announce(ledger: Ledger, activity: Activity, descriptions: Mapping[str, str]) -> None:
+    """Set the instances for which an activity is under way that the records do not show.
 
-    It is not stored, but outlasts an update. Instances that it releases are looked at again.
+    `descriptions` has a sentence for each instance name, or for `ALL_INSTANCES`. An empty mapping
+    ends the activity. An announcement is not stored in ZooKeeper, but it outlasts an update of the
+    service. The instances that the activity releases are marked as changed, so that their waiting
+    work continues.
     """
-    before = ledger.announced.get(activity.name, {})
-    if words != before:
-        ledger.announced = {**ledger.announced, activity.name: dict(words)}
-        released = sorted(before.keys() - words.keys())
-        for name in ledger.instance_names() if EVERY in released else released:
-            ledger.changes.look_again(name)
+    previous = ledger.announced.get(activity.name, {})
+    if descriptions == previous:
+        return
+    ledger.announced = {**ledger.announced, activity.name: dict(descriptions)}
+    released = sorted(previous.keys() - descriptions.keys())
+    for name in ledger.instance_names() if EVERY in released else released:
+        ledger.changes.look_again(name)
 
 
 def operations_need_steps(ledger: Ledger) -> bool:
-    """Return whether an operation is under way that needs frequent steps of the core.
+    """Return whether an operation is under way that needs the core to run frequently.
 
-    This is true of each announced operation. No instance is inspected.
+    Each announced operation needs that. This function does not loop over the instances.
     """
-    return any(ledger.announced.values()) or any(needs(ledger) for needs in NEEDS_STEPS)
+    if any(ledger.announced.values()):
+        return True
+    return any(is_under_way(ledger) for is_under_way in NEEDS_STEPS)
 
 
 @cache
-def met_with(asker: Activity, *answers: Answer) -> tuple[Activity, ...]:
-    """Return the activities to which the operation gives one of these answers."""
-    return tuple(each for each in LASTING if TABLE.get((asker.name, each.name)) in answers)
+def met_with(asker: Activity, *responses: Answer) -> tuple[Activity, ...]:
+    """Return the activities to which `asker` has one of these responses in the table."""
+    return tuple(other for other in LASTING if TABLE.get((asker.name, other.name)) in responses)
 
 
 def passes(asker: Activity, other: Activity) -> bool:
-    """Return whether the operation goes on in spite of the other one, if that one is stalled."""
+    """Return whether `asker` is a repair that need not wait for `other` while an instance fails."""
     return asker.value.repairs and other.value.gives_way
 
 
@@ -87,50 +111,88 @@ def obstacle(
     records: Records,
     asker: Activity,
     name: str,
-    *answers: Answer,
+    *responses: Answer,
     but: Container[Activity] = (),
     subject: str = "it",
     stalled: bool = False,
 ) -> str:
-    """Return why the operation must leave the instance alone now; "" if it need not.
+    """Return why the operation `asker` must leave the instance alone now; "" if it may go on.
 
-    By default it looks for WAIT and REFUSE. `but` are those that do not count in this case.
-    `stalled` says that the instance fails, so that what is under way for it may never end.
+    The result describes the first activity under way to which `asker` has one of the `responses`.
+    By default these are WAIT and REFUSE.
+
+    The `ignored` activities do not count. `subject` is the word for the instance in the result.
+    `instance_fails` means that the activities of the instance may never end, so that a repair
+    overtakes them.
     """
-    among = (each for each in met_with(asker, *(answers or HELD_UP)) if each not in but)
-    among = (each for each in among if not (stalled and passes(asker, each)))
-    return next((each.about(subject) for each in activities(records, name, among)), "")
+    blockers = (other for other in met_with(asker, *(responses or HELD_UP)) if other not in but)
+    if stalled:
+        blockers = (other for other in blockers if not passes(asker, other))
+    under_way = activities(records, name, blockers)
+    return under_way[0].about(subject) if under_way else ""
 
 
-def cancelled_by(records: Records, own: Activity, name: str, but: Container[Activity] = ()) -> str:
-    """Return why the operation has to end, because another one cancels it; "" if none does."""
-    among = (e for e in LASTING if TABLE.get((e.name, own.name)) is CANCEL and e not in but)
-    return next((each.about() for each in activities(records, name, among)), "")
+def cancelled_by(
+    records: Records, activity: Activity, name: str, but: Container[Activity] = ()
+) -> str:
+    """Return the description of another activity that cancels `activity`; "" if none does.
+
+    The `ignored` activities do not count.
+    """
+    cancelling = (
+        other
+        for other in LASTING
+        if TABLE.get((other.name, activity.name)) is CANCEL and other not in but
+    )
+    under_way = activities(records, name, cancelling)
+    return under_way[0].about() if under_way else ""
 
 
 class Anywhere:
-    """Finds the obstacles of an operation on the whole service, and reads only what has changed."""
+    """The activities, on any instance, that block an operation on the entire service.
+
+    An automatic plan is such an operation. The results are cached, and only the instances whose
+    records have changed are inspected again.
+    """
 
     def __init__(self, ledger: Ledger, asker: Activity, but: Container[Activity] = ()) -> None:
-        self._ledger, self._changes = ledger, ledger.changes.follow()
+        """Track the blockers of the operation `asker`, except the `ignored` activities."""
+        self._ledger = ledger
+        self._changes = ledger.changes.follow()
+        """The names of the instances to inspect again. The ledger adds to this mapping."""
         self._asker = asker
-        self._found: dict[Activity, dict[str, str]] = {
-            each: {} for each in met_with(asker, *HELD_UP) if each not in but
+        """The operation that may be blocked."""
+        self._descriptions: dict[Activity, dict[str, str]] = {
+            activity: {} for activity in met_with(asker, *HELD_UP) if activity not in but
         }
+        """For each blocking activity, its description by the name of each instance that has it."""
 
     def obstacle(self, stalled: bool = False) -> str:
-        """Return the first one; "" if there is none. `stalled` is as for the function."""
+        """Return the description of the first blocking activity; "" if the operation may go on.
+
+        `instance_fails` means that an instance fails, so that a repair overtakes some activities.
+        """
         ledger = self._ledger
-        for name in self._changes:
-            for words in self._found.values():
-                words.pop(name, None)
-            for each in activities(ledger, name, self._found) if name in ledger.pods else ():
-                self._found[each.activity][name] = each.words
-        self._changes.clear()
-        for activity, found in self._found.items():
-            told = ledger.announced.get(activity.name, found)
-            if told and not (stalled and passes(self._asker, activity)):
-                leaving = ledger.leaving()
-                name = leaving.name if leaving and leaving.name in told else min(told)
-                return UnderWay(activity, name, told[name]).about(name)
+        self._inspect_changed_instances()
+        for activity, cached in self._descriptions.items():
+            # An announcement is always current, and so takes precedence over the cache.
+            descriptions = ledger.announced.get(activity.name, cached)
+            if not descriptions:
+                continue
+            if stalled and passes(self._asker, activity):
+                continue
+            # Prefer to name the instance whose turn it is to be decommissioned.
+            leaving = ledger.leaving()
+            name = leaving.name if leaving and leaving.name in descriptions else min(descriptions)
+            return UnderWay(activity, name, descriptions[name]).about(name)
         return ""
+
+    def _inspect_changed_instances(self) -> None:
+        for name in self._changes:
+            for descriptions in self._descriptions.values():
+                descriptions.pop(name, None)
+            if name not in self._ledger.pods:
+                continue
+            for under_way in activities(self._ledger, name, self._descriptions):
+                self._descriptions[under_way.activity][name] = under_way.words
+        self._changes.clear()

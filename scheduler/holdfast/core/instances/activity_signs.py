@@ -1,7 +1,13 @@
-"""Reads from the records whether an operation is under way for an instance.
+"""Recognizes from the stored records whether an operation is under way for a pod instance.
 
-Each sign returns a sentence, in which `{it}` stands for the instance, or "" if it does not apply.
-The functions `any_...` answer for the whole service, without a loop over its instances.
+`activity_table.py` lists the operations (backup, move, update and so on), and says which of them
+may overlap. Most rows of that table name a function of this module as their *sign*.
+
+A sign takes the records of the service and the record of one instance. If the operation is under
+way, the sign returns a sentence for operators; otherwise it returns "". The caller replaces the
+placeholder `{it}` in the sentence by the name of the instance or by the word "it".
+
+The functions `any_...` answer for the entire service, without a loop over its instances.
 """
 
 from collections.abc import Container, Mapping, Sequence
@@ -22,34 +28,54 @@ from holdfast.service.model import trial_plan
 
 
 class Records(StoredService, Protocol):
-    """What signs read. Both the ledger and the view have it."""
+    """The data that signs read.
+
+    Both the ledger (the records of a service in memory) and the view (a snapshot) provide it.
+    """
 
     @property
-    def target_id(self) -> str: ...
+    def target_id(self) -> str:
+        """The id of the definition that the service is to run."""
+
     @property
-    def paused(self) -> Container[str]: ...
+    def paused(self) -> Container[str]:
+        """The names of the instances that an operator has paused."""
+
     @property
-    def cordons(self) -> Container[str]: ...
+    def cordons(self) -> Container[str]:
+        """The hosts that an operator has put into maintenance."""
+
     @property
-    def evacuations(self) -> Container[str]: ...
+    def evacuations(self) -> Container[str]:
+        """The hosts from which all instances must move away."""
+
     @property
-    def switchovers(self) -> Sequence[Switchover]: ...
+    def switchovers(self) -> Sequence[Switchover]:
+        """The latest hand-overs of the service's lead to another instance, running or ended."""
+
     @property
-    def results(self) -> AllResults: ...
+    def results(self) -> AllResults:
+        """The results of backup plans, by plan name and instance name."""
+
     @property
-    def announced(self) -> Mapping[str, Mapping[str, str]]: ...
+    def announced(self) -> Mapping[str, Mapping[str, str]]:
+        """The operations that have no sign: by activity name, a sentence for each instance."""
 
 
 def decommission(records: Records, pod: Pod) -> str:
+    """Recognize an instance that svc.yml no longer asks for."""
     stays = any(spec.type == pod.type and pod.index < spec.count for spec in records.service.pods)
     return "" if stays else "{it} is being decommissioned"
 
 
-def last_steps(records: Records, pod: Pod) -> str:
-    for task in _jobs(records, pod):
-        # Its `run` is cleared once the instance is wanted again.
-        steps = leave_steps(records.service, pod) if task.run in (LEAVE, "") else ()
-        if any(task.name in step for step in steps):
+def decommission_task(records: Records, pod: Pod) -> str:
+    """Recognize a live one-off task that the plan `decommission` of svc.yml has started."""
+    for task in _live_one_off_tasks(records, pod):
+        # `run` names the plan that launched the task. It is cleared when the decommission is
+        # cancelled, because svc.yml asks for the instance again.
+        if task.run not in (LEAVE, ""):
+            continue
+        if any(task.name in step for step in leave_steps(records.service, pod)):
             which = "its" if decommission(records, pod) else "a cancelled"
             return (
                 f"{task.name} of {pod.name} must end first, which {which} decommission has started"
@@ -58,109 +84,142 @@ def last_steps(records: Records, pod: Pod) -> str:
 
 
 def restore(records: Records, pod: Pod) -> str:
+    """Recognize an instance whose new volumes are being filled from a backup."""
     return "{it} is being restored" if pod.source else ""
 
 
 def replace(records: Records, pod: Pod) -> str:
+    """Recognize an instance that starts anew with empty volumes, and is not complete yet."""
     return "{it} is being replaced" if pod.replaced and not pod.source else ""
 
 
 def backup(records: Records, pod: Pod) -> str:
-    for task, (_, spec) in records.service.backups.items():
-        for plan in (task, trial_plan(spec.name)):
-            if (results := records.results.get((plan, pod.name))) and results.running:
+    """Recognize a running backup of the instance, or a running test restore."""
+    # The plan of a backup has the same name as its task.
+    for backup_plan, (_, backup_spec) in records.service.backups.items():
+        for plan in (backup_plan, trial_plan(backup_spec.name)):
+            results = records.results.get((plan, pod.name))
+            if results and results.running:
                 return f"{plan} of {pod.name} is under way"
     return ""
 
 
 def backup_stop(records: Records, pod: Pod) -> str:
+    """Recognize an instance that was stopped so that a backup can read its data."""
     return "{it} is stopped for a backup" if is_stopped_for_backup(pod) else ""
 
 
 def stop(records: Records, pod: Pod) -> str:
+    """Recognize an instance with a live task that is being killed, for whatever reason."""
     return f"{{it}} is being stopped: {pod.stopping}" if pod.stopping else ""
 
 
 def job(records: Records, pod: Pod) -> str:
-    names = [task.name for task in _jobs(records, pod) if not task.paused]
+    """Recognize any live one-off task that is not paused."""
+    names = [task.name for task in _live_one_off_tasks(records, pod) if not task.paused]
     return f"the task {names[0]} of {pod.name} must finish first" if names else ""
 
 
 def preparation(records: Records, pod: Pod) -> str:
-    names = [task.name for task in _jobs(records, pod) if not (task.run or task.paused)]
-    prepares = names and not last_steps(records, pod)
-    return f"{names[0]} of {pod.name} is preparing data and must finish first" if prepares else ""
+    """Recognize a live one-off task of a deployment, which belongs to no run of another plan."""
+    one_off_tasks = _live_one_off_tasks(records, pod)
+    names = [task.name for task in one_off_tasks if not task.run and not task.paused]
+    if not names or decommission_task(records, pod):
+        return ""
+    return f"{names[0]} of {pod.name} is preparing data and must finish first"
 
 
 def manual_job(records: Records, pod: Pod) -> str:
-    """Unlike a backup or an automatic plan, such a task need not survive an interruption."""
-    for task in _jobs(records, pod):
-        plan = task.run.rpartition("/")[0]
-        is_backup = records.configs[pod.launched_with].pod(pod.type).task(task.name).backup
-        if plan and plan not in records.service.triggered and not (is_backup or task.paused):
+    """Recognize a live one-off task of a plan that only operators start.
+
+    Unlike the task of a backup or of an automatic plan, such a task need not survive an
+    interruption.
+    """
+    for task in _live_one_off_tasks(records, pod):
+        plan = task.run.rpartition("/")[0]  # `run` is the plan's name, a slash, and the run's id
+        launched_spec = records.configs[pod.launched_with].pod(pod.type)
+        is_backup = launched_spec.task(task.name).backup
+        is_manual = plan and plan not in records.service.triggered
+        if is_manual and not is_backup and not task.paused:
             return f"{task.name} of {pod.name} must finish first, which plan {plan} has started"
     return ""
 
 
 def pause(records: Records, pod: Pod) -> str:
+    """Recognize an instance that an operator has paused."""
     return "{it} is paused" if pod.name in records.paused else ""
 
 
 def maintenance(records: Records, pod: Pod) -> str:
-    host = _host(pod)
+    """Recognize an instance on a host that an operator has put into maintenance."""
+    host = _hostname(pod)
     return f"{{it}} is on {host}, which is in maintenance" if host in records.cordons else ""
 
 
 def owed_restart(records: Records, pod: Pod) -> str:
-    is_owed = pod.restart and pod.restart.code not in RESIZES
-    return f"{{it}} is about to be restarted: {pod.restart}" if is_owed else ""
+    """Recognize a pending restart that is not for a resize, such as one for `after-replace`."""
+    is_pending = pod.restart and pod.restart.code not in RESIZES
+    return f"{{it}} is about to be restarted: {pod.restart}" if is_pending else ""
 
 
 def resize(records: Records, pod: Pod) -> str:
-    is_due = pod.restart and pod.restart.code in RESIZES
-    return f"{{it}} is about to be restarted: {pod.restart}" if is_due else ""
+    """Recognize a pending restart that changes the size of a volume."""
+    is_pending = pod.restart and pod.restart.code in RESIZES
+    return f"{{it}} is about to be restarted: {pod.restart}" if is_pending else ""
 
 
 def move(records: Records, pod: Pod) -> str:
-    known = records.moves.get(pod.name)
-    moves = (known and known.phase not in ENDED) or _host(pod) in records.evacuations
-    return "{it} is about to stop for its move" if moves else ""
+    """Recognize an instance that moves to another agent, or whose host is being evacuated."""
+    move_record = records.moves.get(pod.name)
+    is_moving = move_record is not None and move_record.phase not in ENDED
+    if is_moving or _hostname(pod) in records.evacuations:
+        return "{it} is about to stop for its move"
+    return ""
 
 
 def move_stop(records: Records, pod: Pod) -> str:
-    known = records.moves.get(pod.name)
-    if known is None or known.phase is not MovePhase.STOPPED or known.offline:
+    """Recognize an instance that its move has stopped, unless that move is an offline move."""
+    move_record = records.moves.get(pod.name)
+    if move_record is None or move_record.phase is not MovePhase.STOPPED or move_record.offline:
         return ""
-    step = "" if pod.data_outlives_agent else "the last pass of "
-    return f"{{it}} is stopped for {step}its move to {known.target_host}"
+    # Local volumes are copied in several passes. Replicated volumes need no copy.
+    stage = "" if pod.data_outlives_agent else "the last pass of "
+    return f"{{it}} is stopped for {stage}its move to {move_record.target_host}"
 
 
 def update(records: Records, pod: Pod) -> str:
-    what = "update" if records.deployed else "deployment"
-    return f"the {what} is not complete" if records.deployed != records.target_id else ""
+    """Recognize an incomplete update or first deployment. It counts for each instance."""
+    if records.deployed == records.target_id:
+        return ""
+    operation = "update" if records.deployed else "deployment"
+    return f"the {operation} is not complete"
 
 
 def switchover(records: Records, pod: Pod) -> str:
-    for each in records.switchovers:
-        if each.is_running and type_of(each.former) == pod.type:
-            return f"a switchover is under way: {each.words}"
+    """Recognize a running hand-over of the lead between any instances of this pod type."""
+    for record in records.switchovers:
+        if record.is_running and type_of(record.former) == pod.type:
+            return f"a switchover is under way: {record.words}"
     return ""
 
 
 def adoption(records: Records, pod: Pod) -> str:
+    """Recognize an instance that dcos-commons or Marathon still runs, or may get back."""
     return "the adoption of {it} is not finished" if may_be_given_back(pod) else ""
 
 
 def old_scheduler(records: Records, pod: Pod) -> str:
+    """Recognize an instance that Holdfast has not taken over from its old scheduler yet."""
     return "" if is_ours(pod) else "{it} is not adopted yet"
 
 
 def any_decommission(ledger: Ledger) -> bool:
+    """Return whether an instance has a record although svc.yml no longer asks for it."""
     return ledger.leaving() is not None
 
 
 def any_backup_turn(ledger: Ledger) -> bool:
-    """Return whether an instance has its turn for a backup, a test restore or a check."""
+    """Return whether it is an instance's turn in a backup, a test restore or a check."""
     return bool(ledger.turns)
 
 
@@ -170,14 +229,19 @@ def any_move(ledger: Ledger) -> bool:
 
 
 def any_update(ledger: Ledger) -> bool:
+    """Return whether an update or the first deployment is incomplete."""
     return ledger.deployed != ledger.target_id
 
 
-def _host(pod: Pod) -> str:
+def _hostname(pod: Pod) -> str:
     return pod.reservation.hostname if pod.reservation else ""
 
 
-def _jobs(records: Records, pod: Pod) -> list[Task]:
-    """Return the live tasks that end by themselves."""
-    live = (task for task in pod.tasks if task.live)
-    return [t for t in live if records.configs[pod.launched_with].pod(pod.type).ends(t.name)]
+def _live_one_off_tasks(records: Records, pod: Pod) -> list[Task]:
+    """Return the live tasks that end by themselves, such as a backup or a formatting task."""
+    live_tasks = (task for task in pod.tasks if task.live)
+    return [
+        task
+        for task in live_tasks
+        if records.configs[pod.launched_with].pod(pod.type).ends(task.name)
+    ]

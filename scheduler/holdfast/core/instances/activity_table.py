@@ -1,16 +1,28 @@
-"""The table of which operations may meet.
+"""The table that says which operations on a pod instance may overlap.
 
-A new operation is one more row at the end of `Activity`; the others need no change. Its own code
-uses `activity.py`: it asks `obstacle` before it begins, and calls `announce` unless it has a sign.
-To stop an instance, it names its row in the `StopRequest` for the gate.
+An *activity* is an operation such as a backup or a move, or one stage of an operation. Each member
+of `Activity` is a row of the table. A row can have two parts:
 
-One rule stands above the cells: a repair never waits behind what it repairs. While an instance
-fails, a row that `repairs` passes each row that `gives_way`.
+- `responds`: what this activity does when it wants to begin while another one is under way.
+- `others_respond`: what the other activities do while this activity is under way.
+
+For example, BACKUP has `responds={REFUSE: "RESTORE REPLACE PAUSE", GO: REST}`. So a backup is
+refused while its instance is being restored, is being replaced or is paused. It goes on during all
+other activities that are listed above it. The rows below BACKUP define their own pairs with it.
+`build_table` expands the rows at import, and fails if a pair has no response.
+
+A repair never waits for an activity that needs the repair in order to end. So while an instance
+fails, an activity with `repairs` overtakes each activity with `gives_way`, whatever the table says.
+
+To add an operation, append a row to `Activity`; the other rows need no change. The operation's code
+uses `activity.py`: it calls `why_blocked` before it begins, and calls `announce` unless the row has
+a `sign`. To stop an instance, it names its row in the `StopRequest` for `disruption/gate.py`.
 """
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
+from typing import NamedTuple
 
 from holdfast.core.instances import activity_signs as signs
 from holdfast.core.instances.activity_signs import Records
@@ -20,53 +32,65 @@ from holdfast.core.records.pods import Pod
 
 
 class Answer(Enum):
-    """What an operation does about another one that is under way."""
+    """The response of an operation to another activity that is under way."""
 
     GO = "goes on"
-    WAIT = "waits"  # a command that cannot wait is refused
-    REFUSE = "is refused"  # work that was accepted earlier waits
-    AVOID = "avoids"  # it takes another instance, if there is one
+    """The operation ignores the other activity."""
+    WAIT = "waits"
+    """The operation waits until the other activity ends. A command that cannot wait is refused."""
+    REFUSE = "is refused"
+    """A command for the operation is refused. Work that was accepted earlier waits."""
+    AVOID = "avoids"
+    """The operation takes another instance, if there is one."""
     CANCEL = "cancels"
+    """The operation goes on, and the other activity must end."""
 
 
 GO, WAIT, REFUSE, AVOID, CANCEL = Answer
 
 REST = "*"
-"""In a cell, all rows further up for which no row has another answer."""
+"""Stands for all activities that are listed further up, except in pairs that some row names."""
 
 GO_ON = {GO: REST}
-_PLANNED = {WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
+"""The default for `others_respond`: only the rows that name this activity react to it."""
+
+_AS_PLANNED_STOP = {WAIT: "MAINTENANCE MOVE_STOP SWITCHOVER DRILL", GO: REST}
+"""The responses that several kinds of planned stops share."""
 
 
 @dataclass(frozen=True, eq=False)
 class Row:
-    """One operation, or one stage of it. The manual calls it by its `title`.
-
-    `does` is what it does about the others; without it, it never asks. `others` is what they do
-    about it; without it, it is never under way. Both list names of rows, with spaces between.
-    `sign` finds it in the records; without one, it is under way where it was announced.
-    With `keeps_down` its instance counts as down on purpose. With `new_data` the instance has left
-    its data for other data. It is `cancellable` if it asks `cancelled_by`.
-    With `repairs` it may be what a failing instance needs. With `gives_way` it may be unable to end
-    while an instance fails, and no data is lost if a repair passes it.
-    `needs_steps` tells whether it is under way anywhere, so that the service is not quiet. It must
-    not loop over the instances. An operation that is announced needs none.
-    """
+    """The definition of one activity."""
 
     title: str
+    """The name of the activity in the manual."""
     sign: Callable[[Records, Pod], str] | None = None
+    """Describes the activity if the records show it for an instance, and otherwise returns "".
+    An activity without a sign is under way where its code has announced it."""
     does: Mapping[Answer, str] | None = None
+    """For each response of this activity, the names of the other activities that cause it, with
+    spaces between them. None if this activity never checks for others."""
     others: Mapping[Answer, str] | None = None
+    """For each response to this activity, the names of the other activities that respond so.
+    None if this activity never counts as under way."""
     keeps_down: bool = False
+    """Whether the instance counts as down on purpose during the activity."""
     new_data: bool = False
+    """Whether the instance has left its data for other data."""
     cancellable: bool = False
+    """Whether the activity's code calls `why_cancelled`, so that others may respond with CANCEL."""
     repairs: bool = False
+    """Whether a failing instance may need this activity in order to recover."""
     gives_way: bool = False
+    """Whether a repair may overtake this activity. That is right if the activity may be unable to
+    end while an instance fails, and no data is lost by overtaking it."""
     needs_steps: Callable[[Ledger], bool] | None = None
+    """Returns whether the activity is under way for any instance, so that the core must run
+    frequently. It must not loop over the instances. An announced activity needs no such test."""
 
 
 class Activity(Enum):
-    """The table. Of several obstacles, operators are told the one that is furthest up."""
+    """The rows of the table. If several activities block an operation, the first one is shown."""
 
     DECOMMISSION = Row(
         "decommission",
@@ -76,12 +100,14 @@ class Activity(Enum):
         gives_way=True,
         needs_steps=signs.any_decommission,
     )
+    """The removal of an instance that svc.yml no longer asks for."""
     LAST_STEPS = Row(
         "task of the plan `decommission`",
-        signs.last_steps,
+        signs.decommission_task,
         does={WAIT: "RESTORE REPLACE PREPARATION CLEANUP", GO: REST},
         others=GO_ON,
     )
+    """A one-off task that prepares an instance for its removal."""
     RESTORE = Row(
         "restore",
         signs.restore,
@@ -91,6 +117,7 @@ class Activity(Enum):
         repairs=True,
         gives_way=True,
     )
+    """An instance gets new volumes, which are filled from a backup."""
     REPLACE = Row(
         "replacement",
         signs.replace,
@@ -99,6 +126,7 @@ class Activity(Enum):
         new_data=True,
         repairs=True,
     )
+    """An instance starts anew with empty volumes."""
     BACKUP = Row(
         "backup",
         signs.backup,
@@ -106,6 +134,7 @@ class Activity(Enum):
         others=GO_ON,
         needs_steps=signs.any_backup_turn,
     )
+    """A backup of an instance, or a test restore."""
     BACKUP_STOP = Row(
         "stop for a backup",
         signs.backup_stop,
@@ -113,13 +142,19 @@ class Activity(Enum):
         others=GO_ON,
         keeps_down=True,
     )
+    """An instance is stopped so that a backup can read its data."""
     STOP = Row("any stop", signs.stop, others=GO_ON)
+    """A task of the instance is being killed, for whatever reason."""
     JOB = Row("one-off task", signs.job, others=GO_ON, gives_way=True)
+    """Any task that ends by itself."""
     PREPARATION = Row("one-off task of a deployment", signs.preparation, others=GO_ON)
+    """A one-off task that prepares data, for example by formatting a volume."""
     MANUAL_JOB = Row("one-off task of a plan without triggers", signs.manual_job, others=GO_ON)
+    """A one-off task of a plan that only operators start."""
     PAUSE = Row(
         "pause", signs.pause, does={REFUSE: "SWITCHOVER", GO: REST}, others=GO_ON, keeps_down=True
     )
+    """An operator has paused the instance."""
     MAINTENANCE = Row(
         "maintenance",
         signs.maintenance,
@@ -127,13 +162,15 @@ class Activity(Enum):
         others=GO_ON,
         keeps_down=True,
     )
+    """The host of the instance is in maintenance."""
     OWED_RESTART = Row(
         "restart for `after-replace`",
         signs.owed_restart,
-        does=_PLANNED,
+        does=_AS_PLANNED_STOP,
         others=GO_ON,
         gives_way=True,
     )
+    """A pending restart, because an instance on which this instance depends was replaced."""
     RESIZE = Row(
         "restart for a resize",
         signs.resize,
@@ -144,7 +181,9 @@ class Activity(Enum):
         others=GO_ON,
         repairs=True,
     )
+    """A pending restart that changes the size of a volume."""
     MOVE_STOP = Row("stop for a move", signs.move_stop, others=GO_ON, keeps_down=True)
+    """The last stage of a move, in which the instance is stopped."""
     MOVE = Row(
         "move",
         signs.move,
@@ -157,20 +196,23 @@ class Activity(Enum):
         cancellable=True,
         needs_steps=signs.any_move,
     )
+    """An instance moves to another agent with its data."""
     RENEWAL = Row(
         "renewal of a certificate",
         does={WAIT: "STOP JOB PAUSE UPDATE SWITCHOVER DRILL", GO: REST},
         others=GO_ON,
     )
+    """A pending restart that gives an instance a new certificate. It is announced."""
     UPDATE = Row(
         "update",
         signs.update,
-        does=_PLANNED,
+        does=_AS_PLANNED_STOP,
         others=GO_ON,
         repairs=True,
         gives_way=True,
         needs_steps=signs.any_update,
     )
+    """The service is changing to a new version of svc.yml, or is being deployed at first."""
     SWITCHOVER = Row(
         "switchover",
         signs.switchover,
@@ -182,33 +224,46 @@ class Activity(Enum):
         others=GO_ON,
         gives_way=True,
     )
+    """The leader of the service hands the lead to another instance of its pod type."""
     DRILL = Row("drill", does={GO: "RENEWAL", REFUSE: REST}, others=GO_ON)
+    """A failure that is caused on purpose, as a test. It is announced."""
     FILLED = Row("volume filled by a drill", others=GO_ON)
+    """A drill has filled a volume of the instance on purpose. It is announced."""
     CLEANUP = Row("task of an `after-growth` plan", others=GO_ON)
+    """A task of a plan that cleans up after instances were added. It is announced."""
     DRILL_END = Row("end of a drill", does={WAIT: "RESTORE REPLACE OWED_RESTART RESIZE", GO: REST})
+    """A drill waits for the service to recover before it ends."""
     URGENT_RENEWAL = Row(
         "urgent renewal", does={WAIT: "STOP PAUSE UPDATE SWITCHOVER DRILL", GO: REST}
     )
+    """The renewal of a certificate that cannot wait for one-off tasks."""
     RESTART = Row("`pod restart`", does={REFUSE: "SWITCHOVER DRILL", GO: REST}, repairs=True)
-    PLAN_STOP = Row("stop by a plan of svc.yml", does=_PLANNED)
+    """An operator restarts an instance."""
+    PLAN_STOP = Row("stop by a plan of svc.yml", does=_AS_PLANNED_STOP)
+    """A custom plan stops tasks of an instance."""
     AUTOMATIC_PLAN = Row(
         "automatic plan", does={WAIT: "DECOMMISSION LAST_STEPS RESTORE UPDATE", GO: REST}
     )
+    """A trigger, such as a schedule, starts a custom plan."""
     GROWTH_RUN = Row(
         "`plan start` of an `after-growth` plan", does={WAIT: "LAST_STEPS RESTORE", GO: REST}
     )
+    """An operator starts a plan that cleans up after instances were added."""
     CHANGE_PLAN = Row(
         "plan with only `after-change` that stops no server",
         does={WAIT: "DECOMMISSION RESTORE UPDATE", GO: REST},
         repairs=True,
     )
+    """A change of the service starts a plan that leaves the servers running."""
     GROWTH_RULE = Row(
         "automatic growth", does={WAIT: "OWED_RESTART RESIZE DRILL FILLED", GO: REST}, repairs=True
     )
+    """A rule of svc.yml enlarges a volume that is getting full."""
     REPOSITORY_CHECK = Row(
         "check before a backup or restore",
         does={REFUSE: "DECOMMISSION RESTORE REPLACE PAUSE MAINTENANCE", GO: REST},
     )
+    """An agent tests whether it reaches the backup repository."""
     ADOPTION = Row(
         "unfinished adoption",
         signs.adoption,
@@ -220,6 +275,7 @@ class Activity(Enum):
         },
         needs_steps=is_adopting,
     )
+    """An instance is being taken over from dcos-commons or Marathon, and may be given back."""
     OLD_SCHEDULER = Row(
         "instance that is not adopted",
         signs.old_scheduler,
@@ -229,42 +285,82 @@ class Activity(Enum):
             GO: REST,
         },
     )
+    """Holdfast has not taken the instance over from dcos-commons or Marathon yet."""
+
+
+class _Cell(NamedTuple):
+    """The response that one row defines for one pair of activities."""
+
+    pair: tuple[str, str]
+    """The name of the activity that wants to begin, and the name of the activity under way."""
+    response: Answer
+    """The response of the first activity to the second."""
+    is_explicit: bool
+    """Whether the row names the other activity. Otherwise the cell comes from REST."""
 
 
 def cells(rows: Mapping[str, Row]) -> dict[tuple[str, str], Answer]:
-    """Return the answers by who asks and what is under way. Raise ValueError for a faulty table."""
-    asking = [name for name, row in rows.items() if row.does is not None]
+    """Return the response for each pair (activity that wants to begin, activity under way).
+
+    An explicit cell takes precedence over one from REST. Raise ValueError for a faulty table.
+    """
+    askers = [name for name, row in rows.items() if row.does is not None]
     lasting = [name for name, row in rows.items() if row.others is not None]
-    pairs = [(one, other) for one in asking for other in lasting if one != other]
-    named: dict[tuple[str, str], Answer] = {}
-    rest: dict[tuple[str, str], Answer] = {}
-    for pair, answer, is_named in _entries(rows):
-        if is_named and (pair in named or pair not in pairs):
+    pairs = [(asker, other) for asker in askers for other in lasting if asker != other]
+    explicit: dict[tuple[str, str], Answer] = {}
+    defaults: dict[tuple[str, str], Answer] = {}
+    for pair, response, is_explicit in _cells_of(rows):
+        if is_explicit and (pair in explicit or pair not in pairs):
             raise ValueError(f"the cell {pair} does not exist, or has two answers")
-        if answer is CANCEL and not rows[pair[1]].cancellable:
-            raise ValueError(f"{pair[1]} cannot be cancelled")
-        (named if is_named else rest)[pair] = answer
-    found = rest | named
-    if empty := [pair for pair in pairs if pair not in found]:
-        raise ValueError(f"these cells are empty: {empty}")
-    return {pair: found[pair] for pair in pairs}
+        _, under_way = pair
+        if response is CANCEL and not rows[under_way].cancellable:
+            raise ValueError(f"{under_way} cannot be cancelled")
+        if is_explicit:
+            explicit[pair] = response
+        else:
+            defaults[pair] = response
+    responses = defaults | explicit
+    if empty_pairs := [pair for pair in pairs if pair not in responses]:
+        raise ValueError(f"these cells are empty: {empty_pairs}")
+    return {pair: responses[pair] for pair in pairs}
 
 
-def _entries(rows: Mapping[str, Row]) -> Iterator[tuple[tuple[str, str], Answer, bool]]:
-    """Yield each pair that a row speaks of, with its answer, and whether the row names it."""
-    above: list[str] = []
+def _cells_of(rows: Mapping[str, Row]) -> Iterator[_Cell]:
+    """Yield each cell that a row defines."""
+    names_above: list[str] = []
+
+    def expand(names: str) -> list[str]:
+        return names_above if names == REST else names.split()
+
     for name, row in rows.items():
-        for asks, answers in ((True, row.does), (False, row.others)):
-            for answer, names in (answers or {}).items():
-                for other in above if names == REST else names.split():
-                    yield (name, other) if asks else (other, name), answer, names != REST
-        above.append(name)
+        for response, names in (row.does or {}).items():
+            for under_way in expand(names):
+                yield _Cell((name, under_way), response, names != REST)
+        for response, names in (row.others or {}).items():
+            for asker in expand(names):
+                yield _Cell((asker, name), response, names != REST)
+        names_above.append(name)
 
 
-TABLE = cells({each.name: each.value for each in Activity})
-LASTING = tuple(each for each in Activity if each.value.others is not None)
-KEEPING_DOWN = tuple(each for each in Activity if each.value.keeps_down)
-NEW_DATA = tuple(each for each in Activity if each.value.new_data)
-NEEDS_STEPS = tuple(each.value.needs_steps for each in Activity if each.value.needs_steps)
+TABLE = cells({activity.name: activity.value for activity in Activity})
+"""The response by the names of the activity that wants to begin and of the activity under way."""
+
+LASTING = tuple(activity for activity in Activity if activity.value.others is not None)
+"""The activities that can be under way. The others only check for these before they act."""
+
+KEEPING_DOWN = tuple(activity for activity in Activity if activity.value.keeps_down)
+"""The activities during which an instance is down on purpose."""
+
+NEW_DATA = tuple(activity for activity in Activity if activity.value.new_data)
+"""The activities in which an instance has left its data for other data."""
+
+NEEDS_STEPS = tuple(
+    activity.value.needs_steps for activity in Activity if activity.value.needs_steps
+)
+"""The tests for whether an activity is under way that needs the core to run frequently."""
+
 OF_PEERS = (Activity.SWITCHOVER, Activity.DRILL)
-"""These hold up only the stop of an instance that serves, so they are left to the gate."""
+"""The activities that only hold up the stop of a serving instance.
+
+Operations ignore these in their own checks, because `disruption/gate.py` checks them at the stop.
+"""

@@ -1,4 +1,10 @@
-"""Restarts dependent pods after a replacement or a move."""
+"""Schedules the restarts of dependent pod instances after a replacement or a move.
+
+Some servers resolve the addresses of their peers only when they start. A pod type in svc.yml can
+therefore have `after-replace` rules, which name the pod types to restart when one of its instances
+has come back at another place. This module only marks the records. The restarts happen later, as
+`max-unavailable` allows.
+"""
 
 from dataclasses import replace
 
@@ -8,18 +14,23 @@ from holdfast.core.records.pods import Pod
 
 
 def owe_restarts(ledger: Ledger, replaced: Pod, event: str = "was replaced") -> list[str]:
-    """Record for each instance concerned that it is to be restarted; their names.
+    """Mark the launched instances that depend on `replaced` for a restart, and return their names.
 
-    Stored with the record that says that the replacement is over, so that neither is lost.
+    `event` says what happened to `replaced`, for the reason that operators see.
+
+    The ledger (the service's records in memory) stores these marks in the same transaction as the
+    end of the replacement, so a crash cannot lose one without the other.
     """
-    types = {spec.type: spec for spec in ledger.service.pods}
-    rules = types[replaced.type].after_replace if replaced.type in types else ()
-    concerned = {rule.restart for rule in rules if rule.concerns(replaced.index)}
+    spec_by_type = {spec.type: spec for spec in ledger.service.pods}
+    rules = spec_by_type[replaced.type].after_replace if replaced.type in spec_by_type else ()
+    types_to_restart = {rule.restart for rule in rules if rule.concerns(replaced.index)}
     cause = Cause(CauseCode.PEER_REPLACED, f"restarted since {replaced.name} {event}")
-    names = []
+    marked_names = []
     for name in ledger.instance_names():
         pod = ledger.pods.get(name)
-        if pod is not None and pod.type in concerned and name != replaced.name and pod.tasks:
+        if pod is None or pod.type not in types_to_restart:
+            continue
+        if name != replaced.name and pod.tasks:
             ledger.put_pod(replace(pod, restart=cause))
-            names.append(name)
-    return names
+            marked_names.append(name)
+    return marked_names

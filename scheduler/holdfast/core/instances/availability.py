@@ -1,4 +1,13 @@
-"""Tells which pod instances are down or not ready for long enough."""
+"""Decides from the records whether a pod instance is down, has just restarted, or keeps failing.
+
+`max-unavailable` counts the instances for which `is_down` or `is_recently_restarted` is true. The
+functions on failures serve updates: an instance that cannot start with its old definition (its
+version of svc.yml) should get the new definition instead of another try.
+
+The *ledger* has all records of the service in memory. An instance *serves* while its essential
+tasks run. A *vital* task is one that the instance needs in order to serve. A *replaced* instance
+has left its volumes, and starts anew with empty volumes or from a backup.
+"""
 
 from immutables import Map
 
@@ -8,99 +17,148 @@ from holdfast.core.instances.replace import CREATE
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
 from holdfast.core.records.step_status import any_plan_tasks, keeps_failing, planned_tasks, serves
-from holdfast.service.model import Goal
+from holdfast.service.model import Goal, PodSpec
 
 PATIENCE_SECONDS = 300.0
-"""For so long an instance may take to start as it was, before an update that waits changes it."""
+"""How long an instance may try to start with its old definition, before a pending update applies
+the new definition to it."""
 
 
 def is_down(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether a wanted instance that was launched does not serve now."""
-    if not is_ours(pod):
+    """Return whether an instance that svc.yml asks for should serve by now, but does not.
+
+    An instance that waits for its very first launch is not down.
+    """
+    if not is_ours(pod):  # dcos-commons or Marathon still runs it
         return not (pod.servers and pod.servers[0].running)
-    if not pod.tasks:  # `deployed` does not outlast a restart of the plan, or lost records
+    if not pod.tasks:
+        # The record forgets the installation when the plan is restarted or records are lost. The
+        # pending hook still shows it: only a first launch waits for the hook `create`.
         return pod.was_installed or pod.hook != CREATE
     if pod.replaced is None and all(task.running for task in pod.tasks):
         return False
-    if _is_being_filled(ledger, pod) or _has_yet_to_take_over(ledger, pod):
+    if _has_open_replace_step(ledger, pod) or _lacks_server_after_replacement(ledger, pod):
         return True
     planned = any_plan_tasks(ledger.service, pod.type, pod.index)
     return not serves(ledger.spec_of(pod), pod, planned)
 
 
 def is_recent(pod: Pod) -> bool:
-    """Return whether something of it that must run has started again, and was not ready for long
-    enough yet: so long it counts as down."""
+    """Return whether a restarted server runs, but has not been ready for `min-ready-secs` yet.
+
+    Until then the instance counts as down for `max-unavailable`.
+    """
     return any(task.proving is not None and task.running for task in pod.servers)
 
 
 def is_broken(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether an instance that is down never came up as it was launched, so that recovery is
-    no help."""
-    if not pod.tasks:  # replaced before it was deployed again
+    """Return whether an instance that is down has never come up with its current definition.
+
+    Recovery would only launch the same definition again, and so cannot help.
+    """
+    if not pod.tasks:  # it was replaced, perhaps before its deployment was complete
         return pod.deployed is None
-    if pod.deployed is None and _has_yet_to_take_over(ledger, pod):
+    if pod.deployed is None and _lacks_server_after_replacement(ledger, pod):
         return True
     return any(not task.running and not has_arrived(ledger, pod.type, task) for task in pod.tasks)
 
 
 def fails_as_it_is(ledger: Ledger, pod: Pod, now: float) -> bool:
-    """Return whether an instance that is down should not be started as it was once more, if svc.yml
-    has changed since."""
-    since = fails_since(ledger, pod)
-    return since is not None and since <= now
+    """Return whether an instance that is down should get no further try with its old definition.
+
+    That matters if svc.yml has changed since its launch.
+    """
+    failing_from = fails_since(ledger, pod)
+    return failing_from is not None and failing_from <= now
 
 
 def fails_to_start(ledger: Ledger, pod: Pod, now: float) -> bool:
-    """Return whether the instance keeps crashing or does not get ready, though nobody stops it."""
+    """Return whether the instance keeps crashing or does not get ready.
+
+    The result is False while a vital task is stopped or paused on purpose.
+    """
     if not pod.tasks:
         return False
     spec = ledger.spec_of(pod)
-    vital = [task for task in pod.tasks if task.name in spec.vital_tasks]
-    if any(task.stopping or task.paused for task in vital):
+    vital_tasks = [task for task in pod.tasks if task.name in spec.vital_tasks]
+    if any(task.stopping or task.paused for task in vital_tasks):
         return False
-    crashes = any(task.failures > 1 and keeps_failing(spec.task(task.name), task) for task in vital)
-    return crashes or fails_as_it_is(ledger, pod, now)
+    if any(_is_in_crash_loop(spec, task) for task in vital_tasks):
+        return True
+    return fails_as_it_is(ledger, pod, now)
 
 
 def fails_since(ledger: Ledger, pod: Pod) -> float | None:
-    """Return from when on that is so, if nothing changes; None if it is not.
+    """Return from when the instance should get no further try with its old definition.
 
-    One failure may be an accident. Another one, or minutes without getting ready, are not. What was
-    stopped on purpose starts with what has changed, unless it was to pause it.
+    The time may be in the future. The result is None if the instance is paused, or if no vital task
+    is known to be down.
+
+    One failure may be an accident, so such a task gets `START_TIMEOUT_SECONDS` to become ready. A
+    task that has failed twice in a row gets no time. Nor does a task that was stopped on purpose,
+    except for a pause: it can as well start with the new definition.
     """
-    down = [task for task in pod.tasks if not (task.running or task.uncertain or task.paused)]
-    if not down or pod.name in ledger.paused:
+    down_tasks = [task for task in pod.tasks if not (task.running or task.uncertain or task.paused)]
+    if not down_tasks or pod.name in ledger.paused:
         return None
     spec = ledger.spec_of(pod)
-    vital = spec.vital_tasks
-    times = []
-    for task in down:
-        if task.name not in vital:
+    vital_names = spec.vital_tasks
+    deadlines = []
+    for task in down_tasks:
+        if task.name not in vital_names:
             continue
-        fails = task.failures > 1 and keeps_failing(spec.task(task.name), task)
-        stopped = task.dead and task.stopping is not None
-        times.append(task.since + (0.0 if fails or stopped else PATIENCE_SECONDS))
-    return min(times, default=None)
+        was_stopped = task.dead and task.stopping is not None
+        grace_seconds = 0.0 if _is_in_crash_loop(spec, task) or was_stopped else PATIENCE_SECONDS
+        deadlines.append(task.since + grace_seconds)
+    return min(deadlines, default=None)
 
 
 def has_arrived(ledger: Ledger, pod_type: str, task: Task) -> bool:
-    """Return whether the task has ever reached its goal under the configuration that it has now."""
-    same = ledger.configs.asks_the_same(pod_type, task.config_id)
-    return task.reached is not None and same(task.reached)
+    """Return whether the task has ever reached its goal with the definition that it has now.
+
+    Another definition counts too, if it asks the same of this pod type.
+    """
+    is_equivalent = ledger.configs.asks_the_same(pod_type, task.config_id)
+    # `reached` is the id of the definition with which the task last reached its goal.
+    return task.reached is not None and is_equivalent(task.reached)
 
 
-def _is_being_filled(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether some step of the plan `replace` has not done its work yet."""
-    names = (name for step in replace_steps(ledger.service, pod) for name in step)
-    return any(
-        (task := pod.task(name)) is None or not (task.running or task.reached) for name in names
-    )
+def away_since(pod: Pod, unreachable_agents: Map[str, float]) -> float | None:
+    """Return since when the agent of the instance is unreachable or drained; otherwise None.
+
+    `unreachable_agents` has the time at which each agent became unreachable, by agent id.
+    """
+    if pod.reservation is None:
+        return None
+    times = [task.since for task in pod.tasks if task.uncertain]
+    if pod.drained:
+        times.append(max(task.since for task in pod.tasks))
+    if pod.reservation.agent_id in unreachable_agents:
+        times.append(unreachable_agents[pod.reservation.agent_id])
+    return min(times, default=None)
 
 
-def _has_yet_to_take_over(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether a replaced instance lacks what its predecessor ran, whoever is to launch
-    it."""
+def never_started(pod: Pod) -> bool:
+    """Return whether the instance was launched, but no code of its last launch can have run."""
+    return bool(pod.tasks) and all(task.state in NEVER_STARTED for task in pod.tasks)
+
+
+def _is_in_crash_loop(spec: PodSpec, task: Task) -> bool:
+    return task.failures > 1 and keeps_failing(spec.task(task.name), task)
+
+
+def _has_open_replace_step(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether a task that sets up a replaced instance neither runs nor has finished."""
+    for step in replace_steps(ledger.service, pod):
+        for name in step:
+            task = pod.task(name)
+            if task is None or not (task.running or task.reached):
+                return True
+    return False
+
+
+def _lacks_server_after_replacement(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether a replaced instance has a long-running task that no plan has launched yet."""
     if pod.replaced is None:
         return False
     spec = ledger.service.pod(pod.type)
@@ -108,20 +166,3 @@ def _has_yet_to_take_over(ledger: Ledger, pod: Pod) -> bool:
         spec.task(name).goal is Goal.RUNNING and pod.task(name) is None
         for name in planned_tasks(ledger.service, pod.type, pod.index)
     )
-
-
-def away_since(pod: Pod, away: Map[str, float]) -> float | None:
-    """Since when the data of the instance is out of reach; None while its agent is there."""
-    if pod.reservation is None:
-        return None
-    since = [task.since for task in pod.tasks if task.uncertain]
-    if pod.drained:
-        since.append(max(task.since for task in pod.tasks))
-    if pod.reservation.agent_id in away:
-        since.append(away[pod.reservation.agent_id])
-    return min(since, default=None)
-
-
-def never_started(pod: Pod) -> bool:
-    """Return whether no code of the last launch can have run."""
-    return bool(pod.tasks) and all(task.state in NEVER_STARTED for task in pod.tasks)

@@ -1,4 +1,10 @@
-"""Checks whether other instances have copies of an instance's data."""
+"""Checks whether other pod instances have copies of an instance's data.
+
+To *replace* an instance means to start it with empty volumes. That is harmless only if the service
+keeps the same data in other instances, as etcd does. Holdfast cannot see this by itself. A pod type
+declares it with `min-serving-copies` in svc.yml: while at least that many other instances serve,
+they have all data. Without the setting, each instance counts as the only copy of its data.
+"""
 
 from collections.abc import Container, Mapping
 from dataclasses import replace
@@ -12,52 +18,71 @@ from holdfast.service.model import PodSpec
 
 
 def has_copy(pod: Pod) -> bool:
-    """Return whether the instance has been deployed, and has not lost its data since."""
+    """Return whether the instance has been deployed, and is not being replaced or restored."""
     return pod.deployed is not None and pod.replaced is None
 
 
 def serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str]) -> int:
-    """Count the instances of the type that serve, and so have a copy of the data."""
-    names = (f"{spec.type}-{index}" for index in range(spec.count))
-    return sum(
-        name not in down and (pod := pods.get(name)) is not None and has_copy(pod) for name in names
-    )
+    """Count the instances of the pod type that are not `down` and have a copy of the data."""
+    count = 0
+    for index in range(spec.count):
+        name = f"{spec.type}-{index}"
+        if name in down:
+            continue
+        pod = pods.get(name)
+        if pod is not None and has_copy(pod):
+            count += 1
+    return count
 
 
 def others_serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str], name: str) -> int:
-    """Count the other instances that serve, but only as far as `only_copy` needs to know."""
-    names = (f"{spec.type}-{index}" for index in range(spec.count))
-    others = (pods.get(other) for other in names if other != name and other not in down)
-    copies = (pod for pod in others if pod is not None and has_copy(pod))
-    return sum(1 for _ in islice(copies, spec.min_serving_copies or 0))
+    """Count the instances other than `name` that are not `down` and have a copy of the data.
 
-
-def noting_peers(ledger: Ledger, pod: Pod, leaves: Cause) -> Cause:
-    """Return why the instance leaves its volumes, marked if enough others serve their data now."""
-    spec = next((each for each in ledger.service.pods if each.type == pod.type), None)
-    if spec is None or spec.min_serving_copies is None or leaves.code not in LEFT_TO_PEERS:
-        return leaves
-    others = (ledger.pods.get(f"{pod.type}-{n}") for n in range(spec.count) if n != pod.index)
-    copies = sum(
-        serves(ledger.spec_of(each), each, any_plan_tasks(ledger.service, each.type, each.index))
-        for each in others
-        if each is not None and each.tasks and has_copy(each)
-    )
-    return leaves if only_copy(spec, copies) else replace(leaves, subject=SHARED)
-
-
-def only_copy(spec: PodSpec, others: int) -> str | None:
-    """Return why an instance may have the only copy of its data while so many others serve.
-
-    None when svc.yml says that the others have it too, and enough of them serve.
+    The count stops at `min-serving-copies`. That is enough for `why_may_be_only_copy`, and saves a
+    loop over thousands of instances.
     """
-    least = spec.min_serving_copies
-    if least is None:
+    names = (f"{spec.type}-{index}" for index in range(spec.count))
+    peers = (pods.get(peer) for peer in names if peer != name and peer not in down)
+    peers_with_copy = (pod for pod in peers if pod is not None and has_copy(pod))
+    return sum(1 for _ in islice(peers_with_copy, spec.min_serving_copies or 0))
+
+
+def noting_peers(ledger: Ledger, pod: Pod, cause: Cause) -> Cause:
+    """Return `cause`, with a mark if enough other instances serve the data of `pod` right now.
+
+    `cause` is the reason why the instance leaves its volumes. It is stored with those volumes, and
+    the mark later shows that they are not the last copy. `ledger` has the records of the service.
+    """
+    spec = next((spec for spec in ledger.service.pods if spec.type == pod.type), None)
+    if spec is None or spec.min_serving_copies is None:
+        return cause
+    if cause.code not in LEFT_TO_PEERS:  # only some reasons leave the data to the peers
+        return cause
+    serving_peers = 0
+    for index in range(spec.count):
+        peer = ledger.pods.get(f"{pod.type}-{index}")
+        if index == pod.index or peer is None or not peer.tasks or not has_copy(peer):
+            continue
+        planned = any_plan_tasks(ledger.service, peer.type, peer.index)
+        if serves(ledger.spec_of(peer), peer, planned):
+            serving_peers += 1
+    if only_copy(spec, serving_peers):
+        return cause
+    return replace(cause, subject=SHARED)
+
+
+def only_copy(spec: PodSpec, serving_peers: int) -> str | None:
+    """Return why an instance may have the only copy of its data, while that many peers serve.
+
+    Return None if svc.yml says that the peers have the data too, and enough of them serve.
+    """
+    required = spec.min_serving_copies
+    if required is None:
         return f"svc.yml does not say that other instances of {spec.type} have copies of this data"
-    if others < least:
-        joins = ". A replacement cannot join without a majority" if spec.lost_majority else ""
+    if serving_peers < required:
+        warning = ". A replacement cannot join without a majority" if spec.lost_majority else ""
         return (
-            f"{others} other instances of {spec.type} are ready, but {least} are needed to be"
-            f" sure of a copy (min-serving-copies){joins}"
+            f"{serving_peers} other instances of {spec.type} are ready, but {required} are needed"
+            f" to be sure of a copy (min-serving-copies){warning}"
         )
     return None

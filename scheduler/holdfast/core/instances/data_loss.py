@@ -1,4 +1,17 @@
-"""Finds what data a replacement would lose, and requires a confirmation by name."""
+"""Describes the data that `pod replace` would give up, and guards the only copy of that data.
+
+To *replace* a pod instance means to start it with empty volumes. The old volumes are kept, but the
+service runs without their data. A volume is *local* (a persistent volume on one agent) or
+*replicated* (an image in a storage such as Ceph, which any agent can attach).
+
+The operator must confirm the loss, with `--confirm POD:empty`, in two cases:
+
+- The volumes are replicated. A move or a failover would keep the data.
+- The agent is unreachable, and its volumes may be the only copy. The agent may just be rebooting.
+
+Clients of dcos-commons cannot send the confirmation. So in the second case, an unconfirmed command
+is postponed until the agent has been unreachable for `AGENT_RETURN_SECONDS`.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
@@ -15,37 +28,43 @@ from holdfast.core.records.replicated import NO_REPLICAS, Replicas
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
-PATIENCE_SECONDS = 600.0
-"""For so long its agent must have been out of reach before an instance is replaced by an order that
-does not name it so, as those of dcos-commons' clients: a reboot is over by then."""
+AGENT_RETURN_SECONDS = 600.0
+"""How long an agent must be unreachable before an unconfirmed command replaces the only copy on it.
+
+A reboot is over by then.
+"""
+
+_SECONDS_PER_DAY = 86400
 
 
 @dataclass(frozen=True, slots=True)
 class DataLoss:
-    """The data on `hostname` that `pod` does without once it is replaced.
-
-    `away_since` is when its agent got out of reach, None while it is there; `only_copy` why nobody
-    else may have the data, None when enough others do. `missing` are the replicated volumes that
-    their storage does not have. `duplicates` says how to use the volumes on another host that
-    offers them.
-    """
+    """The data that an instance does without after a replacement."""
 
     pod: str
+    """The name of the instance."""
     hostname: str
+    """The host of its agent; "" for an instance with replicated volumes and no reservation."""
     volumes: tuple[str, ...]
+    """The ids of the volumes that have the data."""
     away_since: float | None
+    """When the agent became unreachable; None while it is reachable."""
     only_copy: str | None
+    """Why the volumes may be the only copy; None if enough other instances have the data."""
     replicated: bool = False
+    """Whether the volumes are replicated."""
     missing: tuple[str, ...] = ()
+    """The ids of the replicated volumes that their storage does not have."""
     duplicates: str = ""
+    """If another host offers the same volumes, how to use the volumes there; otherwise ""."""
 
     @property
     def must_be_named(self) -> bool:
-        """Whether the order must say that it means this instance's data."""
+        """Whether the command must confirm the loss by the name of the instance."""
         return self.replicated or (self.away_since is not None and self.only_copy is not None)
 
     def words(self, now: float) -> str:
-        """All that an operator should know before he agrees."""
+        """Return the sentences that an operator should read before agreeing to the replacement."""
         if self.missing:
             return (
                 f"{self.pod} starts with an EMPTY volume. Its storage does not have its volume"
@@ -76,79 +95,98 @@ def loss_of(
     service: ServiceSpec,
     pods: Mapping[str, Pod],
     down: Collection[str],
-    away: Map[str, float],
+    unreachable_agents: Map[str, float],
     name: str,
-    known: Replicas = NO_REPLICAS,
+    replicas: Replicas = NO_REPLICAS,
     duplicates: str = "",
 ) -> DataLoss | None:
-    """Return what replacing the instance costs; None when it has no data.
+    """Return the data that a replacement of the instance `name` gives up; None if there is none.
 
-    `down` are the instances that do not serve, `away` the agents out of reach and since when.
+    `down` are the instances that do not serve. `unreachable_agents` has the time at which each
+    agent became unreachable, by agent id. `replicas` is the state of the replicated volumes.
+    `duplicates` is the advice for volumes that another host offers too.
     """
     pod = pods.get(name)
-    held = pod.reservation if pod is not None else None
-    if pod is not None and pod.replicated and not has_only_a_part(pod):
-        host, since = held.hostname if held else "", away_since(pod, away)
-        missing = tuple(known.lacking(pod.replicated))
-        why = "its volume is replicated"
-        return DataLoss(name, host, pod.replicated, since, why, True, missing)
-    if pod is None or held is None or not held.volumes:
+    if pod is None:
         return None
-    if (not held.confirmed and never_started(pod)) or has_only_a_part(pod):
+    reservation = pod.reservation
+    if pod.replicated and not has_only_a_part(pod):
+        return DataLoss(
+            pod=name,
+            hostname=reservation.hostname if reservation else "",
+            volumes=pod.replicated,
+            away_since=away_since(pod, unreachable_agents),
+            only_copy="its volume is replicated",
+            replicated=True,
+            missing=tuple(replicas.lacking(pod.replicated)),
+        )
+    if reservation is None or not reservation.volumes:
         return None
-    spec = next((each for each in service.pods if each.type == type_of(name)), None)
+    if not reservation.confirmed and never_started(pod):
+        return None  # no task has written to the volumes
+    if has_only_a_part(pod):
+        return None  # the volumes have nothing but a part of a backup
+    spec = next((spec for spec in service.pods if spec.type == type_of(name)), None)
     if spec is None:
-        return None  # nobody asks for it, so nothing takes its place
+        return None  # svc.yml no longer has the pod type, so no empty instance starts
     return DataLoss(
         pod=name,
-        hostname=held.hostname,
-        volumes=tuple(volume.id for volume in held.volumes),
-        away_since=away_since(pod, away),
+        hostname=reservation.hostname,
+        volumes=tuple(volume.id for volume in reservation.volumes),
+        away_since=away_since(pod, unreachable_agents),
         only_copy=only_copy(spec, others_serving(spec, pods, down, name)),
         duplicates=duplicates,
     )
 
 
 def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
-    """Have the instance replaced later, as its agent may be back in a moment; what that means.
+    """Postpone an unconfirmed replacement while the agent with the only copy may still return.
 
-    None when it may be replaced now.
+    The time of the replacement goes into the instance's record in the ledger. Return the message
+    for the operator, or None if the replacement need not wait.
+
+    Raise Conflict if waiting cannot make up for the confirmation: for replicated volumes, and for
+    an unreachable only copy that another host offers.
     """
-    if loss is not None and (loss.replicated or loss.duplicates):
+    if loss is None:
+        return None
+    if loss.replicated or loss.duplicates:
         refuse_unnamed(loss, (), now)
-    if loss is None or loss.away_since is None or not loss.must_be_named:
+    if loss.away_since is None or not loss.must_be_named:
         return None
-    at = loss.away_since + PATIENCE_SECONDS
-    if now >= at:
+    replace_at = loss.away_since + AGENT_RETURN_SECONDS
+    if now >= replace_at:
         return None
-    ledger.put_pod(replace(ledger.pods[loss.pod], replace_at=at))
+    ledger.put_pod(replace(ledger.pods[loss.pod], replace_at=replace_at))
     return (
-        f"{loss.pod} will be replaced in {duration(at - now)} if its agent is not back by then."
-        f" {loss.words(now)} {_at_once(loss.pod)}. To cancel, type `holdfast pod restart"
-        f" {loss.pod}`"
+        f"{loss.pod} will be replaced in {duration(replace_at - now)} if its agent is not back by"
+        f" then. {loss.words(now)} {_how_to_confirm(loss.pod)}. To cancel, type `holdfast pod"
+        f" restart {loss.pod}`"
     )
 
 
-def _at_once(pod: str) -> str:
-    return (
-        f"To replace it now and lose that data, type `holdfast pod replace {pod}"
-        f" --confirm {pod}:empty` (over HTTP: ?empty={pod})"
-    )
-
-
-def refuse_unnamed(loss: DataLoss | None, named: Collection[str], now: float) -> None:
-    """Refuse to give up what may be the only copy, and is out of reach, unless it is named."""
-    if loss is None or not loss.must_be_named or loss.pod in named:
+def refuse_unnamed(loss: DataLoss | None, confirmed_names: Collection[str], now: float) -> None:
+    """Raise Conflict if the loss needs a confirmation, and the operator has not given one."""
+    if loss is None or not loss.must_be_named or loss.pod in confirmed_names:
         return
-    wait = "" if loss.replicated or loss.duplicates else " Wait for the agent."
-    raise Conflict(f"{loss.words(now)} Nothing was changed.{wait} {_at_once(loss.pod)}")
+    advice = "" if loss.replicated or loss.duplicates else " Wait for the agent."
+    raise Conflict(f"{loss.words(now)} Nothing was changed.{advice} {_how_to_confirm(loss.pod)}")
+
+
+def _how_to_confirm(name: str) -> str:
+    return (
+        f"To replace it now and lose that data, type `holdfast pod replace {name}"
+        f" --confirm {name}:empty` (over HTTP: ?empty={name})"
+    )
 
 
 def duration(seconds: float) -> str:
-    """Return `40 s`, `12 min`, `2 h 5 min` or `3 d`."""
-    if seconds >= 86400:
-        return f"{seconds / 86400:.0f} d"
+    """Return a length of time for a message, such as `40 s`, `12 min`, `2 h 5 min` or `3 d`."""
+    if seconds >= _SECONDS_PER_DAY:
+        return f"{seconds / _SECONDS_PER_DAY:.0f} d"
     if seconds < 60:
-        return f"{max(seconds, 1) if seconds > 0 else 0:.0f} s"
+        shown_seconds = max(seconds, 1) if seconds > 0 else 0  # a fraction is not shown as 0
+        return f"{shown_seconds:.0f} s"
     hours, minutes = divmod(round(seconds / 60), 60)
-    return " ".join(f"{n} {unit}" for n, unit in ((hours, "h"), (minutes, "min")) if n)
+    amounts = ((hours, "h"), (minutes, "min"))
+    return " ".join(f"{amount} {unit}" for amount, unit in amounts if amount)

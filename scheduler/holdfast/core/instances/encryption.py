@@ -1,4 +1,16 @@
-"""What is asked, recorded and proven of an instance's encryption, and when it waits for a key."""
+"""Answers whether the volumes of a pod instance are encrypted, and whether their keys are there.
+
+svc.yml can ask for encrypted volumes. The key of such a volume is derived from a secret that
+svc.yml names, or else the scheduler makes the key. The executor sets up the encryption on a new
+volume, unlocks the volume at each launch, and reports the result. An existing volume changes its
+encryption only when its data is copied to a new volume.
+
+Two rules protect the data. An instance is not stopped on purpose while a key for its next launch is
+missing. And no policy replaces an instance (starts it with empty volumes) that may be down only for
+lack of a key.
+
+The *ledger* has the records of the service in memory; `ledger.keys` says which keys are available.
+"""
 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
@@ -14,111 +26,155 @@ from holdfast.service.model import EncryptionSpec, PodSpec, ReplicatedVolumeSpec
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 
-V = TypeVar("V", bound=AnyVolume)
+VolumeT = TypeVar("VolumeT", bound=AnyVolume)
 
 
 class EncryptionState(StrEnum):
-    """What is known of one volume."""
+    """How certain it is that a volume is encrypted."""
 
     PLAIN = "plain"
+    """The volume is not encrypted."""
     UNPROVEN = "unproven"
-    """Its record says that it is encrypted, but no executor has confirmed that."""
+    """The record says that the volume is encrypted, but no executor has confirmed that."""
     ENCRYPTED = "encrypted"
-    """An executor has read the policy with its key from the folder."""
+    """An executor has read the kernel's encryption policy, with its key, from the directory."""
+
+
+# -- Comparing volumes with svc.yml ---------------------------------------------------------------
 
 
 def state_of(volume: AnyVolume) -> EncryptionState:
-    """Return what is known of a volume, in use or retired."""
+    """Return the state of a volume, whether an instance uses that volume or has left it."""
     if volume.encryption is None:
         return EncryptionState.PLAIN
-    proven = volume.encryption.proven is not None and volume.vanished is None
-    return EncryptionState.ENCRYPTED if proven else EncryptionState.UNPROVEN
+    is_proven = volume.encryption.proven is not None and volume.vanished is None
+    return EncryptionState.ENCRYPTED if is_proven else EncryptionState.UNPROVEN
 
 
-def spec_of_key(its: Encryption | None) -> EncryptionSpec | None:
-    """Return what svc.yml would have to ask for to get such a volume."""
-    return EncryptionSpec(its.secret) if its is not None else None
+def spec_of_key(encryption: Encryption | None) -> EncryptionSpec | None:
+    """Return the setting of svc.yml that gives a volume this encryption. None means plain."""
+    return EncryptionSpec(encryption.secret) if encryption is not None else None
 
 
-def not_as_asked(spec: PodSpec, volumes: Iterable[V]) -> list[V]:
-    """Return the volumes whose encryption only a copy makes what `spec` asks for."""
-    asked = spec.encryptions
-    return [v for v in volumes if v.path in asked and spec_of_key(v.encryption) != asked[v.path]]
+def not_as_asked(spec: PodSpec, volumes: Iterable[VolumeT]) -> list[VolumeT]:
+    """Return the volumes whose encryption differs from `spec`. Only a copy can change that."""
+    wanted_by_path = spec.encryptions
+    return [
+        volume
+        for volume in volumes
+        if volume.path in wanted_by_path
+        and spec_of_key(volume.encryption) != wanted_by_path[volume.path]
+    ]
 
 
-def is_left_plain(spec: PodSpec, held: Reservation) -> bool:
-    """Return whether a volume is plain, although `spec` asks for an encrypted local one."""
-    return bool(spec.volumes) and any(
-        v.encryption is None for v in not_as_asked(spec, held.volumes)
-    )
+def is_left_plain(spec: PodSpec, reservation: Reservation) -> bool:
+    """Return whether a volume is plain, although `spec` asks for an encrypted local volume."""
+    if not spec.volumes:
+        return False
+    return any(volume.encryption is None for volume in not_as_asked(spec, reservation.volumes))
 
 
-def to_unlock(volumes: Iterable[V], spec: PodSpec | None) -> Iterator[tuple[V, Encryption]]:
-    """Yield the volumes whose keys a launch of `spec` needs.
+# -- Missing keys ---------------------------------------------------------------------------------
 
-    A volume on the agent's disk is mounted even if `spec` lacks it. But one that was added and
-    taken back before it was set up keeps no launch from starting.
+
+def to_unlock(
+    volumes: Iterable[VolumeT], spec: PodSpec | None
+) -> Iterator[tuple[VolumeT, Encryption]]:
+    """Yield the existing volumes whose keys a launch of `spec` needs, each with its encryption.
+
+    Without a `spec`, yield all existing encrypted volumes.
+
+    A volume on the agent's disk is mounted even if `spec` no longer lists it, and so needs its key.
+    The exception is a volume that was removed from svc.yml before its encryption was set up.
     """
     for volume in volumes:
-        if (its := volume.encryption) is None or not volume.created:
+        encryption = volume.encryption
+        if encryption is None or not volume.created:
             continue
         if spec is not None and not volume.is_mounted_under(spec):
             continue
-        is_asked = spec is None or volume.path in spec.volume_paths
-        if is_asked or not its.new:
-            yield volume, its
+        is_listed = spec is None or volume.path in spec.volume_paths
+        if is_listed or not encryption.new:
+            yield volume, encryption
 
 
 def missing_key(keys: Keys, volumes: Iterable[AnyVolume], spec: PodSpec | None = None) -> str:
-    """Return which of their keys is missing and why, after "it waits"; "" if none is."""
-    for volume, its in to_unlock(volumes, spec):
-        if why := keys.why_missing(volume.id, its):
+    """Return which key of an existing volume is missing, and why; "" if no key is missing.
+
+    The text continues the phrase "it waits".
+    """
+    for volume, encryption in to_unlock(volumes, spec):
+        if why := keys.why_missing(volume.id, encryption):
             return f"for the key of volume {volume.path}: {why}"
     return ""
 
 
 def missing_source(
-    keys: Keys, asked: Iterable[VolumeSpec | ReplicatedVolumeSpec], has: Collection[AnyVolume] = ()
+    keys: Keys,
+    wanted: Iterable[VolumeSpec | ReplicatedVolumeSpec],
+    existing: Collection[AnyVolume] = (),
 ) -> str:
-    """Return why a volume beside those that it `has` cannot get a key, after "it waits"."""
-    for volume in asked:
-        if volume.encryption is None or any(each.path == volume.path for each in has):
+    """Return why a `wanted` volume that does not exist yet cannot get a key; "" if all can.
+
+    The text continues the phrase "it waits".
+    """
+    for volume_spec in wanted:
+        if volume_spec.encryption is None:
             continue
-        if why := keys.why_no_new(volume.encryption.secret):
-            return f"for a key for volume {volume.path}: {why}"
+        if any(volume.path == volume_spec.path for volume in existing):
+            continue
+        if why := keys.why_no_new(volume_spec.encryption.secret):
+            return f"for a key for volume {volume_spec.path}: {why}"
     return ""
 
 
 def key_wait(ledger: Ledger, pod: Pod | None, spec: PodSpec) -> str | None:
-    """Return why the instance cannot be launched for want of a key; None if it can."""
-    keys, has = ledger.keys, volumes_of(ledger, pod)
-    if pod is not None and pod.has_live_tasks and (path := _unknown_key(pod, has)):
-        return f"it waits for its storage, which tells which key volume {path} has"
-    why = missing_key(keys, has, spec) or missing_source(keys, spec.all_volumes, has)
+    """Return why a launch of `spec` must wait for a key; None if all keys are there.
+
+    `pod` is None for an instance that starts with new volumes only.
+    """
+    keys = ledger.keys
+    volumes = volumes_of(ledger, pod)
+    if pod is not None and pod.has_live_tasks:
+        path = _path_with_unknown_key(pod, volumes)
+        if path:
+            return f"it waits for its storage, which tells which key volume {path} has"
+    why = missing_key(keys, volumes, spec) or missing_source(keys, spec.all_volumes, volumes)
     return f"it waits {why}" if why else None
 
 
-def _unknown_key(pod: Pod, has: Iterable[AnyVolume]) -> str:
-    """Return the path of an encrypted mount without a record, as just after `--rebuild`."""
-    unknown = set(pod.volume_ids).difference(volume.id for volume in has)
-    if not unknown:
+def _path_with_unknown_key(pod: Pod, recorded_volumes: Iterable[AnyVolume]) -> str:
+    """Return the path of an encrypted replicated volume that has no record; "" if there is none.
+
+    Just after `--rebuild` has reconstructed lost records, a volume in a storage such as Ceph has no
+    record until that storage has answered.
+    """
+    unrecorded_ids = set(pod.volume_ids).difference(volume.id for volume in recorded_volumes)
+    if not unrecorded_ids:
         return ""
-    ids, points = replicated_ids(pod.executor or {}), mount_points(pod.executor or {})
-    return next((path for path in ids if ids[path] in unknown and points[path] != path), "")
+    id_by_path = replicated_ids(pod.executor or {})
+    mount_point_by_path = mount_points(pod.executor or {})
+    for path, volume_id in id_by_path.items():
+        # Only an encrypted volume is mounted elsewhere than at its path.
+        if volume_id in unrecorded_ids and mount_point_by_path[path] != path:
+            return path
+    return ""
 
 
 def unproven_secret(ledger: Ledger, spec: PodSpec) -> str:
-    """Return why it is in doubt that a secret for new volumes is unchanged, after "it waits".
+    """Return why a secret that new volumes of `spec` use may have changed; "" if none may have.
 
-    After a rebuild only executors can tell which keys the existing volumes have.
+    The text continues the phrase "it waits".
+
+    After `--rebuild` has reconstructed lost records, only executors can report which keys the
+    existing volumes have. Until one does, a new volume could get its key from a wrong value.
     """
-    for secret in {each.secret for each in spec.encryptions.values() if each and each.secret}:
+    secrets = {wanted.secret for wanted in spec.encryptions.values() if wanted and wanted.secret}
+    for secret in secrets:
         if any(key.secret == secret and key.identifier for key in ledger.keys.known.values()):
-            continue
+            continue  # the identifier of an existing key proves the value
         for pod in ledger.pods.values():
-            found = filter(None, (volume.encryption for volume in volumes_of(ledger, pod)))
-            used = (its for its in found if its.secret == secret and not its.new)
-            if any(pod.has_live_tasks or its.fault for its in used):
+            if _runs_or_has_failed_with(ledger, pod, secret):
                 return (
                     f"for proof that secret {secret} still opens the volumes of {pod.name}. If its"
                     " value is lost, name another secret in svc.yml"
@@ -126,59 +182,97 @@ def unproven_secret(ledger: Ledger, spec: PodSpec) -> str:
     return ""
 
 
+def _runs_or_has_failed_with(ledger: Ledger, pod: Pod, secret: str) -> bool:
+    """Return whether the instance runs on a volume with this secret, or could not unlock one."""
+    for volume in volumes_of(ledger, pod):
+        encryption = volume.encryption
+        if encryption is None or encryption.secret != secret or encryption.new:
+            continue
+        if pod.has_live_tasks or encryption.fault:
+            return True
+    return False
+
+
 def locked_out(keys: Keys, pod: Pod) -> str | None:
-    """Return why the instance may be down only because of a key, so that no policy replaces it."""
+    """Return why the instance may be down only because of a key; None if keys are no problem.
+
+    No policy replaces such an instance.
+    """
     volumes = pod.local_volumes
-    if lost := shredded_volumes(keys, volumes):
-        return f"the key of its volume {lost[0].path} was shredded, so that data is lost"
-    if any(each.encryption and each.encryption.fault for each in volumes):
+    if shredded := shredded_volumes(keys, volumes):
+        return f"the key of its volume {shredded[0].path} was shredded, so that data is lost"
+    if any(volume.encryption and volume.encryption.fault for volume in volumes):
         return "its executor could not unlock its volumes, and they may have all its data"
     why = missing_key(keys, volumes)
     return f"it waits {why}, and its data is kept" if why else None
 
 
-def shredded_volumes(keys: Keys, volumes: Iterable[V]) -> list[V]:
-    """Return the volumes that nobody can read any more."""
-    return [each for each in volumes if (kept := keys.known.get(each.id)) and kept.shredded]
+def shredded_volumes(keys: Keys, volumes: Iterable[VolumeT]) -> list[VolumeT]:
+    """Return the volumes whose keys were destroyed, so that their data can never be read again."""
+    shredded = []
+    for volume in volumes:
+        key = keys.known.get(volume.id)
+        if key and key.shredded:
+            shredded.append(volume)
+    return shredded
 
 
-def as_launched(before: Pod, held: Reservation, spec: PodSpec) -> Reservation:
-    """Return the reservation of a launch, with the new volumes that each one has needed so far.
+# -- New volumes ----------------------------------------------------------------------------------
 
-    No task starts before such a volume is set up, however the earlier launches have ended.
+
+def as_launched(previous: Pod, reservation: Reservation, spec: PodSpec) -> Reservation:
+    """Return the reservation to store for a launch of `spec`. `previous` is the record before it.
+
+    The result has `used` set if a task may have run on the reservation. It has `from_start` set on
+    each new encrypted volume that all launches on this reservation have needed. No task starts
+    before such a volume is set up, however the earlier launches have ended. So if the volume turns
+    out not to be encryptable, the instance has no data on this agent.
     """
 
-    def noted(volume: Volume) -> Volume:
-        if (its := volume.encryption) is None:
+    def with_from_start(volume: Volume) -> Volume:
+        encryption = volume.encryption
+        if encryption is None:
             return volume
-        always = volume.path in spec.volume_paths and (its.from_start or not before.may_hold_data)
-        return replace(volume, encryption=replace(its, from_start=its.new and always))
+        is_needed_now = volume.path in spec.volume_paths
+        was_always_needed = encryption.from_start or not previous.may_hold_data
+        from_start = encryption.new and is_needed_now and was_always_needed
+        return replace(volume, encryption=replace(encryption, from_start=from_start))
 
-    volumes, used = tuple(map(noted, held.volumes)), before.may_hold_data
-    is_same = used == held.used and volumes == held.volumes
-    return held if is_same else replace(held, volumes=volumes, used=used)
+    volumes = tuple(map(with_from_start, reservation.volumes))
+    used = previous.may_hold_data
+    if used == reservation.used and volumes == reservation.volumes:
+        return reservation
+    return replace(reservation, volumes=volumes, used=used)
 
 
 def refused_volumes(pod: Pod) -> list[Volume]:
-    """Return the volumes that were found empty on a disk that cannot encrypt, and without which no
-    task has started on this agent."""
-    return [
-        each
-        for each in pod.local_volumes
-        if (its := each.encryption) and its.new and its.from_start and its.fault == CANNOT_ENCRYPT
-    ]
+    """Return the volumes that the executor found empty, on a disk that does not support encryption.
+
+    Only the volumes count without which no task of the instance has ever started on this agent.
+    """
+    refused = []
+    for volume in pod.local_volumes:
+        encryption = volume.encryption
+        if encryption is None or encryption.fault != CANNOT_ENCRYPT:
+            continue
+        if encryption.new and encryption.from_start:
+            refused.append(volume)
+    return refused
 
 
 def cannot_encrypt(pod: Pod) -> bool:
-    """Return whether a disk of its agent cannot encrypt, so that nothing of it has run there."""
+    """Return whether the instance has never run on its agent, because a disk cannot encrypt."""
     return bool(refused_volumes(pod))
 
 
 def keys_to_make(service: str, before: Reservation | None, after: Reservation) -> list[KeepKey]:
-    """Return the orders for the volumes that are new. No key is ever made at another moment."""
-    known = {volume.id for volume in before.volumes} if before else set()
+    """Return a request to make and store a key for each encrypted volume that is new in `after`.
+
+    The key of a volume is never made at any other moment.
+    """
+    existing_ids = {volume.id for volume in before.volumes} if before else set()
     return [
         KeepKey(volume.id, service, volume.encryption.secret)
         for volume in after.volumes
-        if volume.encryption and volume.id not in known
+        if volume.encryption and volume.id not in existing_ids
     ]

@@ -1,5 +1,13 @@
-"""Labels the volumes of a restore, and takes the restore up again when an executor finds it
-unfinished."""
+"""Labels the volumes of a restore, and repeats a restore that an executor finds unfinished.
+
+A restore fills the new volumes of a pod instance from a backup. Until it is complete, each volume
+contains a *mark*: a piece of JSON that names the backup. The executor starts no server on a marked
+volume, and reports the mark instead. So a half-restored volume is noticed even if the scheduler's
+records (the *ledger*) were lost or are outdated.
+
+Tasks can write to their volumes, so a mark cannot be trusted. If it is not safe to restore the
+backup that a mark names, the instance waits for an operator.
+"""
 
 from dataclasses import replace
 
@@ -17,70 +25,109 @@ from holdfast.core.records.half_restored import (
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import backup_task
+from holdfast.service.model import PodSpec, backup_task
 
-MOST_REPLACED = 50
+MAX_LABELLED_INSTANCES = 50
 """If more instances are restored together, each label names only the instance's own volume."""
 
 
 def restore_labels(ledger: Ledger, name: str) -> dict[str, str]:
-    """Return the labels for new volumes of the instance; none unless it is being restored."""
+    """Return the Mesos labels for new volumes of the instance; none unless it is being restored.
+
+    One label names the backup. A second label names one former volume of each instance that is
+    restored together with this instance. The labels survive a loss of the records.
+    """
     pod = ledger.pods.get(name)
     if pod is None or pod.source is None or not pod.source.snapshot:
         return {}
     labels = {RESTORE_LABEL: source_to_text(pod.source, ledger.service.name, name)}
-    if (own := former_data(ledger.retired.values(), ledger.intents, name)) is not None:
-        group = [left for left in ledger.retired.values() if left.group == own.group]
-        named = group if len(group) <= MOST_REPLACED else [own]
-        ids = (volume.id for left in named for volume in left.reservation.volumes[:1])
-        labels[REPLACES_LABEL] = ",".join(sorted(ids))
+    # A retired reservation is one that an instance has left, and that is kept with its volumes.
+    former = former_data(ledger.retired.values(), ledger.intents, name)
+    if former is None:
+        return labels
+    group = [retired for retired in ledger.retired.values() if retired.group == former.group]
+    if len(group) > MAX_LABELLED_INSTANCES:
+        group = [former]
+    volume_ids = [
+        retired.reservation.volumes[0].id for retired in group if retired.reservation.volumes
+    ]
+    labels[REPLACES_LABEL] = ",".join(sorted(volume_ids))
     return labels
 
 
 def restore_again(ledger: Ledger, name: str, mark: str, now: float) -> str | None:
-    """Act on a task that was refused because a volume has that mark. Return words for the log.
+    """Repeat the restore of an instance whose executor has refused a task because of `mark`.
 
-    If the records say that a server has run on the volumes, they are kept, and the backup goes into
-    new ones. Nothing is stopped for a mark.
+    Return a line for the log, or None if nothing was changed. No running task is stopped because of
+    a mark.
+
+    If the records say that a server has run on the volumes, they may have more data than a part of
+    the backup. Then the volumes are kept, and the backup goes into new volumes.
     """
     pod = ledger.pods[name]
-    held = pod.reservation
-    runs = any(task.state is TaskState.RUNNING for task in pod.tasks)
-    if held is None or runs or is_half_restored(pod) or ledger.rank(name) is None:
+    reservation = pod.reservation
+    has_running_task = any(task.state is TaskState.RUNNING for task in pod.tasks)
+    if reservation is None or has_running_task:
         return None
-    spec, source = ledger.service.pod(pod.type), _source(ledger, pod, mark)
-    served = any(task.reached and not spec.ends(task.name) for task in pod.tasks)
-    again = {task.name for task in spec.tasks if task.backup or not spec.ends(task.name)}
-    tasks = tuple(
-        replace(task, reached=None, run="", failures=0, not_before=0.0, failed=None)
-        if task.name in again
-        else task
-        for task in pod.tasks
-    )
-    before = pod.replaced or Predecessor(held.ip, held.hostname)
-    spared = {task: config for task, config in pod.spared.items() if task not in again}
-    pod = replace(pod, tasks=tasks, spared=spared, replaced=replace(before, source=source))
+    if is_half_restored(pod):  # the records know of the restore already
+        return None
+    if ledger.rank(name) is None:  # svc.yml no longer asks for the instance
+        return None
+
+    spec = ledger.service.pod(pod.type)
+    source = _backup_to_restore(ledger, pod, mark)
+    server_has_run = any(task.reached and not spec.ends(task.name) for task in pod.tasks)
+    predecessor = pod.replaced or Predecessor(reservation.ip, reservation.hostname)
+    pod = replace(_with_tasks_reset(pod, spec), replaced=replace(predecessor, source=source))
     ledger.put_pod(pod)
-    found = f"a volume of {name} is half restored"
-    if source == MARKED:
-        return f"{found}. It waits for an operator: see `holdfast explain`"
-    if served:  # the volumes may have more than a part of that backup
-        pod = replace(pod, replaced=replace(before, source=MARKED))
-        return f"{found}. {begin_with(ledger, pod, source, lambda: held.resource_id, now)}"
-    return f"{found}. The restore from backup {source.snapshot} begins again"
+
+    finding = f"a volume of {name} is half restored"
+    if source == MARKED:  # the placeholder for "no backup may be restored unasked"
+        return f"{finding}. It waits for an operator: see `holdfast explain`"
+    if server_has_run:
+        # With the placeholder as their source, the kept volumes do not count as a disposable part
+        # of that backup.
+        pod = replace(pod, replaced=replace(predecessor, source=MARKED))
+        restore_message = begin_with(ledger, pod, source, lambda: reservation.resource_id, now)
+        return f"{finding}. {restore_message}"
+    return f"{finding}. The restore from backup {source.snapshot} begins again"
 
 
-def _source(ledger: Ledger, pod: Pod, mark: str) -> BackupSource:
-    """Return the backup that the mark names, or MARKED if that must not be restored unasked."""
+def _with_tasks_reset(pod: Pod, spec: PodSpec) -> Pod:
+    """Return the record in which the backup tasks and the servers have yet to reach their goals."""
+    reset_names = {task.name for task in spec.tasks if task.backup or not spec.ends(task.name)}
+    tasks = []
+    for task in pod.tasks:
+        if task.name in reset_names:
+            task = replace(task, reached=None, run="", failures=0, not_before=0.0, failed=None)
+        tasks.append(task)
+    # Spared tasks count as done without a launch.
+    spared = {name: config_id for name, config_id in pod.spared.items() if name not in reset_names}
+    return replace(pod, tasks=tuple(tasks), spared=spared)
+
+
+def _backup_to_restore(ledger: Ledger, pod: Pod, mark: str) -> BackupSource:
+    """Return the backup that the mark names, or `UNKNOWN_BACKUP` if an operator must decide."""
     service = ledger.service
     source = source_from_text(mark, service.name, pod.name)
     if source is None or backup_task(source.backup) not in service.backups:
         return MARKED
-    labelled = source_from_text(made_for(pod), service.name, pod.name)
-    if source.service and (labelled is None or labelled.service != source.service):
-        return MARKED  # a task must not get the data of another service by writing a mark
+    # A task must not get the data of another service by writing a mark. Only the scheduler writes
+    # the label of a volume, so that label must name the same service.
+    labelled_source = source_from_text(made_for(pod), service.name, pod.name)
+    if source.service and (labelled_source is None or labelled_source.service != source.service):
+        return MARKED
+    # Some backups go into one instance, from which the others copy the data. While others run,
+    # such a restore would found a second cluster beside them.
     spec = service.pod(pod.type)
-    others = (ledger.pods.get(f"{pod.type}-{n}") for n in range(spec.count) if n != pod.index)
-    if source.fills_others(spec) and any(t.running for o in others if o for t in o.tasks):
-        return MARKED  # it would found a second cluster beside them
+    if source.fills_others(spec) and _has_running_peer(ledger, pod, spec):
+        return MARKED
     return source
+
+
+def _has_running_peer(ledger: Ledger, pod: Pod, spec: PodSpec) -> bool:
+    for index in range(spec.count):
+        peer = ledger.pods.get(f"{pod.type}-{index}")
+        if index != pod.index and peer is not None and any(task.running for task in peer.tasks):
+            return True
+    return False

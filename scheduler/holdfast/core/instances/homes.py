@@ -1,4 +1,12 @@
-"""What an instance had before a restore: its addresses, and its volumes."""
+"""Finds the address and the volumes that a pod instance had before a restore from a backup.
+
+A restore gives the instance new volumes, so the instance must be placed again. Its *home* is the
+host, IP address and ports at which it served before. The instance prefers to return there, because
+clients know that address.
+
+The volumes from before the restore are *retired*: they are kept until an operator destroys them.
+Messages name these volumes, so that the operator can undo the restore.
+"""
 
 from collections.abc import Container, Iterable
 from math import inf
@@ -10,53 +18,79 @@ from holdfast.mesos.messages import TaskState
 
 
 def home_of(pod: Pod) -> Home | None:
-    """Return where the instance served last; None if it has no place, and had none."""
-    held = pod.reservation
-    if pod.home is not None or held is None:
+    """Return where the instance served last; None if it has neither a home nor a reservation.
+
+    During a restore, the result stays the home from before that restore.
+    """
+    reservation = pod.reservation
+    if pod.home is not None or reservation is None:
         return pod.home
-    lost = any(task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
-    own = [task.ip for task in sorted(pod.tasks, key=lambda task: task.launched) if task.ip]
-    return Home(held.hostname, own[-1] if own else held.ip, held.ports, awaited=not lost)
+    is_agent_lost = any(
+        task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks
+    )
+    # On a container network, tasks have an address of their own. The latest launch counts.
+    task_ips = [task.ip for task in sorted(pod.tasks, key=lambda task: task.launched) if task.ip]
+    ip = task_ips[-1] if task_ips else reservation.ip
+    return Home(reservation.hostname, ip, reservation.ports, awaited=not is_agent_lost)
 
 
 def addresses(home: Home) -> list[str]:
-    """Return `IP:PORT` for each port, or the IP address alone."""
+    """Return `IP:PORT` for each port, or the IP address alone if there is no port."""
     host = f"[{home.ip}]" if ":" in home.ip else home.ip
-    return [f"{host}:{number}" for number in sorted({p.number for p in home.ports})] or [host]
+    port_numbers = sorted({port.number for port in home.ports})
+    return [f"{host}:{number}" for number in port_numbers] or [host]
 
 
 def restored_words(name: str, before: Home, after: Home) -> str:
-    """Say that an instance is restored, and whether its clients find it where it was."""
-    old, new = (", ".join(addresses(each)) for each in (before, after))
+    """Return the message that an instance is restored, and whether its address has changed."""
+    old = ", ".join(addresses(before))
+    new = ", ".join(addresses(after))
     if old == new:
         return f"{name} is restored, and has its former address {new}"
     return f"{name} is restored. Its address has CHANGED from {old} to {new} on {after.hostname}"
 
 
-def former_data(retired: Iterable[Retired], destroyed: Container[str], name: str) -> Retired | None:
-    """Return what the instance had before the restore that is under way; None if that is gone.
+def former_data(
+    all_retired: Iterable[Retired], ids_to_destroy: Container[str], name: str
+) -> Retired | None:
+    """Return the reservation with the volumes that the instance had before its current restore.
 
-    What an unfinished restore has left is passed over.
+    Return None if there are no such volumes, or if one of them is about to be destroyed.
     """
-    had = [
-        left
-        for left in retired
-        if left.pod == name and left.reason.code is CauseCode.FROM_BACKUP
-        if left.former.source is None and left.former.home is None
-    ]
-    last = max(had, key=lambda left: left.at, default=None)
-    volumes = last.reservation.volumes if last is not None else ()
-    return last if volumes and not any(volume.id in destroyed for volume in volumes) else None
+    candidates = []
+    for retired in all_retired:
+        if retired.pod != name or retired.reason.code is not CauseCode.FROM_BACKUP:
+            continue
+        # `former` is the instance's record at the time. Skip the volumes of an unfinished restore.
+        if retired.former.source is None and retired.former.home is None:
+            candidates.append(retired)
+    if not candidates:
+        return None
+    latest = max(candidates, key=lambda retired: retired.at)
+    volumes = latest.reservation.volumes
+    if not volumes or any(volume.id in ids_to_destroy for volume in volumes):
+        return None
+    return latest
 
 
 def former_replicated(volumes: Iterable[ReplicatedVolume], name: str) -> ReplicatedVolume | None:
-    """Return the same for an instance with replicated volumes: one of those that it had."""
-    had = [
-        (each.left.at or inf, each.id, each)  # the time is added at the end of this step
-        for each in volumes
-        if each.pod == name and each.left is not None and not each.left.interim
-        if each.left.reason.code is CauseCode.FROM_BACKUP
-    ]
-    latest = max((at for at, _, _ in had), default=None)
-    last = [each for at, _, each in sorted(had) if at == latest]
-    return last[0] if last and not any(each.destroy for each in last) else None
+    """Return one of the replicated volumes (Ceph images) that the instance had before its restore.
+
+    Return None if there are no such volumes, or if one of them is about to be destroyed.
+    """
+    volumes_by_retirement_time: dict[float, list[ReplicatedVolume]] = {}
+    for volume in volumes:
+        retirement = volume.left
+        # An interim volume is one of an unfinished restore.
+        if volume.pod != name or retirement is None or retirement.interim:
+            continue
+        if retirement.reason.code is CauseCode.FROM_BACKUP:
+            # A volume that was retired just now gets its time only at the end of the core's step.
+            retired_at = retirement.at or inf
+            volumes_by_retirement_time.setdefault(retired_at, []).append(volume)
+    if not volumes_by_retirement_time:
+        return None
+    latest_volumes = volumes_by_retirement_time[max(volumes_by_retirement_time)]
+    if any(volume.destroy for volume in latest_volumes):
+        return None
+    return min(latest_volumes, key=lambda volume: volume.id)

@@ -1,4 +1,15 @@
-"""Sizes the next volumes of an instance, and says in what they fall short of its present ones."""
+"""Sizes the next volumes of a pod instance, and warns if they are worse than the present ones.
+
+A replacement, a restore and a move give an instance new volumes, which follow the current svc.yml.
+The present volumes may be larger, or may be encrypted although svc.yml no longer asks for that.
+
+The size of a new volume is the largest of these: the size in svc.yml, a size that was requested for
+this instance (by a resize), and the present size if the new volume inherits it (`_inherits_size`).
+
+A volume is *local* (a persistent volume on one agent) or *replicated* (an image in Ceph, which
+outlives its agent). A *conversion* is a move from one kind to the other. The *ledger* has the
+records of the service, and the *evidence* has the measurements that executors have reported.
+"""
 
 from collections.abc import Iterator
 
@@ -12,77 +23,104 @@ from holdfast.core.records.stored_service import StoredService
 from holdfast.service.model import PodSpec
 
 
-def files_of(evidence: Evidence, volume: AnyVolume) -> int:
-    """Return the number of its files. It is 0 unless the volume has a file system of its own."""
-    measured = evidence.volumes.get(volume.id)
-    if measured is None or not volume.has_own_file_system:
-        return 0
-    return measured.inodes - measured.inodes_free
-
-
 def shortfalls(
-    known: StoredService, evidence: Evidence, name: str, copied: bool = False
+    records: StoredService, evidence: Evidence, name: str, copied: bool = False
 ) -> Iterator[str]:
-    """Yield a sentence for each new volume that would be plain, smaller or short of inodes.
+    """Yield a warning for each new volume that would be unencrypted, smaller or short of inodes.
 
-    Every command that gives the instance new volumes says these, and so does its question. A
-    volume that is `copied` by a move gets the size that its files need.
+    Each command that gives the instance new volumes shows these warnings, both in its request for
+    confirmation and in its reply. `copied` means that a move copies the data. A move sizes a volume
+    for its number of files, so inodes are no problem then.
     """
-    pod = known.pods.get(name)
-    spec = next((each for each in known.service.pods if pod and each.type == pod.type), None)
-    if pod is None or spec is None:
+    pod = records.pods.get(name)
+    if pod is None:
         return
-    sizes = {each.path: each.size_mb for each in spec.all_volumes}
-    converts = copied and name in known.moves and bool(known.moves[name].storage)
-    for volume in volumes_of(known, pod):
-        if volume.path not in sizes:
+    spec = next((spec for spec in records.service.pods if spec.type == pod.type), None)
+    if spec is None:
+        return
+    defined_mb_by_path = {volume.path: volume.size_mb for volume in spec.all_volumes}
+    is_conversion = copied and name in records.moves and bool(records.moves[name].storage)
+    for volume in volumes_of(records, pod):
+        if volume.path not in defined_mb_by_path:
             continue
         subject = f"The new volume {volume.path} of {name}"
-        size = max(sizes[volume.path], ordered_size(known.sizes, name, volume.path))
-        encrypted = spec.encryptions[volume.path] is not None
-        if volume.encryption is not None and not encrypted:
+
+        will_be_encrypted = spec.encryptions[volume.path] is not None
+        if volume.encryption is not None and not will_be_encrypted:
             yield f"{subject} is NOT encrypted, because svc.yml no longer asks for that"
-        if not converts and _keeps_size(volume, spec):
-            size = max(size, int(volume.size_mb))
-        elif size < int(volume.size_mb):
+
+        requested_mb = ordered_size(records.sizes, name, volume.path)
+        new_mb = max(defined_mb_by_path[volume.path], requested_mb)
+        if not is_conversion and _inherits_size(volume, spec):
+            new_mb = max(new_mb, int(volume.size_mb))
+        elif new_mb < int(volume.size_mb):
             yield (
                 f"{subject} may be SMALLER: the present one has {volume.size_mb:.0f} MB, and"
-                f" only {size} MB are asked for"
+                f" only {new_mb} MB are asked for"
             )
-        files, most = files_of(evidence, volume), size * FILES_PER_MB
-        if encrypted and spec.data_outlives_agent and files > most and not copied:
+
+        # The number of inodes of an encrypted replicated volume follows from its size.
+        has_inode_limit = will_be_encrypted and spec.data_outlives_agent
+        file_count = files_of(evidence, volume)
+        max_files = new_mb * FILES_PER_MB
+        if has_inode_limit and file_count > max_files and not copied:
             yield (
-                f"{subject} has inodes for only {most} files, and the present one has {files}"
-                " files. A larger `size` in svc.yml gives it more inodes"
+                f"{subject} has inodes for only {max_files} files, and the present one has"
+                f" {file_count} files. A larger `size` in svc.yml gives it more inodes"
             )
-
-
-def next_sizes(ledger: Ledger, name: str, spec: PodSpec) -> dict[str, int]:
-    """Return by path the MB of the volumes that a replacement or a restore gives the instance."""
-    has = volumes_of(ledger, ledger.pods.get(name))
-    kept = {each.path: int(each.size_mb) for each in has if _keeps_size(each, spec)}
-    return {
-        each.path: max(each.size_mb, ledger.ordered_size(name, each.path), kept.get(each.path, 0))
-        for each in spec.all_volumes
-    }
-
-
-def keep_sizes(ledger: Ledger, pod: Pod) -> None:
-    """Store the sizes that its successor inherits, because the same data comes onto its volumes."""
-    for spec in (each for each in ledger.service.pods if each.type == pod.type):
-        sizes = next_sizes(ledger, pod.name, spec)
-        for each in spec.all_volumes:
-            if sizes[each.path] > max(each.size_mb, ledger.ordered_size(pod.name, each.path)):
-                order = OrderedSize(sizes[each.path], 0.0)
-                ledger.put_sizes({size_key(pod.name, each.path): order})
-
-
-def _keeps_size(volume: AnyVolume, spec: PodSpec) -> bool:
-    """Return whether its successor inherits its size, which a conversion never does."""
-    return spec.data_outlives_agent if volume.outlives_agent else volume.can_grow
 
 
 def warnings(ledger: Ledger, name: str, copied: bool = False) -> str:
-    """Return the `shortfalls` as the end of an answer."""
-    found = shortfalls(ledger, ledger.observed.evidence, name, copied)
-    return "".join(f". {sentence}" for sentence in found)
+    """Return the `new_volume_warnings` as text to append to a reply; "" if there are none."""
+    sentences = shortfalls(ledger, ledger.observed.evidence, name, copied)
+    return "".join(f". {sentence}" for sentence in sentences)
+
+
+def next_sizes(ledger: Ledger, name: str, spec: PodSpec) -> dict[str, int]:
+    """Return the size in MB, by path, of the volumes that a replacement or a restore creates."""
+    inherited_mb_by_path = {
+        volume.path: int(volume.size_mb)
+        for volume in volumes_of(ledger, ledger.pods.get(name))
+        if _inherits_size(volume, spec)
+    }
+    sizes = {}
+    for volume_spec in spec.all_volumes:
+        path = volume_spec.path
+        requested_mb = ledger.ordered_size(name, path)
+        sizes[path] = max(volume_spec.size_mb, requested_mb, inherited_mb_by_path.get(path, 0))
+    return sizes
+
+
+def keep_sizes(ledger: Ledger, pod: Pod) -> None:
+    """Store the inherited sizes as requested sizes, before the instance leaves its volumes.
+
+    The new volumes need the same room, because the same data comes onto them.
+    """
+    spec = next((spec for spec in ledger.service.pods if spec.type == pod.type), None)
+    if spec is None:
+        return
+    sizes = next_sizes(ledger, pod.name, spec)
+    for volume_spec in spec.all_volumes:
+        path = volume_spec.path
+        mb_without_inheritance = max(volume_spec.size_mb, ledger.ordered_size(pod.name, path))
+        if sizes[path] > mb_without_inheritance:
+            ledger.put_sizes({size_key(pod.name, path): OrderedSize(sizes[path], 0.0)})
+
+
+def files_of(evidence: Evidence, volume: AnyVolume) -> int:
+    """Return the number of files in a volume; 0 unless it has a measured file system of its own."""
+    measurement = evidence.volumes.get(volume.id)
+    if measurement is None or not volume.has_own_file_system:
+        return 0
+    return measurement.inodes - measurement.inodes_free
+
+
+def _inherits_size(volume: AnyVolume, spec: PodSpec) -> bool:
+    """Return whether the volume that succeeds `volume` gets at least the same size.
+
+    A replicated volume passes its size on if `spec` still asks for replicated volumes. A local
+    volume does if it is of a type that can grow. In a conversion, the caller ignores the result.
+    """
+    if volume.outlives_agent:
+        return spec.data_outlives_agent
+    return volume.can_grow

@@ -1,37 +1,61 @@
-"""Finds the files that a running instance keeps outside its volumes, which a stop would erase.
+"""Finds the files of a running pod instance that no volume keeps, so that a stop would erase them.
 
-Those are also the open files of a volume whose directory is gone.
+There are two cases:
+
+- The container image declares a path for its data (`VOLUME`), but the instance was launched without
+  a volume there. The files exist only in the container.
+- The directory of a persistent volume has vanished from the agent, while a server still has its
+  files open. The open files may be the last copy of the data.
+
+In both cases the scheduler refuses to stop the instance on purpose, unless an operator forces it.
 """
 
-from collections.abc import Container
+from collections.abc import Container, Sequence
 
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.stored_service import Records
 from holdfast.mesos.messages import TaskState
 from holdfast.service.image_volumes import erased_by_stop, relies_on_image, rescue
 
 
-def why_stop_erases(known: Records, pod: Pod, tasks: Container[str] | None = None) -> str:
-    """Return which files a stop of these tasks, by default all, would erase; "" if none.
+def why_stop_erases(records: Records, pod: Pod, task_names: Container[str] | None = None) -> str:
+    """Return which files a stop of these tasks would erase; "" if it erases none.
 
-    A pod that has only commands and no `mounts` may ignore its image's paths, and is not held up.
+    Without `task_names`, all tasks of the instance stop.
     """
-    wanted = next((spec for spec in known.service.pods if spec.type == pod.type), None)
-    for task in (t for t in pod.tasks if t.running and (tasks is None or t.name in tasks)):
-        launched = known.configs[task.config_id].pod(pod.type)
-        is_guarded = relies_on_image(launched) and not launched.ends(task.name)
-        if is_guarded and (paths := erased_by_stop(launched, wanted or launched)):
+    tasks = [task for task in pod.tasks if task_names is None or task.name in task_names]
+    return _why_image_paths_are_lost(records, pod, tasks) or _why_last_copy(records, pod, tasks)
+
+
+def _why_image_paths_are_lost(records: Records, pod: Pod, tasks: Sequence[Task]) -> str:
+    """Return in which data paths of its image a running server has no volume; "" if in none.
+
+    A pod that only runs its own commands and has no `mounts` may not use the paths of its image at
+    all. Its stop is not held up.
+    """
+    target_spec = next((spec for spec in records.service.pods if spec.type == pod.type), None)
+    for task in tasks:
+        if not task.running:
+            continue
+        launched_spec = records.configs[task.config_id].pod(pod.type)
+        if not relies_on_image(launched_spec) or launched_spec.ends(task.name):
+            continue
+        if paths := erased_by_stop(launched_spec, target_spec or launched_spec):
             why = f"a stop would ERASE the files of {pod.name} in {paths}, which no volume keeps"
             return f"{why}. {rescue(pod.name)}"
-    return _why_last_copy(known, pod, tasks)
+    return ""
 
 
-def _why_last_copy(known: Records, pod: Pod, tasks: Container[str] | None) -> str:
-    for volume in (each for each in pod.local_volumes if each.vanished is not None):
-        for task in (t for t in pod.tasks if tasks is None or t.name in tasks):
-            ends = known.configs[task.config_id].pod(pod.type).ends(task.name)
+def _why_last_copy(records: Records, pod: Pod, tasks: Sequence[Task]) -> str:
+    """Return which server may have the open files of a vanished volume; "" if none may."""
+    for volume in pod.local_volumes:
+        vanished_at = volume.vanished
+        if vanished_at is None:
+            continue
+        for task in tasks:
+            is_one_off = records.configs[task.config_id].pod(pod.type).ends(task.name)
             runs = task.state is TaskState.RUNNING and not (task.stopping or task.paused)
-            if runs and not ends and task.launched < (volume.vanished or 0.0):
+            if runs and not is_one_off and task.launched < vanished_at:
                 return (
                     f"the directory of volume {volume.path} is gone, so the open files of"
                     f" {task.name} may be the LAST COPY. First put the directory back, or save the"

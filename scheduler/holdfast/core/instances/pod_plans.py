@@ -1,5 +1,14 @@
-"""The plans for single pod instances: `replace`, for one that takes over from another one, and
-`decommission`, for one that is about to go. Each has the phases of the plan for its type."""
+"""Derives the steps that set up a replaced pod instance, or that prepare its removal.
+
+svc.yml may define two plans that the scheduler runs for one instance at a time:
+
+- `replace` sets up an instance that starts anew with empty volumes. For example, it may run a task
+  that joins the existing cluster, where the first deployment ran a task that founds the cluster.
+- `decommission` runs before an instance is removed for good, for example to hand its data over.
+
+An instance gets the steps of the phases for its pod type. A *step* names the tasks that start
+together. A task with the goal RUNNING is a *server*; the other tasks are *one-off* tasks.
+"""
 
 from collections.abc import Collection, Mapping
 
@@ -9,88 +18,113 @@ from holdfast.core.records.step_status import least, planned_tasks, recovery_of
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, backup_task
 
 REPLACE = "replace"
+"""The name of the plan in svc.yml that sets up a replaced instance."""
+
 LEAVE = "decommission"
-"""Names of plans in svc.yml; the second also marks the tasks that were launched by it."""
+"""The name of the plan in svc.yml that runs before a removal, and the `run` of its tasks."""
 
 Steps = tuple[tuple[str, ...], ...]
+"""The steps of one instance in their order, each as the names of its tasks."""
 
 
 def replace_steps(service: ServiceSpec, pod: Pod | None) -> Steps:
-    """Return how an instance that was deployed is made anew: from a backup, as `replace` says, or
-    else in the steps of the deploy plan.
+    """Return the steps that set up an instance after it has left its volumes.
 
-    Nothing if it is not being replaced, or if one step deploys all of it.
+    These are the steps of a restore from a backup, or else those of the plan `replace`, or else
+    those of the deploy plan. The result is empty if the instance needs no special steps: it is not
+    being replaced, it was never deployed, or the deploy plan starts all its tasks in one step.
     """
     if pod is None or pod.replaced is None:
         return ()
     if pod.source is not None:
-        # Whatever is ordered meanwhile: nothing serves before its data is there.
+        # A restore overrides all plans and commands: no server starts before its data is there.
         return _restore_steps(service, pod, pod.source.backup)
     if pod.deployed is None:
         return ()
     steps = service.steps_in(REPLACE, pod.type, pod.index)
     if steps:
         return steps
-    deploy = service.steps_in(service.deploy.name, pod.type, pod.index)
-    return deploy if len(deploy) > 1 else ()
+    deploy_steps = service.steps_in(service.deploy.name, pod.type, pod.index)
+    return deploy_steps if len(deploy_steps) > 1 else ()
 
 
 def _restore_steps(service: ServiceSpec, pod: Pod, backup: str) -> Steps:
-    """The data first, then what runs for ever: what prepares volumes would be done over the data.
+    """Return a step that restores the data, followed by the servers in the deploy plan's order.
 
-    Should svc.yml not have the backup any more, the instance waits: it never begins without data.
+    The one-off tasks of the deploy plan are left out, because they would prepare the volumes on top
+    of the restored data. If svc.yml no longer has the backup, the instance waits at the first step.
+    It never starts without its data.
     """
-    forever = {t.name for t in service.pod(pod.type).tasks if t.goal is Goal.RUNNING}
-    deploy = service.steps_in(service.deploy.name, pod.type, pod.index)
-    servers = (tuple(name for name in step if name in forever) for step in deploy)
-    return ((backup_task(backup),), *filter(None, servers))
+    server_names = {task.name for task in service.pod(pod.type).tasks if task.goal is Goal.RUNNING}
+    steps: list[tuple[str, ...]] = [(backup_task(backup),)]
+    for deploy_step in service.steps_in(service.deploy.name, pod.type, pod.index):
+        servers = tuple(name for name in deploy_step if name in server_names)
+        if servers:
+            steps.append(servers)
+    return tuple(steps)
 
 
 def leave_steps(service: ServiceSpec, pod: Pod) -> Steps:
-    """Return what is launched in an instance before it is ended for good."""
+    """Return the steps that run in an instance before it is removed for good."""
     return service.steps_in(LEAVE, pod.type, pod.index)
 
 
 def spared_tasks(service: ServiceSpec, pod: Pod, finished: Mapping[str, str]) -> dict[str, str]:
-    """Return what an instance has `finished` that its successor does not do, as `replace` says."""
+    """Return the `finished` tasks that are not repeated, because the plan `replace` omits them.
+
+    Both mappings have, by task name, the id of the definition with which the task finished. The
+    result is empty if the instance was never deployed, or if that plan has no steps for it.
+    """
     steps = service.steps_in(REPLACE, pod.type, pod.index)
     if pod.deployed is None or not steps:
         return {}
-    again = {name for step in steps for name in step}
-    return {name: done for name, done in finished.items() if name not in again}
+    repeated = {name for step in steps for name in step}
+    return {name: config_id for name, config_id in finished.items() if name not in repeated}
 
 
 def has_taken_over(service: ServiceSpec, pod: Pod) -> bool:
-    """Return whether a replaced instance has all of its predecessor's goals behind it."""
+    """Return whether each task that sets up a replaced instance has reached its goal."""
     steps = replace_steps(service, pod) or (planned_tasks(service, pod.type, pod.index),)
-    return all(
-        (task := pod.task(name)) is not None and task.reached for step in steps for name in step
-    )
+    for step in steps:
+        for name in step:
+            task = pod.task(name)
+            if task is None or not task.reached:
+                return False
+    return True
 
 
-def has_left(spec: PodSpec, pod: Pod, tasks: Collection[str], now: float) -> bool:
-    """Return whether all of them that end by themselves have, in an instance that leaves."""
-    forever = {task.name for task in spec.tasks if task.goal is Goal.RUNNING}
-    ending = [name for name in tasks if name not in forever]
-    return single_status(spec, pod, ending, LEAVE, now) is Status.COMPLETE
+def has_left(spec: PodSpec, pod: Pod, task_names: Collection[str], now: float) -> bool:
+    """Return whether all one-off tasks of a step of the plan `decommission` have finished."""
+    server_names = {task.name for task in spec.tasks if task.goal is Goal.RUNNING}
+    one_off_names = [name for name in task_names if name not in server_names]
+    return single_status(spec, pod, one_off_names, LEAVE, now) is Status.COMPLETE
 
 
-def single_status(spec: PodSpec, pod: Pod, tasks: Collection[str], run: str, now: float) -> Status:
-    """Return the status of a step: tasks that run for ever run now, others have ended in this
-    `run`."""
-    known = {task.name: task for task in spec.tasks}
+def single_status(
+    spec: PodSpec, pod: Pod, task_names: Collection[str], run: str, now: float
+) -> Status:
+    """Return the status of a step, which is the status of its least advanced task.
+
+    The step is complete when its servers run and its one-off tasks have finished. `run` names the
+    execution of a plan in which they must have finished; "" accepts any execution.
+    """
+    goal_by_name = {task.name: task.goal for task in spec.tasks}
     return least(
-        _status(known[name].goal, pod.task(name), run, now) if name in known else Status.PENDING
-        for name in tasks
+        _task_status(goal_by_name[name], pod.task(name), run, now)
+        if name in goal_by_name
+        else Status.PENDING
+        for name in task_names
     )
 
 
-def _status(goal: Goal, task: Task | None, run: str, now: float) -> Status:
-    if task is not None and goal is not Goal.RUNNING:
-        if task.reached is not None and (not run or task.run == run):
-            return Status.COMPLETE
-        if task.live and task.stopping is None and run and task.run != run:
-            return Status.PENDING
-        status = recovery_of(task, now)
-        return Status.STARTED if status is Status.COMPLETE else status
-    return recovery_of(task, now)
+def _task_status(goal: Goal, task: Task | None, run: str, now: float) -> Status:
+    if task is None or goal is Goal.RUNNING:
+        return recovery_of(task, now)
+    belongs_to_run = not run or task.run == run
+    if task.reached is not None and belongs_to_run:
+        return Status.COMPLETE
+    if task.live and task.stopping is None and not belongs_to_run:
+        return Status.PENDING  # another plan has launched the task
+    # Running is enough for a server, but a one-off task is complete only when it has finished.
+    status = recovery_of(task, now)
+    return Status.STARTED if status is Status.COMPLETE else status

@@ -1,4 +1,12 @@
-"""Keeps an instance running while its next launch has an image that could not be checked."""
+"""Keeps a pod instance running while its next launch would use an image that was not checked.
+
+When the scheduler accepts a definition (a version of svc.yml), it asks the registry about each
+container image. If it cannot reach the registry, the image stays *unchecked*. The name may then be
+wrong, and an instance that is stopped for the update might never start again. So the stop waits,
+unless the image has already run in this service, or the operator's policy exempts it.
+
+The *ledger* has all records of the service in memory.
+"""
 
 from collections.abc import Iterator
 
@@ -11,40 +19,47 @@ from holdfast.service.image_pins import UNCHECKED
 from holdfast.service.model import PodSpec, ServiceSpec
 
 
-def types_that_ran(known: StoredService, definition: ServiceSpec) -> frozenset[str]:
-    """Return the pod types that have run with the image that the definition gives them.
-
-    Agents could pull and start those images, which is all that a check would show.
-    """
-    wanted = {pod.type: pod.image for pod in definition.pods if pod.image is not None}
-    ran = (spec for spec in _specs_that_ran(known) if spec.type in wanted)
-    return frozenset(spec.type for spec in ran if spec.image_reference == wanted[spec.type])
-
-
-def _specs_that_ran(known: StoredService) -> Iterator[PodSpec]:
-    """Yield the pods of the last complete deployment, and those whose tasks reached their goal."""
-    configs = known.configs
-    if known.deployed is not None and known.deployed in configs:
-        yield from (spec for spec in configs[known.deployed].pods if spec.count)
-    for pod in (known.kinds if isinstance(known, Ledger) else PodKinds(known.pods)).samples():
-        for config_id in {task.reached for task in pod.tasks}:
-            if config_id is not None and config_id in configs:
-                yield from (spec for spec in configs[config_id].pods if spec.type == pod.type)
-
-
 def why_image_may_fail(ledger: Ledger, pod: Pod, config_id: str) -> str | None:
-    """Return why the instance must not stop for a launch with that configuration."""
+    """Return why the instance must not stop for a launch of that definition; None if it may."""
     definition = ledger.configs[config_id]
-    spec = next((each for each in definition.pods if each.type == pod.type), None)
+    spec = next((spec for spec in definition.pods if spec.type == pod.type), None)
     if spec is None or spec.image is None or spec.pin != UNCHECKED:
         return None
     if pod.tasks and is_ours(pod) and ledger.spec_of(pod).image_reference == spec.image:
+        return None  # the instance was launched with the same image
+    if ledger.guardrails.policy.images.exempts(spec.image):
         return None
-    policy = ledger.guardrails.policy
-    if policy.images.exempts(spec.image) or pod.type in types_that_ran(ledger, definition):
+    if pod.type in types_that_ran(ledger, definition):
         return None
     return (
         f"the scheduler could not check the image {spec.image}, so {pod.name} may not start again."
         " To check it again, type `holdfast update start SVC_YML`. If only agents reach the"
         " registry, list the image under `images.exempt` in the policy"
     )
+
+
+def types_that_ran(records: StoredService, definition: ServiceSpec) -> frozenset[str]:
+    """Return the pod types that have already run with the image that `definition` gives them.
+
+    Agents were able to pull and start those images. A check would show no more than that.
+    """
+    image_by_type = {spec.type: spec.image for spec in definition.pods if spec.image is not None}
+    return frozenset(
+        spec.type
+        for spec in _specs_that_ran(records)
+        if spec.type in image_by_type and spec.image_reference == image_by_type[spec.type]
+    )
+
+
+def _specs_that_ran(records: StoredService) -> Iterator[PodSpec]:
+    """Yield the specs of the last complete deployment, and those with which a task has come up."""
+    configs = records.configs
+    if records.deployed is not None and records.deployed in configs:
+        yield from (spec for spec in configs[records.deployed].pods if spec.count)
+    # Alike instances are grouped into kinds. One sample of each kind saves a loop over thousands.
+    kinds = records.kinds if isinstance(records, Ledger) else PodKinds(records.pods)
+    for pod in kinds.samples():
+        # `reached` is the id of the definition with which a task last reached its goal.
+        for config_id in {task.reached for task in pod.tasks}:
+            if config_id is not None and config_id in configs:
+                yield from (spec for spec in configs[config_id].pods if spec.type == pod.type)

@@ -1,14 +1,18 @@
-"""The volumes of an instance, whatever their kind.
+"""Gives uniform access to the volumes of pod instances, whatever their kind.
 
-A local volume is part of a reservation, and a replicated one has a record of its own. Both records
-answer the same questions, so most code needs neither their kind nor a copy of them:
+A *local* volume is a persistent volume on one agent, and its record is part of a reservation. A
+*replicated* volume is an image in a storage such as Ceph, and has a record of its own. The volumes
+that one instance uses are all of one kind. A *retired* volume is one that its instance has left,
+for example in a replacement. It is kept until an operator destroys it.
 
-- what it is: `id`, `path`, `size_mb`, `encryption`;
-- its state and place: `created`, `vanished`, `fault`, `storage`;
-- whether tasks see it: `is_mounted_in` an instance, `is_mounted_under` a definition;
-- what it can do: `outlives_agent`, `can_grow`, `grows_in_use`, `can_shrink`, `has_own_file_system`.
+Both kinds of record have the following members, so most code need not know the kind:
 
-The volumes that an instance uses are all of one kind.
+- identity: `id`, `path`, `size_mb`, `encryption`;
+- state and location: `created`, `vanished`, `fault`, `storage`;
+- visibility to tasks: `is_mounted_in` an instance, `is_mounted_under` a definition;
+- abilities: `outlives_agent`, `can_grow`, `grows_in_use`, `can_shrink`, `has_own_file_system`.
+
+The *ledger* has all records of the service in memory. A `StoredService` is a ledger or a snapshot.
 """
 
 from collections.abc import Iterator
@@ -22,87 +26,119 @@ from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.stored_service import StoredService
 
 AnyVolume = Volume | ReplicatedVolume
+"""The record of a local or a replicated volume."""
 
 
-def volumes_of(known: StoredService, pod: Pod | None) -> tuple[AnyVolume, ...]:
-    """Return the volumes that the instance uses.
+def volumes_of(records: StoredService, pod: Pod | None) -> tuple[AnyVolume, ...]:
+    """Return the volumes that the instance uses; none if `pod` is None.
 
-    Just after `--rebuild`, a replicated volume has no record until its storage has answered. It is
-    left out here, but `Pod.volume_ids` has it.
+    Just after `--rebuild` has reconstructed lost records, a replicated volume has no record until
+    its storage has answered. Such a volume is left out here, but `Pod.volume_ids` has its id.
     """
     if pod is None:
         return ()
-    if pod.replicated:
-        return (*pod.local_volumes, *filter(None, map(known.replicas.volumes.get, pod.replicated)))
-    return pod.local_volumes
+    if not pod.replicated:
+        return pod.local_volumes
+    replicated_by_id = records.replicas.volumes
+    replicated = [replicated_by_id[id_] for id_ in pod.replicated if id_ in replicated_by_id]
+    return (*pod.local_volumes, *replicated)
 
 
-def find_in_use(ledger: Ledger, id_: str) -> tuple[str, AnyVolume] | None:
-    """Return the instance that uses a volume, and the volume."""
-    if (name := ledger.index.volumes.get(id_)) is not None:
-        return name, next(each for each in ledger.pods[name].local_volumes if each.id == id_)
-    volume = ledger.replicated.volumes.get(id_)
-    return (volume.pod, volume) if volume is not None and volume.left is None else None
+def find_in_use(ledger: Ledger, volume_id: str) -> tuple[str, AnyVolume] | None:
+    """Return the name of the instance that uses a volume, and the volume; None if it is unused."""
+    name = ledger.index.volumes.get(volume_id)
+    if name is not None:
+        local_volumes = ledger.pods[name].local_volumes
+        return name, next(volume for volume in local_volumes if volume.id == volume_id)
+    replicated = ledger.replicated.volumes.get(volume_id)
+    if replicated is None or replicated.left is not None:  # unknown, or retired
+        return None
+    return replicated.pod, replicated
 
 
-def recorded_volumes(known: StoredService) -> dict[str, AnyVolume]:
-    """Return by id the volumes that instances use or have left, and all other replicated ones."""
-    found: dict[str, AnyVolume] = dict(known.replicas.volumes)
-    for pod in (*known.pods.values(), *(left.former for left in known.retired.values())):
-        found |= {volume.id: volume for volume in pod.local_volumes}
-    return found
+def recorded_volumes(records: StoredService) -> dict[str, AnyVolume]:
+    """Return by id all replicated volumes, and the local volumes that are in use or retired."""
+    volumes: dict[str, AnyVolume] = dict(records.replicas.volumes)
+    former_pods = (retired.former for retired in records.retired.values())
+    for pod in (*records.pods.values(), *former_pods):
+        volumes |= {volume.id: volume for volume in pod.local_volumes}
+    return volumes
 
 
 def put_volume(ledger: Ledger, name: str, volume: AnyVolume) -> None:
-    """Store the changed record of a volume that the instance uses."""
+    """Store the changed record of a volume that the instance `name` uses."""
     if isinstance(volume, ReplicatedVolume):
         ledger.replicated.put(volume)
         return
     pod = ledger.pods[name]
     assert pod.reservation is not None
-    volumes = tuple(volume if each.id == volume.id else each for each in pod.local_volumes)
+    volumes = tuple(volume if old.id == volume.id else old for old in pod.local_volumes)
     ledger.put_pod(replace(pod, reservation=replace(pod.reservation, volumes=volumes)))
 
 
 class RetiredVolume(NamedTuple):
-    """It was `used` if a task has run on it. `destroy` says that its destruction is ordered."""
+    """A volume of either kind that its instance has left."""
 
     pod: str
+    """The name of the instance."""
     volume: AnyVolume
+    """The record of the volume."""
     reason: Cause
+    """Why the instance has left the volume."""
     used: bool
+    """Whether a task has run on the volume."""
     destroy: bool
+    """Whether the destruction of the volume has been requested."""
 
 
-def retired_volumes(known: StoredService) -> Iterator[RetiredVolume]:
-    """Yield the volumes that instances have left, and that are not forgotten."""
-    for left in known.retired.values():
-        used = left.reason.code is not CauseCode.NEVER_STARTED
-        for volume in left.reservation.volumes:
-            yield RetiredVolume(left.pod, volume, left.reason, used, volume.id in known.intents)
-    for each in sorted(known.replicas.volumes.values(), key=lambda each: (each.pod, each.id)):
-        if each.left is not None and not each.foreign:
-            yield RetiredVolume(each.pod, each, each.left.reason, each.used, each.destroy)
+def retired_volumes(records: StoredService) -> Iterator[RetiredVolume]:
+    """Yield the retired volumes that still have a record, the local volumes first."""
+    for retired in records.retired.values():
+        was_used = retired.reason.code is not CauseCode.NEVER_STARTED
+        for local in retired.reservation.volumes:
+            is_to_destroy = local.id in records.intents
+            yield RetiredVolume(retired.pod, local, retired.reason, was_used, is_to_destroy)
+    replicated = records.replicas.volumes.values()
+    for volume in sorted(replicated, key=lambda volume: (volume.pod, volume.id)):
+        if volume.left is not None and not volume.foreign:
+            yield RetiredVolume(volume.pod, volume, volume.left.reason, volume.used, volume.destroy)
 
 
 class Departure(NamedTuple):
-    """An instance has left its data. `used` is whether it ran on volumes; `volume` keeps it."""
+    """The event that an instance has left its data, for example in a replacement or a restore."""
 
     pod: str
+    """The name of the instance."""
     at: float
+    """When the instance left the data, in seconds since the epoch."""
     code: CauseCode
+    """Why the instance left the data."""
     used: bool
+    """Whether the instance had run on volumes."""
     volume: str
+    """The id of a retired volume that keeps the data; "" if there is none to return to."""
 
 
-def departures(known: StoredService, now: float = 0.0) -> Iterator[Departure]:
-    """Yield those that are still on record. One that has not got its time yet is dated `now`."""
-    for each in known.retired.values():
-        if each.reason.code not in OF_MOVES and not each.former.replicated:
-            ids = each.former.volume_ids
-            kept = ids[0] if ids and each.former.source is None else ""
-            yield Departure(each.pod, each.at, each.reason.code, bool(ids and each.tasks), kept)
-    for id_, volume in sorted(known.replicas.volumes.items()):
-        if (left := volume.left) is not None and not volume.foreign:
-            kept = id_ if volume.used and not (left.partial or volume.destroy) else ""
-            yield Departure(volume.pod, left.at or now, left.reason.code, volume.used, kept)
+def departures(records: StoredService, now: float = 0.0) -> Iterator[Departure]:
+    """Yield the departures that the records of retired reservations and volumes still show.
+
+    A replicated volume that was retired just now has no time yet. Its departure is dated `now`.
+    """
+    for retired in records.retired.values():
+        former = retired.former
+        # A move takes the data along. Replicated volumes are covered by the second loop.
+        if retired.reason.code in OF_MOVES or former.replicated:
+            continue
+        volume_ids = former.volume_ids
+        was_being_restored = former.source is not None
+        kept_id = volume_ids[0] if volume_ids and not was_being_restored else ""
+        was_used = bool(volume_ids and retired.tasks)
+        yield Departure(retired.pod, retired.at, retired.reason.code, was_used, kept_id)
+    for volume_id, volume in sorted(records.replicas.volumes.items()):
+        retirement = volume.left
+        if retirement is None or volume.foreign:
+            continue
+        keeps_data = volume.used and not retirement.partial and not volume.destroy
+        kept_id = volume_id if keeps_data else ""
+        left_at = retirement.at or now
+        yield Departure(volume.pod, left_at, retirement.reason.code, volume.used, kept_id)
