@@ -188,10 +188,10 @@ def _catch_up_from_nothing(twin: Core, now: float) -> bool:
     del twin._catch_up
     parts, ledger = twin._parts, twin.ledger
     gate, down = parts.gate, parts.gate.down
-    former = parts.coordinator.queue._changes, down._unnoted
+    former = parts.coordinator.queue._changes, down._pending
     followers = ledger.changes._followers
     followers[:] = [e for e in followers if all(e is not old for old in former)]
-    down.serviced, down.by_type, down._unnoted = frozenset(), {}, ledger.changes.follow()
+    down.serviced, down.by_type, down._pending = frozenset(), {}, ledger.changes.follow()
     gate.failing, gate.reconciled = {}, False
     parts.coordinator.__class__ = ForgetfulAgenda
     parts.coordinator.__init__(
@@ -244,7 +244,7 @@ def compare_watchers(core: Core, now: float) -> None:
         if task.running and task.name in ledger.spec_of(pod).vital_tasks
     }
     _same("unready", parts.gate.unready(now), unready)
-    heard = {name: parts.gate.overdue._last_heard(pod) for name, pod in ledger.pods.items()}
+    heard = {name: parts.gate.overdue._silent_since(pod) for name, pod in ledger.pods.items()}
     overdue = {name: at for name, at in heard.items() if now >= at + OVERDUE_SECONDS}
     _same("overdue", dict(parts.gate.overdue.instances(now)), overdue)
     if core._session.connected and not parts.uninstall.done:

@@ -1,11 +1,17 @@
-"""Words the advice to replace an instance, so that it says what the command needs."""
+"""Phrases with which messages advise an operator on how to recover a failed pod instance."""
 
 WAYS_OUT = "`holdfast recover` shows the ways out"
-"""How a reason refers to the ranked remedies, instead of naming one of them."""
+"""Refers the operator to the ranked list of remedies, for a message that names no single remedy."""
 
 
 def replace_command(name: str, is_checked: bool) -> str:
-    """Return the command that replaces an instance. A disruption check is asked also about one that
-    is down, and may say no for that very reason."""
+    """Return the command line that starts the instance `name` anew with empty volumes.
+
+    A *disruption check* is a URL or shell command in svc.yml that must approve each deliberate stop
+    of an instance. The check is also asked about an instance that is down, and may refuse for that
+    very reason. So with `has_disruption_check`, the text adds how to override the check.
+    """
     command = f"`holdfast pod replace {name}`"
-    return f"{command} (with --force if its disruption check refuses)" if is_checked else command
+    if is_checked:
+        return f"{command} (with --force if its disruption check refuses)"
+    return command

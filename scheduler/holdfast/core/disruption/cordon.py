@@ -1,7 +1,11 @@
-"""Closes hosts for maintenance and opens them again, as operators order.
+"""Starts and ends the maintenance of a host, for `holdfast maintenance start` and `end`.
 
-On a closed host instances are stopped as `max-unavailable` allows and wait there with their data;
-nothing new is placed on it, nor where Mesos' schedule has planned maintenance.
+A host in maintenance has a *cordon*, a record in the *ledger* (the service's records in memory).
+The plans stop the pod instances on that host, as `max-unavailable` allows. The instances keep their
+volumes there, and start again when the maintenance ends.
+
+No new instance is placed on a host that has a cordon, that is being *evacuated* (all instances move
+away), or that Mesos' maintenance schedule takes down soon.
 """
 
 from collections.abc import Container
@@ -16,17 +20,20 @@ from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import Unavailability
 
 HORIZON_SECONDS = 3600.0
-"""An agent that goes away within this time is no place for a new instance."""
+"""An agent whose planned maintenance begins within this time gets no new instance."""
+
+_MAX_HOSTNAME_LENGTH = 253
+"""The limit of DNS."""
 
 
 def refuse_bad_hostname(hostname: str) -> None:
     """Raise Invalid if no agent can have that name."""
-    if not hostname or "/" in hostname or len(hostname) > 253:
+    if not hostname or "/" in hostname or len(hostname) > _MAX_HOSTNAME_LENGTH:
         raise Invalid(f"{hostname!r} is not a valid host name; nothing was changed")
 
 
 def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
-    """Close the host; what is there is stopped in turn. Returns the words for the operator."""
+    """Store a cordon for the host, and return the message for the operator."""
     refuse_bad_hostname(hostname)
     if hostname in ledger.cordons:
         raise Conflict(f"{hostname} is already in maintenance; nothing was changed")
@@ -37,32 +44,38 @@ def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
             f"{hostname} is in maintenance: nothing starts there. No pod of this service is there"
             " now; `holdfast pod status` shows the names of agents"
         )
-    data = "The data stays there"
+    about_data = "The data stays there"
     if all(ledger.pods[name].data_outlives_agent for name in names):
-        data = "The data is in its storage, so with --move they run elsewhere meanwhile"
+        about_data = "The data is in its storage, so with --move they run elsewhere meanwhile"
     return (
         f"{hostname} is in maintenance: {', '.join(sorted(names))} will be stopped, within"
-        f" max-unavailable. {data}. `holdfast maintenance show` shows when all are"
+        f" max-unavailable. {about_data}. `holdfast maintenance show` shows when all are"
         f" stopped, `holdfast maintenance end {hostname}` starts them again"
     )
 
 
 def end_maintenance(ledger: Ledger, hostname: str) -> str:
-    """Open the host again: its instances start there on their volumes."""
+    """Remove the cordon of the host, and return the message for the operator."""
     if hostname not in ledger.cordons:
-        known = (*ledger.cordons, *ledger.evacuations)
-        near = "".join(f". Did you mean {h}?" for h in get_close_matches(hostname, known, 1))
-        raise NotFound(f"{hostname} is not in maintenance; nothing was changed{near}")
+        closed_hosts = (*ledger.cordons, *ledger.evacuations)
+        similar_hosts = get_close_matches(hostname, closed_hosts, n=1)
+        hint = f". Did you mean {similar_hosts[0]}?" if similar_hosts else ""
+        raise NotFound(f"{hostname} is not in maintenance; nothing was changed{hint}")
     ledger.drop_cordon(hostname)
     names = ledger.names_on_host(hostname)
-    what = f"{', '.join(sorted(names))} will start there again" if names else "it can be used again"
-    return f"the maintenance of {hostname} has ended: {what}"
+    effect = "it can be used again"
+    if names:
+        effect = f"{', '.join(sorted(names))} will start there again"
+    return f"the maintenance of {hostname} has ended: {effect}"
 
 
 def closed(
     ledger: Ledger, hostname: str, planned: Unavailability | None = None, now: float = 0.0
 ) -> Refusal | None:
-    """Return why nothing new is placed on the host; `planned` is its window in Mesos' schedule."""
+    """Return why no new instance may be placed on the host; None if the host is open.
+
+    `planned` is the host's window in Mesos' maintenance schedule, from its offer.
+    """
     if hostname in ledger.cordons or hostname in ledger.evacuations:
         return Refusal("maintenance", f"`holdfast maintenance end {hostname}` ends it")
     if planned is None or planned.start - now > HORIZON_SECONDS:
@@ -73,17 +86,17 @@ def closed(
     return Refusal("maintenance", f"the agent has planned maintenance in {minutes:.0f} min")
 
 
-def deactivated(pod: Pod | None, agents: Container[str]) -> str:
-    """Return why the instance cannot start, if its agent is one of these; otherwise ""."""
-    held = pod.reservation if pod else None
-    if held is None or held.agent_id not in agents:
+def deactivated(pod: Pod | None, deactivated_agent_ids: Container[str]) -> str:
+    """Return why the instance cannot start if Mesos has deactivated its agent; otherwise ""."""
+    reservation = pod.reservation if pod else None
+    if reservation is None or reservation.agent_id not in deactivated_agent_ids:
         return ""
     return (
-        f"agent {held.hostname} is deactivated in Mesos, and starts no task until the master gets"
-        f" the call REACTIVATE_AGENT for {held.agent_id}"
+        f"agent {reservation.hostname} is deactivated in Mesos, and starts no task until the master"
+        f" gets the call REACTIVATE_AGENT for {reservation.agent_id}"
     )
 
 
 def rest_reason(hostname: str) -> Cause:
-    """Return why an instance on a closed host is stopped."""
+    """Return the reason that is stored with the tasks that are stopped because of a cordon."""
     return Cause(CauseCode.MAINTENANCE, f"its agent {hostname} is in maintenance")

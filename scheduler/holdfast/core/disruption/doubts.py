@@ -1,4 +1,12 @@
-"""Holds the instances that count as serving, but on which nobody can rely."""
+"""Holds the pod instances that Mesos shows as running, but that may not serve their clients.
+
+An instance is *unready* if it no longer passes its readiness check. It is *overdue* if its executor
+has missed the report that it sends once a minute, so that its agent may be down.
+
+`gate.py`, which permits deliberate stops, counts these instances towards `max-unavailable`. But an
+instance only counts against the stop of a healthier instance. Otherwise two unready instances would
+block each other's restart for ever. The order is: serving, then overdue, then unready.
+"""
 
 from collections.abc import Collection, Mapping
 
@@ -7,30 +15,42 @@ from holdfast.service.instance_names import type_of
 
 
 class Doubts:
-    """Those that are `unready`, and those whose report is `overdue`. `by_type` has the wanted
-    ones among both."""
+    """The unready and the overdue instances of a service at one moment."""
 
     def __init__(
         self, ledger: Ledger, unready: frozenset[str], overdue: Mapping[str, float]
     ) -> None:
-        self._given = overdue
-        self.unready, self.overdue = unready, frozenset(overdue)
+        """`ledger` has the records of the service. Only the keys of `overdue` are used."""
+        self._overdue_source = overdue
+        """The mapping that was passed in, kept to compare its identity."""
+        self.unready = unready
+        """The names of the unready instances."""
+        self.overdue = frozenset(overdue)
+        """The names of the overdue instances."""
         self.by_type: dict[str, set[str]] = {}
+        """The names from both sets that svc.yml still asks for, by pod type."""
         for name in self.unready | self.overdue:
             if ledger.rank(name) is not None:
                 self.by_type.setdefault(type_of(name), set()).add(name)
 
     def are_made_of(self, unready: frozenset[str], overdue: Mapping[str, float]) -> bool:
-        return unready is self.unready and overdue is self._given
+        """Return whether this object was built from these very objects, and so is still current."""
+        return unready is self.unready and overdue is self._overdue_source
 
     def against(self, name: str) -> tuple[frozenset[str], ...]:
-        """Return those of `unready` and `overdue` that count against the stop of that instance
-        alone. `too_many` has the rule."""
+        """Return the sets that count as down when only the instance `name` is about to stop.
+
+        The result is empty, or has `unready`, or has `unready` and then `overdue`.
+        """
         if name in self.unready:
             return ()
-        return (self.unready,) if name in self.overdue else (self.unready, self.overdue)
+        if name in self.overdue:
+            return (self.unready,)
+        return (self.unready, self.overdue)
 
     def fill(self, limit: int, pod_type: str, down: Collection[str]) -> bool:
-        """Return whether with those that are `down` they leave no room for one more."""
-        doubted = self.by_type.get(pod_type, set())
-        return max(len(down), len(doubted)) >= limit or len(doubted.union(down)) >= limit
+        """Return whether these instances of the type and those that are `down` reach `limit`."""
+        unreliable = self.by_type.get(pod_type, set())
+        if len(down) >= limit or len(unreliable) >= limit:
+            return True  # saves building the union of large sets
+        return len(unreliable.union(down)) >= limit

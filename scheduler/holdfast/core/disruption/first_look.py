@@ -1,4 +1,10 @@
-"""Tells readers of a snapshot who is down, while a new scheduler has not looked at all yet."""
+"""Finds the pod instances that are down directly from the records, just after a scheduler's start.
+
+Usually `DownInstances` (in `disruption_budget.py`) keeps this information up to date. But a new
+scheduler processes its records in slices, and `DownInstances` is incomplete until all are done. The
+API must not show a failed instance as healthy meanwhile. So the *view*, the snapshot of a service
+that the API reads, gets the mapping of this module instead.
+"""
 
 from collections.abc import Iterator, Mapping
 from functools import cached_property
@@ -8,23 +14,38 @@ from holdfast.core.records.ledger import Ledger
 
 
 class DownOnRecord(Mapping[str, bool]):
-    """As `DownInstances.names`. It is found when it is first read; safe from any thread."""
+    """The names of the instances that count as down for `max-unavailable`.
+
+    The value is False for an instance that does not serve. It is True for an instance that serves,
+    but has not been ready for `min-ready-secs` since its restart.
+
+    The mapping is computed at its first use, because that takes a loop over all instances. Any
+    thread may read it.
+    """
 
     def __init__(self, ledger: Ledger) -> None:
-        self._ledger, self._pods = ledger, ledger.index.snapshot
+        self._ledger = ledger
+        """The records of the service in memory."""
+        self._pods = ledger.index.snapshot
+        """An immutable snapshot of the instances' records, by name."""
 
     @cached_property
-    def _names(self) -> Mapping[str, bool]:
-        ledger = self._ledger
-        wanted = (pod for name, pod in self._pods.items() if ledger.rank(name) is not None)
-        found = ((pod, is_down(ledger, pod)) for pod in wanted)
-        return {pod.name: not fails for pod, fails in found if fails or is_recent(pod)}
+    def _serves_by_name(self) -> Mapping[str, bool]:
+        serves_by_name = {}
+        for name, pod in self._pods.items():
+            if self._ledger.rank(name) is None:  # svc.yml no longer asks for the instance
+                continue
+            if is_down(self._ledger, pod):
+                serves_by_name[pod.name] = False
+            elif is_recent(pod):
+                serves_by_name[pod.name] = True
+        return serves_by_name
 
     def __getitem__(self, name: str) -> bool:
-        return self._names[name]
+        return self._serves_by_name[name]
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._names)
+        return iter(self._serves_by_name)
 
     def __len__(self) -> int:
-        return len(self._names)
+        return len(self._serves_by_name)

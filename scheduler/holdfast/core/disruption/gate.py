@@ -1,19 +1,43 @@
-"""Decides whether an instance may stop. `Action` is the table of which rules apply to what."""
+"""The gate: the one place that decides whether a pod instance may be stopped on purpose.
 
-from collections.abc import Callable, Collection, Container, Mapping, Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
+Updates, commands, backups, moves, maintenance and policies all pass a `StopRequest` to
+`Gate.check_stop` before they kill a task. The request's `StopAction` has a list of rules, which
+`stop_rules.py` defines and explains. This module implements the rules. They ensure three things:
+
+- The stop loses no data, and the instance would be able to start again.
+- Enough other instances keep serving (`max-unavailable`, and the service's disruption check).
+- The *leader*, the instance that accepts the service's writes, stops last, and first hands the lead
+  to another instance (a *switchover*).
+
+Many rules do not apply to an instance that is down already, because its stop costs nothing.
+
+The *ledger* has the records of the service in memory. A *drill* is a failure that an operator
+causes on purpose, as a test. A *replicated* volume is an image in a storage such as Ceph.
+"""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import lru_cache
+from typing import NamedTuple
 
 from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
-from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
-from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.leaders.rules import LeaderRules
 from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
+from holdfast.core.disruption.stop_rules import (
+    ACTIVITY_BY_ACTION,
+    AT_ONCE,
+    CAN_START,
+    FORCE_SKIPS,
+    OF_LEADERS,
+    Action,
+    Denial,
+    Rule,
+    StopRequest,
+)
 from holdfast.core.disruption.unready import UnreadyInstances
 from holdfast.core.instances.activity import activities, obstacle
 from holdfast.core.instances.activity_table import Activity
@@ -21,10 +45,9 @@ from holdfast.core.instances.availability import fails_to_start
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.outside_volumes import why_stop_erases
 from holdfast.core.instances.ownership import may_be_given_back
-from holdfast.core.instances.requirement import Reason, Requirement
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.instances.unchecked_images import types_that_ran, why_image_may_fail
 from holdfast.core.placement.guardrails import forbidden_anywhere
-from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import Writer, possible_writers, unreachable_writers, what_to_do
@@ -36,385 +59,396 @@ from holdfast.core.tasks.echo import NO_ECHO
 from holdfast.core.tasks.news import News
 from holdfast.service.model import PodSpec
 
-
-class Rule(Enum):
-    """What must hold before an instance stops."""
-
-    FILES = auto()  # the stop erases no files that only the running tasks have
-    REACHABLE = auto()  # no unreachable task may write to its external volumes
-    RECOVERY = auto()  # its recovery is not paused, so it would start again
-    SECRETS = auto()  # the secrets and certificates of its next launch can be had
-    IMAGE = auto()  # the image of its next launch was checked, or has run before
-    SUPPORTED = auto()  # no update of its type waits for an agent that lacks a feature
-    UNLOCKED = auto()  # it is not down for want of a key
-    GUARDRAILS = auto()  # the operator's policy allows it a new place, and new volumes
-    WAY_BACK = auto()  # no old scheduler may get it back
-    STORAGE = auto()  # its replicated volumes take writes, and can be attached again
-    STOPPABLE = auto()  # they take writes; whether they can be attached does not matter
-    ACTIVE = auto()  # its agent is not deactivated, so it would start there again
-    BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
-    QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
-    READY = auto()  # max-unavailable, counting those that are no longer ready or do not report
-    RECONCILED = auto()  # Mesos has reported all instances: some may have failed unseen
-    WRITERS = auto()  # no other instance may write to the external volumes of its next launch
-    UPDATE = auto()  # the update makes no other instance fail
-    ROOM = auto()  # its agent has what the next launch needs in addition
-    REPOSITORY = auto()  # its agent has just reached the repository of the backup
-    LAST = auto()  # if it leads, no follower is still to stop for the same reason
-    ACTIVITY = auto()  # nothing is under way that it must not meet, such as a switchover
-    ROLE = auto()  # it is known who leads, or that has been unknown for long
-    CHECK = auto()  # its disruption check says yes; comes late, because it sends a request
-    ECHO = auto()  # the master has just proven that it keeps no news back
-    HAND_OVER = auto()  # if it leads, it has tried to hand over; comes last, because it begins that
+__all__ = [
+    "AT_ONCE",
+    "CAN_START",
+    "FORCE_SKIPS",
+    "OF_LEADERS",
+    "Action",
+    "Denial",
+    "Gate",
+    "Rule",
+    "StopRequest",
+    "blocked_by",
+]
 
 
-CAN_START = (Rule.RECOVERY, Rule.SECRETS)
-ANEW = (Rule.WAY_BACK, *CAN_START, Rule.GUARDRAILS)
-NEXT_WORKS = (Rule.IMAGE, Rule.SUPPORTED)
-AT_ONCE = (Rule.BUDGET, Rule.READY)
-IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
-CAN_RESTART = (Rule.FILES, *CAN_START, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE)
-PLANNED = (Rule.FILES, Rule.SECRETS, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
-ORDERED = (Rule.ACTIVITY, Rule.CHECK)
-GENTLY = (Rule.ACTIVITY, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
-DRILLED = (*AT_ONCE, Rule.RECONCILED, *ORDERED, Rule.ECHO)
-OF_LEADERS = (Rule.LAST, Rule.ACTIVITY, Rule.ROLE, Rule.HAND_OVER)
-FORCE_SKIPS = frozenset(
-    {Rule.WAY_BACK, Rule.FILES, Rule.IMAGE, Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE}
-    | {Rule.SUPPORTED, *AT_ONCE, *ORDERED}
-)
+class _CachedObstacle(NamedTuple):
+    """The reason why `max-unavailable` keeps any serving instance of a pod type from stopping."""
 
-
-class Row:
-    """The `kind` that a disruption check is told, and the `rules` in the order they are applied.
-
-    With `urgent` somebody awaits the answer, so the check does not queue behind others.
-    """
-
-    def __init__(self, kind: Kind, *rules: Rule, urgent: bool = False) -> None:
-        self.kind, self.rules, self.urgent = kind, rules, urgent
-
-
-class Action(Enum):
-    """Why an instance is to stop, and the rules for that."""
-
-    # Plans. PLAN is a plan of svc.yml, PENDING_RESTART is for `after-replace`.
-    UPDATE = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, *GENTLY)
-    PLAN = Row(Kind.RESTART, *PLANNED, Rule.ROOM, *GENTLY)
-    BACKUP = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, *GENTLY)
-    PENDING_RESTART = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GENTLY)
-    RESIZE = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GENTLY)
-    RECOVERY = Row(Kind.RESTART, Rule.SECRETS)
-    UPDATE_OF_REPLACEMENT = Row(Kind.RESTART, Rule.SECRETS, Rule.ROOM)
-    UNPLANNED_TASK = Row(Kind.RESTART, Rule.CHECK)
-    DECOMMISSION_STEP = Row(Kind.DECOMMISSION, Rule.FILES, Rule.SECRETS, Rule.CHECK)
-    DECOMMISSION = Row(Kind.DECOMMISSION, Rule.FILES, *ORDERED)
-    # Maintenance of a host: by `maintenance start`, and by Mesos' schedule.
-    CORDON = Row(Kind.MAINTENANCE, Rule.LAST, Rule.FILES, Rule.STOPPABLE, *IN_TURN, *GENTLY)
-    INVERSE_OFFER = Row(
-        Kind.MAINTENANCE, Rule.FILES, Rule.STOPPABLE, *AT_ONCE, *GENTLY, urgent=True
-    )
-    # The stop for the last pass of a move.
-    MOVE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GENTLY)
-    # The stops before another scheduler starts the instance.
-    ADOPT = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.ROOM, *GENTLY)
-    GIVE_BACK = Row(Kind.RESTART, Rule.FILES, Rule.ACTIVE, *AT_ONCE, Rule.RECONCILED, *GENTLY)
-    # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
-    RENEW_CERTIFICATE = Row(
-        Kind.RESTART, Rule.LAST, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GENTLY
-    )
-    POLICY = Row(Kind.REPLACE, *ANEW, Rule.UNLOCKED, Rule.CHECK)
-    DELAYED_REPLACE = Row(Kind.REPLACE, Rule.REACHABLE, *ANEW, Rule.CHECK)
-    # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
-    RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, *ORDERED, urgent=True)
-    PAUSE = Row(Kind.PAUSE, Rule.FILES, *CAN_START, Rule.STORAGE, *ORDERED, urgent=True)
-    REPLACE = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
-    RESTORE = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
-    RESTORE_ALL = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS)
-    RECOVER = Row(Kind.REPLACE, *ANEW)
-    # The fault of a drill; the second one ends in a replacement.
-    DRILL = Row(Kind.RESTART, *CAN_RESTART, *DRILLED, urgent=True)
-    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, *NEXT_WORKS, *DRILLED, urgent=True)
-    # By a timer or a command. The instance is down, and loses nothing.
-    FAILOVER = Row(Kind.RESTART, *ANEW, Rule.STORAGE)
-
-
-_ACTIVITIES = {
-    Action.UPDATE: Activity.UPDATE,
-    Action.PLAN: Activity.PLAN_STOP,
-    Action.BACKUP: Activity.BACKUP_STOP,
-    Action.PENDING_RESTART: Activity.OWED_RESTART,
-    Action.RESIZE: Activity.RESIZE,
-    Action.DECOMMISSION: Activity.DECOMMISSION,
-    Action.CORDON: Activity.MAINTENANCE,
-    Action.INVERSE_OFFER: Activity.MAINTENANCE,
-    Action.MOVE: Activity.MOVE,
-    Action.ADOPT: Activity.ADOPTION,
-    Action.GIVE_BACK: Activity.ADOPTION,
-    Action.RENEW_CERTIFICATE: Activity.RENEWAL,
-    Action.RESTART: Activity.RESTART,
-    Action.PAUSE: Activity.PAUSE,
-    Action.REPLACE: Activity.REPLACE,
-    Action.RESTORE: Activity.RESTORE,
-    Action.DRILL: Activity.DRILL,
-    Action.DRILL_REPLACE: Activity.DRILL,
-}
-"""As which operation each action asks under `Rule.ACTIVITY`."""
-
-
-@dataclass(slots=True)
-class StopRequest:
-    """These `tasks` of the instance are to stop, for that `reason`."""
-
-    action: Action
-    pod: Pod
-    tasks: Sequence[str]
-    reason: Cause
-    skip: Container[Rule] = ()
-    then: Requirement | None = None  # what a plan launches next; by default the whole instance
-    together: Collection[str] = ()  # all instances that stop with it, itself included
-    besides: Collection[str] | None = None  # also down then; by default those on serviced agents
-    ahead: Collection[str] = ()  # those of its type that are to stop for the same reason
-    activity: Activity | None = None  # the operation that asks, if it is not that of the action
-
-
-@dataclass(frozen=True, slots=True)
-class Denial:
-    """The first rule that forbids a stop, and why."""
-
-    rule: Rule
-    reason: Reason
+    inputs: tuple[object, ...]
+    """The state from which the text was computed. The text is valid while that state is equal."""
+    text: str
+    """The limit and the instances that are down; "" if an instance may stop."""
 
 
 class Gate:
-    """Applies the rules. Plans keep its attributes up to date."""
+    """The gate of one service. The plans keep its public attributes up to date."""
 
     def __init__(
         self,
         ledger: Ledger,
         checks: DisruptionChecks,
-        room: Callable[[Pod, PodSpec, float], Reason | None],
-        paused: Callable[[str], str | None],
-        repository: Callable[[Pod, str, float], str | None],
+        why_no_room: Callable[[Pod, PodSpec, float], Reason | None],
+        why_recovery_is_paused: Callable[[str], str | None],
+        why_repository_unproven: Callable[[Pod, str, float], str | None],
         switchovers: Switchovers,
-        news: News,
+        freshness: News,
         overdue: OverdueReports,
-        unsupported: Callable[[str], str | None],
+        why_unsupported: Callable[[str], str | None],
     ) -> None:
-        """`room` says why an instance cannot grow, `paused` what holds up its recovery, and
-        `repository` why the task of a backup may not get its data there. `unsupported` says why an
-        agent cannot run the present definition of a pod type."""
-        self._unsupported = unsupported
-        self._repository = repository
-        self._ledger, self._room, self._paused = ledger, room, paused
-        self.checks, self.news = checks, news
+        self._ledger = ledger
+        self._why_no_room = why_no_room
+        """Returns why the agent of an instance lacks the resources for a launch of that spec."""
+        self._why_recovery_is_paused = why_recovery_is_paused
+        """Returns why recovery would not start the named instance again."""
+        self._why_repository_unproven = why_repository_unproven
+        """Returns why the named backup task of an instance may not reach its repository."""
+        self._why_unsupported = why_unsupported
+        """Returns why an agent cannot run the current definition of the named pod type."""
+        self.checks = checks
+        """Asks the `disruption-check` of svc.yml, and remembers its answers."""
+        self.news = freshness
+        """Knows whether the scheduler has received all status updates of Mesos."""
         self.down = DownInstances(ledger)
+        """The instances that count as down for `max-unavailable`."""
         self.overdue = overdue
+        """Finds the instances whose executor has missed its regular report."""
         self._unready = UnreadyInstances(ledger)
-        self._doubts = Doubts(ledger, frozenset(), {})
-        self._obstacles: dict[tuple[str, int], tuple[tuple[object, ...], str]] = {}
-        successors = Successors(ledger, self.down, self.doubtful)
+        """Finds the instances that run, but no longer pass their readiness check."""
+        self._unreliable = Doubts(ledger, frozenset(), {})
+        """The last result of `unreliable_instances`."""
+        self._obstacle_cache: dict[tuple[str, int], _CachedObstacle] = {}
+        """By pod type, and by how many sets of unreliable instances count against the stop."""
+        successors = Successors(ledger, self.down, self._unready_and_overdue)
         self.leaders = LeaderRules(ledger, switchovers, successors)
+        """The rules on leaders, and the operator's command for a switchover."""
         self.failing: dict[str, str] = {}
-        """The instances that fail with what the update under way has changed, and how."""
+        """A description of each failure that the current update has caused, by instance name."""
         self.reconciled = False
-        """Whether the `news` was complete when the plans last took changes in."""
+        """Whether Mesos had reported all tasks when the plans last processed changed records."""
         self.shortage = Shortage()
+        """The secrets, certificates and other inputs of a launch that are unavailable."""
         self.deactivated: Mapping[str, float] = {}
+        """The agents that are deactivated in Mesos. The keys are agent ids."""
 
     def denial(self, request: StopRequest, now: float) -> Denial | None:
-        """Return why the instance must not stop. After None, stop it and call `checks.done`."""
+        """Return the first rule that forbids the stop; None if the instance may stop.
+
+        This may send a request to the disruption check, or begin a switchover. After None, the
+        caller must stop the instance immediately, and call `disruption_checks.on_stop`.
+        """
         for rule in request.action.value.rules:
-            if rule not in request.skip and (why := self._apply(rule, request, now)):
+            if rule in request.skip:
+                continue
+            why = self._apply(rule, request, now)
+            if why:
                 return Denial(rule, Reason(why) if isinstance(why, str) else why)
         return None
+
+    # -- Queries for the plans and the API --------------------------------------------------------
 
     def unready(self, now: float) -> frozenset[str]:
         """Return the instances that run, but no longer pass their readiness check."""
         return self._unready.instances(now)
 
-    def doubtful(self, now: float) -> tuple[frozenset[str], frozenset[str]]:
-        """Return the instances that are `unready`, and those whose report is overdue."""
-        doubts = self.doubts(now)
-        return doubts.unready, doubts.overdue
-
     def doubts(self, now: float) -> Doubts:
-        """Return the same; it is the same object while they do not change."""
-        found = self.unready(now), self.overdue.instances(now)
-        if not self._doubts.are_made_of(*found):
-            self._doubts = Doubts(self._ledger, *found)
-        return self._doubts
+        """Return the instances that run, but are unready or have missed their report.
+
+        The result is the same object as long as these instances do not change.
+        """
+        unready = self.unready(now)
+        overdue = self.overdue.instances(now)
+        if not self._unreliable.are_made_of(unready, overdue):
+            self._unreliable = Doubts(self._ledger, unready, overdue)
+        return self._unreliable
 
     def types_that_ran(self) -> frozenset[str]:
-        """Return the pod types that `Rule.IMAGE` spares, because they have run with their image."""
+        """Return the pod types that pass the rule IMAGE because they have run with their image."""
         return types_that_ran(self._ledger, self._ledger.service)
 
     def is_full(self, pod_type: str, now: float) -> bool:
-        """Return whether `Rule.READY` lets no instance of the type stop that surely serves."""
-        limit, doubts = self._ledger.service.pod(pod_type).max_unavailable, self.doubts(now)
-        down = self.down.by_type.get(pod_type, ())
-        return pod_type in doubts.by_type and doubts.fill(limit, pod_type, down)
+        """Return whether the rule READY lets no healthy instance of the pod type stop."""
+        limit = self._ledger.service.pod(pod_type).max_unavailable
+        unreliable = self.doubts(now)
+        if pod_type not in unreliable.by_type:
+            return False
+        return unreliable.fill(limit, pod_type, self.down.by_type.get(pod_type, ()))
 
     def in_line(self, pod_type: str) -> Reason:
-        """Return the reason of an instance that waits for its turn under max-unavailable."""
-        return _held_back(pod_type, self._ledger.service.pod(pod_type).max_unavailable)
+        """Return the reason of an instance that waits in the queue for `max-unavailable`."""
+        return _queue_reason(pod_type, self._ledger.service.pod(pod_type).max_unavailable)
 
     def other_failure(self, name: str) -> str | None:
-        """Return how another instance fails with what the update has changed."""
-        return min((how for other, how in self.failing.items() if other != name), default=None)
+        """Return how the update has made an instance other than `name` fail; None if it has not."""
+        descriptions = (text for other, text in self.failing.items() if other != name)
+        return min(descriptions, default=None)
+
+    def _unready_and_overdue(self, now: float) -> tuple[frozenset[str], frozenset[str]]:
+        unreliable = self.doubts(now)
+        return unreliable.unready, unreliable.overdue
+
+    # -- The rules. Each function returns why the stop is forbidden, or else None or "". -----------
 
     def _apply(self, rule: Rule, request: StopRequest, now: float) -> Reason | str | None:
-        ledger, pod, then, row = self._ledger, request.pod, request.then, request.action.value
-        config_id = then.config_id if then else ledger.target_id
+        ledger = self._ledger
+        pod = request.pod
+        next_launch = request.then
+        next_config_id = next_launch.config_id if next_launch else ledger.target_id
+        # The cases are tried one by one. So the rules of an update, which may ask about thousands
+        # of instances, come first.
         match rule:
             case Rule.FILES:
                 return why_stop_erases(ledger, pod, request.tasks)
             case Rule.IMAGE:
-                why = why_image_may_fail(ledger, pod, config_id)
+                why = why_image_may_fail(ledger, pod, next_config_id)
                 return why if why and not self.down.fails(pod.name) else None
-            case Rule.SUPPORTED:
-                return None if self.down.fails(pod.name) else self._unsupported(pod.type)
-            case Rule.ACTIVITY:
-                return self._under_way(request, fails_to_start(ledger, pod, now))
             case Rule.LAST | Rule.ROLE | Rule.HAND_OVER:
-                applies = self.leaders.known.roles and not self.down.fails(pod.name)
-                return self._of_leaders(rule, request, now) if applies else None
-            case Rule.SECRETS if then:
-                short = self.shortage.of(then.spec, then.tasks)
-                return short or key_wait(ledger, pod, then.spec)
+                return self._apply_leader_rule(rule, request, now)
+            case Rule.SECRETS:
+                return self._why_secrets_missing(request)
+            case Rule.STORAGE:
+                return self._why_storage_unfit(request)
+            case Rule.ACTIVE:
+                return deactivated(pod, self.deactivated) if self._starts_again(pod) else None
+            case Rule.QUEUE:
+                return self._why_queued(request)
+            case Rule.READY:
+                unreliable = self.doubts(now)
+                if pod.type not in unreliable.by_type:
+                    return None
+                return self._why_budget_exceeded(request, unreliable)
+            case Rule.RECONCILED:
+                if self.reconciled or self.down.fails(pod.name):
+                    return None
+                return "Mesos has not reported the state of the other instances yet"
+            case Rule.WRITERS:
+                writers = possible_writers(ledger, pod.name, next_config_id)
+                return blocked_by(ledger, pod.name, writers)
+            case Rule.UPDATE:
+                failure = None if self.down.fails(pod.name) else self.other_failure(pod.name)
+                return f"the update is paused: {failure}" if failure else None
+            case Rule.ROOM:
+                if next_launch and request.action is Action.RESIZE:
+                    return self._why_no_room(pod, next_launch.spec, now)
+                # This spec lacks a pending resize. A resize without room must block nothing else.
+                return self._why_no_room(pod, ledger.configs[next_config_id].pod(pod.type), now)
+            case Rule.ACTIVITY:
+                return self._why_activity_blocks(request, fails_to_start(ledger, pod, now))
+            case Rule.CHECK:
+                action = request.action.value
+                return self.checks.refusal(
+                    pod, action.kind, request.tasks, request.reason, now, in_turn=not action.urgent
+                )
+            case Rule.ECHO:
+                return None if self.news.is_confirmed(now) else NO_ECHO
+            case Rule.BUDGET:
+                return self._why_drill_blocks(request) or self._why_budget_exceeded(request)
+            case Rule.RECOVERY:
+                return self._why_recovery_is_paused(pod.name) if self._starts_again(pod) else None
+            case Rule.STOPPABLE:
+                if not pod.has_live_tasks:
+                    return None
+                return why_unstoppable(ledger.replicas, ledger.observed.evidence, pod)
+            case Rule.SUPPORTED:
+                return None if self.down.fails(pod.name) else self._why_unsupported(pod.type)
             case Rule.WAY_BACK:
                 return "its adoption is not finished" if may_be_given_back(pod) else None
             case Rule.UNLOCKED:
                 return locked_out(ledger.keys, pod)
-            case Rule.RECOVERY | Rule.SECRETS | Rule.ACTIVE if not self._starts_again(pod):
-                return None
-            case Rule.QUEUE | Rule.RECONCILED | Rule.UPDATE if self.down.fails(pod.name):
-                return None  # stopping what is down already costs nothing
-            case Rule.BUDGET | Rule.QUEUE if self._spares_drill(pod) and self._under_way(request):
-                return self._under_way(request)
             case Rule.REACHABLE:
                 writers = unreachable_writers(ledger, pod.name)
                 return what_to_do(ledger, pod.name, writers) if writers else None
-            case Rule.RECOVERY:
-                return self._paused(pod.name)
-            case Rule.SECRETS:
-                new = row.kind is Kind.REPLACE
-                spec = ledger.service.pod(pod.type) if new or not pod.tasks else ledger.spec_of(pod)
-                tasks = (task.name for task in (spec if new else pod).tasks)
-                short = self.shortage.of(spec, tasks)
-                return short or key_wait(ledger, None if new else pod, spec)
             case Rule.GUARDRAILS:
-                return self._forbidden(request) if ledger.rank(pod.name) is not None else None
-            case Rule.STORAGE if request.action is Action.FAILOVER:
-                return why_unusable(ledger.replicas, pod)
-            case Rule.STORAGE if self._starts_again(pod):
-                known = ledger.replicas
-                return why_unusable(known, pod) or why_unstoppable(
-                    known, ledger.observed.evidence, pod
-                )
-            case Rule.STOPPABLE if pod.has_live_tasks:
-                return why_unstoppable(ledger.replicas, ledger.observed.evidence, pod)
-            case Rule.STORAGE | Rule.STOPPABLE:
-                return None
-            case Rule.ACTIVE:
-                return deactivated(pod, self.deactivated)
-            case Rule.BUDGET:
-                return self._too_many(request)
-            case Rule.READY:
-                doubts = self.doubts(now)
-                return self._too_many(request, doubts) if pod.type in doubts.by_type else None
-            case Rule.QUEUE:
-                limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
-                full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
-                return _held_back(pod.type, limit) if full else None
-            case Rule.RECONCILED:
-                text = "Mesos has not reported the state of the other instances yet"
-                return None if self.reconciled else text
-            case Rule.ECHO:
-                return None if self.news.is_confirmed(now) else NO_ECHO
-            case Rule.WRITERS:
-                return blocked_by(ledger, pod.name, possible_writers(ledger, pod.name, config_id))
-            case Rule.UPDATE:
-                return (how := self.other_failure(pod.name)) and f"the update is paused: {how}"
-            case Rule.ROOM if then and request.action is Action.RESIZE:
-                return self._room(pod, then.spec, now)
-            case Rule.ROOM:  # without a pending resize: that it has no room holds up nothing else
-                return self._room(pod, ledger.configs[config_id].pod(pod.type), now)
+                return self._why_policy_forbids(request)
             case Rule.REPOSITORY:
-                return self._repository(pod, then.tasks[0], now) if then else None
-            case Rule.CHECK:
-                return self.checks.refusal(
-                    pod, row.kind, request.tasks, request.reason, now, in_turn=not row.urgent
-                )
+                if next_launch is None:
+                    return None
+                return self._why_repository_unproven(pod, next_launch.tasks[0], now)
 
-    def _spares_drill(self, pod: Pod) -> bool:
-        """Return whether an instance that serves has to stay, because a drill has taken another."""
-        spared = self._ledger.announced and activities(self._ledger, pod.name, [Activity.DRILL])
-        return bool(spared) and not self.down.fails(pod.name)
+    def _starts_again(self, pod: Pod) -> bool:
+        """Return whether the stop would make a new launch necessary.
 
-    def _under_way(self, request: StopRequest, stalled: bool = False) -> str:
-        pod, ignored = request.pod, []
-        if not self._spares_drill(pod):
-            ignored.append(Activity.DRILL)
-        if not request.tasks or not self.leaders.known.roles or self.down.fails(pod.name):
-            ignored.append(Activity.SWITCHOVER)
-        asker = request.activity or _ACTIVITIES[request.action]
-        return obstacle(self._ledger, asker, pod.name, but=ignored, stalled=stalled)
+        That is so if svc.yml still asks for the instance, and one of its tasks may still run.
+        """
+        is_wanted = self._ledger.rank(pod.name) is not None
+        return is_wanted and not all(task.dead for task in pod.servers)
 
-    def _forbidden(self, request: StopRequest) -> str:
-        ledger, spec = self._ledger, self._ledger.service.pod(request.pod.type)
+    def _why_secrets_missing(self, request: StopRequest) -> str | None:
+        """Return which secret, certificate or encryption key the next launch would lack."""
+        ledger = self._ledger
+        pod = request.pod
+        next_launch = request.then
+        if next_launch:
+            why = self.shortage.of(next_launch.spec, next_launch.tasks)
+            return why or key_wait(ledger, pod, next_launch.spec)
+        if not self._starts_again(pod):
+            return None
+        if request.action.value.kind is DisruptionAction.REPLACE:
+            # A replacement launches all tasks of the current svc.yml, with new volumes.
+            spec = ledger.service.pod(pod.type)
+            why = self.shortage.of(spec, (task.name for task in spec.tasks))
+            return why or key_wait(ledger, None, spec)
+        # A restart launches the same tasks again, as they were defined at their launch.
+        spec = ledger.spec_of(pod) if pod.tasks else ledger.service.pod(pod.type)
+        why = self.shortage.of(spec, (task.name for task in pod.tasks))
+        return why or key_wait(ledger, pod, spec)
+
+    def _why_storage_unfit(self, request: StopRequest) -> str | None:
+        """Return why the replicated volumes could not be attached again, or accept no writes."""
+        ledger = self._ledger
+        pod = request.pod
+        if request.action is Action.FAILOVER:  # the instance is down, so only attaching matters
+            return why_unusable(ledger.replicas, pod)
+        if not self._starts_again(pod):
+            return None
+        replicas = ledger.replicas
+        why = why_unusable(replicas, pod)
+        return why or why_unstoppable(replicas, ledger.observed.evidence, pod)
+
+    def _why_policy_forbids(self, request: StopRequest) -> str | None:
+        """Return why the operator's policy denies the instance another agent, or new volumes."""
+        ledger = self._ledger
+        if ledger.rank(request.pod.name) is None:  # svc.yml no longer asks for the instance
+            return None
+        spec = ledger.service.pod(request.pod.type)
         if request.action is Action.FAILOVER:
             return str(forbidden_anywhere(ledger.guardrails, spec) or "")
         return str(forbidden_volumes(ledger, spec) or "")
 
-    def _of_leaders(self, rule: Rule, request: StopRequest, now: float) -> Reason | str | None:
-        leaders, pod, tasks = self.leaders, request.pod, request.tasks
-        if rule is Rule.LAST:  # one that is not ready keeps the others from stopping
-            return None if pod.name in self.unready(now) else leaders.last(pod, request.ahead)
+    # -- Other operations and leaders -------------------------------------------------------------
+
+    def _why_activity_blocks(self, request: StopRequest, instance_fails: bool = False) -> str:
+        """Return the operation under way that conflicts with the stop; "" if there is none."""
+        pod = request.pod
+        ignored = []
+        if not self._must_serve_during_drill(pod):
+            ignored.append(Activity.DRILL)
+        # A switchover is disturbed only if a serving instance loses tasks.
+        if not request.tasks or not self.leaders.known.roles or self.down.fails(pod.name):
+            ignored.append(Activity.SWITCHOVER)
+        asker = request.activity or ACTIVITY_BY_ACTION[request.action]
+        return obstacle(self._ledger, asker, pod.name, but=ignored, stalled=instance_fails)
+
+    def _must_serve_during_drill(self, pod: Pod) -> bool:
+        """Return whether the instance serves, and must stay because a drill disturbs another."""
+        if not self._ledger.announced:  # the usual case: no drill has announced itself
+            return False
+        has_drill = bool(activities(self._ledger, pod.name, [Activity.DRILL]))
+        return has_drill and not self.down.fails(pod.name)
+
+    def _why_drill_blocks(self, request: StopRequest) -> str:
+        """During a drill, return the blocking operation, which explains more than the budget."""
+        if not self._must_serve_during_drill(request.pod):
+            return ""
+        return self._why_activity_blocks(request)
+
+    def _apply_leader_rule(
+        self, rule: Rule, request: StopRequest, now: float
+    ) -> Reason | str | None:
+        leaders = self.leaders
+        pod = request.pod
+        if not leaders.known.roles or self.down.fails(pod.name):
+            return None
+        if rule is Rule.LAST:
+            # An unready leader must not wait for its followers, because it counts as down and so
+            # keeps them from stopping.
+            if pod.name in self.unready(now):
+                return None
+            return leaders.last(pod, request.ahead)
         if rule is Rule.ROLE:
-            return leaders.role(pod, tasks, now)
-        why = leaders.hand_over(pod, tasks, request.reason, request.together, now)
+            return leaders.role(pod, request.tasks, now)
+        why = leaders.hand_over(pod, request.tasks, request.reason, request.together, now)
         if activities(self._ledger, pod.name, [Activity.SWITCHOVER]):
-            self.checks.done(pod.name)  # its yes was for the stop of a leader
+            # The disruption check has approved the stop of a leader. After the switchover, the
+            # situation is different, so the check must be asked again.
+            self.checks.done(pod.name)
         return why
 
-    def _too_many(self, request: StopRequest, doubts: Doubts | None = None) -> str:
-        ledger, pod, down = self._ledger, request.pod, self.down
-        besides = down.going() if request.besides is None else request.besides
-        names = request.together or (pod.name,)
-        doubtful: tuple[frozenset[str], ...] = (doubts.unready, doubts.overdue) if doubts else ()
-        if request.together or ledger.rank(pod.name) is None:
-            return str(too_many(ledger.service, down.current, names, besides, *doubtful) or "")
-        doubtful = doubts.against(pod.name) if doubts else ()
-        counted = down.names, besides, *doubtful
-        if sum(map(len, counted)) + down.unnoted < ledger.service.pod(pod.type).max_unavailable:
-            return ""
-        if not down.unnoted and down.fails(pod.name):
-            return ""
-        if down.unnoted or any(pod.name in each for each in counted):
-            return str(too_many(ledger.service, down.current, names, besides, *doubtful) or "")
-        # An update asks for thousands that serve, and the answer is the same for each.
-        key, basis = (pod.type, len(doubtful)), (down.names, doubts, tuple(besides))
-        if key not in self._obstacles or self._obstacles[key][0] != basis:
-            found = too_many(ledger.service, down.current, names, besides, *doubtful)
-            self._obstacles[key] = basis, found.obstacle if found else ""
-        obstacle = self._obstacles[key][1]
-        return obstacle and f"{obstacle}, and {pod.name} would go down"
+    # -- max-unavailable --------------------------------------------------------------------------
 
-    def _starts_again(self, pod: Pod) -> bool:
-        """Return whether svc.yml asks for the instance, and some task of it may still run."""
-        return self._ledger.rank(pod.name) is not None and not all(t.dead for t in pod.servers)
+    def _why_queued(self, request: StopRequest) -> Reason | str | None:
+        """Apply `max-unavailable` by the cached count of the instances that are down."""
+        pod = request.pod
+        if self.down.fails(pod.name):
+            return None
+        if why := self._why_drill_blocks(request):
+            return why
+        spec = request.then.spec if request.then else self._ledger.service.pod(pod.type)
+        limit = spec.max_unavailable
+        if exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,)):
+            return _queue_reason(pod.type, limit)
+        return None
+
+    def _why_budget_exceeded(self, request: StopRequest, unreliable: Doubts | None = None) -> str:
+        """Apply `max-unavailable` by the current records, and perhaps count `unreliable` as down.
+
+        An update asks this for thousands of instances. So for the stop of a single instance, there
+        are shortcuts that give the same result as the full computation.
+        """
+        ledger = self._ledger
+        down = self.down
+        pod = request.pod
+        also_down = down.going() if request.besides is None else request.besides
+        stopping = request.together or (pod.name,)
+        is_single_and_wanted = not request.together and ledger.rank(pod.name) is not None
+
+        # The names of the unready instances and then of the overdue ones, as far as they count.
+        unreliable_sets: tuple[frozenset[str], ...] = ()
+        if unreliable and is_single_and_wanted:
+            unreliable_sets = unreliable.against(pod.name)
+        elif unreliable:
+            unreliable_sets = (unreliable.unready, unreliable.overdue)
+
+        if is_single_and_wanted:
+            counted_sets = (down.names, also_down, *unreliable_sets)
+            # Each changed record that `down` has not processed may be one more instance down.
+            most_that_may_be_down = sum(map(len, counted_sets)) + down.unnoted
+            if most_that_may_be_down < ledger.service.pod(pod.type).max_unavailable:
+                return ""
+            is_cache_current = not down.unnoted
+            if is_cache_current and down.fails(pod.name):
+                return ""
+            if is_cache_current and not any(pod.name in names for names in counted_sets):
+                text = self._shared_obstacle(pod, also_down, unreliable, unreliable_sets)
+                return f"{text}, and {pod.name} would go down" if text else ""
+
+        excess = too_many(ledger.service, down.current, stopping, also_down, *unreliable_sets)
+        return str(excess) if excess else ""
+
+    def _shared_obstacle(
+        self,
+        pod: Pod,
+        also_down: Collection[str],
+        unreliable: Doubts | None,
+        unreliable_sets: tuple[frozenset[str], ...],
+    ) -> str:
+        """Return the cached reason that holds for each healthy instance of the type; "" if none."""
+        key = (pod.type, len(unreliable_sets))
+        inputs = (self.down.names, unreliable, tuple(also_down))
+        cached = self._obstacle_cache.get(key)
+        if cached is None or cached.inputs != inputs:
+            excess = too_many(
+                self._ledger.service, self.down.current, (pod.name,), also_down, *unreliable_sets
+            )
+            cached = _CachedObstacle(inputs, excess.obstacle if excess else "")
+            self._obstacle_cache[key] = cached
+        return cached.text
 
 
 @lru_cache(maxsize=256)
-def _held_back(pod_type: str, limit: int) -> Reason:
-    """In an update, thousands of instances share this reason."""
+def _queue_reason(pod_type: str, limit: int) -> Reason:
+    """Return the reason of an instance in the queue. In an update, thousands share one object."""
     return Reason("", most=limit, pod_type=pod_type)
 
 
 def blocked_by(ledger: Ledger, name: str, writers: Sequence[Writer]) -> Reason | None:
-    """Return which former or other instance may still write to its external volumes."""
+    """Return why the instance must wait for tasks that may still write to its external volumes.
+
+    Return None if all `writers` are current tasks of the instance itself. An offer of the
+    instance's own agent may prove that those tasks have ended.
+    """
     if all(writer.is_current(name) for writer in writers):
-        return None  # an offer of its own agent may prove that they have ended
+        return None
     since = min((writer.since for writer in writers if writer.unreachable), default=None)
     return Reason(what_to_do(ledger, name, writers), since=since)

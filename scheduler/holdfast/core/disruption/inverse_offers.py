@@ -1,8 +1,15 @@
-"""Answers inverse offers of Mesos' maintenance schedule.
+"""Answers the inverse offers of Mesos' maintenance schedule.
 
-An inverse offer is a question (https://mesos.apache.org/documentation/latest/maintenance/): the
-operator of the cluster reads the answers and decides. Nothing is moved because of it, since the
-data would stay; an instance on an agent that goes down waits for its return.
+With an inverse offer, the master asks whether an agent may be taken down during a *window* of time
+(https://mesos.apache.org/documentation/latest/maintenance/). The operator of the cluster reads the
+answers and decides. Holdfast accepts if the *gate* (`gate.py`, which permits deliberate stops)
+allows all pod instances on that agent to stop, given the other accepted windows at that time.
+
+No instance is moved because of an inverse offer, since its data would stay on the agent. An
+instance on an agent that goes down waits for the return of that agent.
+
+Accepted windows are stored in the *ledger*, the records of the service. Everything else is
+forgotten at a restart of the scheduler, because the master asks again.
 """
 
 from collections.abc import Iterable
@@ -17,182 +24,116 @@ from holdfast.core.records.maintenance import Answered, Window
 from holdfast.mesos.messages import InverseOffer, Offer
 
 ACCEPTED_SECONDS = 60.0
+"""The filter after an acceptance. The master then asks again, so the answer follows the service."""
+
 DECLINED_SECONDS = 30.0
-"""After that time the master asks again, so that the answer follows the state of the service."""
+"""The filter after a refusal."""
 
 WITHDRAWN_SECONDS = 150.0
-"""An agent that is not asked about for so long, which is at least twice, is in Mesos' schedule no
-longer."""
+"""An agent without an inverse offer for this long is assumed to be off Mesos' schedule.
+
+The master would have asked at least twice in this time.
+"""
 
 
 class InverseOffers:
-    """Answers inverse offers. Accepted windows are in the ledger, everything else is asked anew.
+    """The open inverse offers of one service, and its answers.
 
-    One that is over goes on to count as long as Mesos' schedule lists it: the machine may still be
-    taken down. It also stays while something is down on its agent: timers begin at its end.
+    An accepted window that is over keeps counting while Mesos' schedule lists the agent, because
+    the machine may still be taken down. The record of a window is also kept while an instance on
+    its agent is down, because the timers of recovery begin at the end of the window.
     """
 
-    def __init__(self, ledger: Ledger, out: Outbox, gate: Gate) -> None:
+    def __init__(self, ledger: Ledger, outbox: Outbox, gate: Gate) -> None:
         self._ledger = ledger
-        self._out = out
+        self._outbox = outbox
+        """Collects the calls to the master and the log lines."""
         self._gate = gate
-        self._open: dict[str, InverseOffer] = {}
-        self._sent: dict[str, InverseOffer] = {}
-        self._listed: dict[str, float] = {}
-        """By agent id until when it counts as listed in Mesos' schedule."""
+        self._unanswered: dict[str, InverseOffer] = {}
+        """The inverse offers that await an answer, by agent id."""
+        self._last_answered: dict[str, InverseOffer] = {}
+        """The last answered inverse offer by agent id, kept in case the call fails."""
+        self._listed_until: dict[str, float] = {}
+        """By agent id, until when the agent is assumed to be in Mesos' schedule."""
         self.answers: dict[str, Answered] = {}
-        """By agent id."""
+        """The last answer by agent id, for display to operators."""
+
+    # -- Events -----------------------------------------------------------------------------------
 
     def asked(self, offers: tuple[InverseOffer, ...], now: float) -> None:
-        """The master asks; a new question about an agent takes the place of the former one."""
+        """Queue new inverse offers. Each replaces an unanswered offer for the same agent."""
         for offer in offers:
-            self._open[offer.agent_id] = offer
-            self._listed[offer.agent_id] = now + WITHDRAWN_SECONDS
+            self._unanswered[offer.agent_id] = offer
+            self._listed_until[offer.agent_id] = now + WITHDRAWN_SECONDS
 
     def rescinded(self, offer_id: str) -> None:
-        """The question is void."""
-        self._open = {id_: o for id_, o in self._open.items() if o.id != offer_id}
+        """Drop an inverse offer that the master has rescinded."""
+        self._unanswered = {
+            agent_id: offer for agent_id, offer in self._unanswered.items() if offer.id != offer_id
+        }
 
     def disconnected(self) -> None:
-        self._open.clear()
-        self._sent.clear()
-        self._listed.clear()  # nobody can ask now
+        """Drop all inverse offers, because they end with the subscription."""
+        self._unanswered.clear()
+        self._last_answered.clear()
+        self._listed_until.clear()  # the master cannot ask now, so its silence proves nothing
 
     def failed(self, call: Call) -> None:
-        """The answer may not have arrived: it is given again, unless there is a new question."""
-        if isinstance(call, AcceptInverse | DeclineInverse):
-            for offer in self._sent.values():
-                if offer.id in call.offer_ids:
-                    self._open.setdefault(offer.agent_id, offer)
+        """Queue an inverse offer again if its answer may be lost, and no newer offer has come."""
+        if not isinstance(call, AcceptInverse | DeclineInverse):
+            return
+        for offer in self._last_answered.values():
+            if offer.id in call.offer_ids:
+                self._unanswered.setdefault(offer.agent_id, offer)
 
     def seen(self, offers: tuple[Offer, ...], now: float) -> None:
-        """An agent that offers without saying that it will be away has no window any more."""
-        for offer in offers if self.answers or self._ledger.windows else ():
-            if offer.unavailability is None and self._is_known(offer.agent_id):
-                self._listed[offer.agent_id] = now
-                self._unlisted(offer.agent_id, now)
+        """End the window of each agent whose ordinary offer shows no planned unavailability."""
+        if not self.answers and not self._ledger.windows:
+            return
+        for offer in offers:
+            has_entry = offer.agent_id in self.answers or offer.agent_id in self._ledger.windows
+            if offer.unavailability is None and has_entry:
+                self._listed_until[offer.agent_id] = now
+                self._end_window(offer.agent_id, now)
+
+    # -- Windows ----------------------------------------------------------------------------------
 
     def going(self, now: float) -> frozenset[str]:
-        """Return the agents that are, or are about to be, taken down with our consent."""
+        """Return the ids of the agents that are down in an accepted window, or about to be.
+
+        This first ends the windows of the agents that are off Mesos' schedule.
+        """
         for agent_id in dict.fromkeys([*self.answers, *self._ledger.windows]):
-            self._listed.setdefault(agent_id, now + WITHDRAWN_SECONDS)
+            # After a new subscription, the master gets the full time to ask again.
+            self._listed_until.setdefault(agent_id, now + WITHDRAWN_SECONDS)
             window = self._ledger.windows.get(agent_id)
-            is_away = window is not None and window.start <= now and not window.over(now)
-            if not self._is_listed(agent_id, now) and not is_away:
-                self._unlisted(agent_id, now)
-        return frozenset(w.agent_id for w in self._counted(now) if w.while_listed(now).going(now))
-
-    def _is_known(self, agent_id: str) -> bool:
-        return agent_id in self.answers or agent_id in self._ledger.windows
-
-    def _is_listed(self, agent_id: str, now: float) -> bool:
-        """Return whether Mesos' schedule has the agent, as far as is known."""
-        return now < self._listed.get(agent_id, 0.0)
-
-    def _counted(self, now: float) -> list[Window]:
-        """Return the accepted windows in which an agent may be taken down, now or later."""
-        windows = self._ledger.windows.values()
-        return [w for w in windows if not w.over(now) or self._is_listed(w.agent_id, now)]
-
-    def answer(self, silent: frozenset[str], now: float) -> None:
-        """Answer all open questions, earlier windows first.
-
-        Those wait that a disruption check is to be asked about. The agents of which Mesos is
-        `silent` count as down in each window: nobody knows when they return.
-        """
-        waiting: dict[str, InverseOffer] = {}
-        for offer in sorted(
-            self._open.values(), key=lambda o: (o.unavailability.start, o.agent_id)
-        ):
-            if self._answer(offer, silent, now):
-                self._sent[offer.agent_id] = offer
-            else:
-                waiting[offer.agent_id] = offer
-        self._open = waiting
-
-    def _answer(self, offer: InverseOffer, silent: frozenset[str], now: float) -> bool:
-        """Answer the question; False while a disruption check is asked first."""
-        when = offer.unavailability
-        window = Window(offer.agent_id, when.start, when.end)
-        names = self._ledger.index.on_agent(offer.agent_id)
-        others = [
-            other
-            for other in self._counted(now)
-            if other.agent_id != offer.agent_id
-            and other.while_listed(now).overlaps(window.while_listed(now))
-        ]
-        refusal = self._refusal(window, others, silent, now)
-        if refusal is None:
-            return False
-        known = self._ledger.windows.get(offer.agent_id)
-        if not refusal and known != window:
-            self._ledger.put_window(window)
-        elif refusal and known is not None and now < max(known.start, window.start):
-            self._ledger.drop_window(offer.agent_id)  # not once it has begun: it may be down by now
-        answered = Answered(window, self._hostname(offer.agent_id), refusal)
-        before = self.answers.get(offer.agent_id)
-        self.answers[offer.agent_id] = answered
-        if not refusal:
-            for name in names:
-                self._gate.checks.done(name)
-            self._out.send(AcceptInverse((offer.id,), ACCEPTED_SECONDS))
-        else:
-            self._out.send(DeclineInverse((offer.id,), DECLINED_SECONDS))
-        if before is None or (before.window, before.refusal) != (window, refusal):
-            self._out.log(_words(answered, names, now))
-        return True
-
-    def _refusal(
-        self, window: Window, others: list[Window], silent: frozenset[str], now: float
-    ) -> str | None:
-        """Return why the agent must stay, given the `others` windows; "" if it may go.
-
-        None before checks and master answer. All are asked at once, so that no answer gets old.
-        Also None while a leader hands over, which it does when the window is about to begin.
-        """
-        agent_id = window.agent_id
-        skip = () if window.while_listed(now).going(now) else OF_LEADERS
-        text = f"its agent {self._hostname(agent_id)} has planned maintenance"
-        why = Cause(CauseCode.MAINTENANCE, text)
-        names = self._ledger.index.on_agent(agent_id)
-        away = sorted(silent.union(other.agent_id for other in others) - {agent_id})
-        besides = [name for each in away for name in self._ledger.index.on_agent(each)]
-        refusals = {}
-        for name in names:
-            pod = self._ledger.pods[name]
-            live = [task.name for task in pod.tasks if task.live]
-            ask = StopRequest(Action.INVERSE_OFFER, pod, live, why, skip, None, names, besides)
-            if denial := self._gate.denial(ask, now):
-                if denial.rule in OF_LEADERS:
-                    return None
-                if denial.rule not in (Rule.CHECK, Rule.ECHO):
-                    return f"{denial.reason.text}{self._late(others, now)}"
-                refusals[name] = denial.reason
-        for name, refused in refusals.items():
-            if refused.until is not None:
-                return f"{name}: {refused.text}"
-        return None if refusals else ""
-
-    def _hostname(self, agent_id: str) -> str:
-        for name in self._ledger.index.on_agent(agent_id):
-            held = self._ledger.pods[name].reservation
-            if held is not None:
-                return held.hostname
-        return agent_id
-
-    def _late(self, others: Iterable[Window], now: float) -> str:
-        """Return what to do about those of the windows that are over and still count."""
-        late = [self._hostname(other.agent_id) for other in others if other.over(now)]
-        if not late:
-            return ""
-        return (
-            f". The window of {', '.join(late)} is over; it counts until up to 3 min after it is"
-            " taken off Mesos' schedule. Do that once the machine is back"
+            # During its window an agent may be down, and then causes no inverse offers.
+            is_in_window = window is not None and window.start <= now and not window.over(now)
+            if not self._is_listed(agent_id, now) and not is_in_window:
+                self._end_window(agent_id, now)
+        return frozenset(
+            window.agent_id
+            for window in self._windows_that_count(now)
+            if window.while_listed(now).going(now)
         )
 
-    def _unlisted(self, agent_id: str, now: float) -> None:
-        """The agent may not be taken down any more. Its window is kept while something is down
-        there."""
+    def _is_listed(self, agent_id: str, now: float) -> bool:
+        """Return whether the agent is assumed to be in Mesos' schedule."""
+        return now < self._listed_until.get(agent_id, 0.0)
+
+    def _windows_that_count(self, now: float) -> list[Window]:
+        """Return the accepted windows because of which an agent may be down, now or later."""
+        return [
+            window
+            for window in self._ledger.windows.values()
+            if not window.over(now) or self._is_listed(window.agent_id, now)
+        ]
+
+    def _end_window(self, agent_id: str, now: float) -> None:
+        """End the window of an agent that is off Mesos' schedule.
+
+        The record of a window that is over stays while an instance on the agent has no live task.
+        """
         self.answers.pop(agent_id, None)
         window = self._ledger.windows.get(agent_id)
         if window is None:
@@ -204,9 +145,139 @@ class InverseOffers:
         if not window.over(now) or all(self._ledger.pods[name].has_live_tasks for name in names):
             self._ledger.drop_window(agent_id)
 
+    # -- Answers ----------------------------------------------------------------------------------
 
-def _words(answered: Answered, names: tuple[str, ...], now: float) -> str:
-    window = answered.window
+    def answer(self, silent_agent_ids: frozenset[str], now: float) -> None:
+        """Answer the queued inverse offers, the earliest window first.
+
+        An offer stays queued while its decision must wait, for example for a disruption check.
+
+        The *silent* agents are those whose state Mesos does not report. They count as down in each
+        window, because it is unknown when they return.
+        """
+        offers = sorted(
+            self._unanswered.values(),
+            key=lambda offer: (offer.unavailability.start, offer.agent_id),
+        )
+        undecided: dict[str, InverseOffer] = {}
+        for offer in offers:
+            window = Window(offer.agent_id, offer.unavailability.start, offer.unavailability.end)
+            refusal = self._decide(window, silent_agent_ids, now)
+            if refusal is None:
+                undecided[offer.agent_id] = offer
+                continue
+            self._store_decision(window, refusal, now)
+            self._send_answer(offer, window, refusal, now)
+            self._last_answered[offer.agent_id] = offer
+        self._unanswered = undecided
+
+    def _decide(self, window: Window, silent_agent_ids: frozenset[str], now: float) -> str | None:
+        """Return why the agent must stay up; "" if it may go down; None if the answer must wait.
+
+        The answer waits for the service's disruption checks, and for the master's confirmation that
+        the scheduler has all status updates. The checks of all instances are asked together, so
+        that no approval expires while another is awaited. The answer also waits while a leader of
+        the service hands the lead over, which it does only when the window is about to begin.
+        """
+        agent_id = window.agent_id
+        ledger = self._ledger
+        overlapping = self._overlapping_windows(window, now)
+        other_agent_ids = silent_agent_ids.union(other.agent_id for other in overlapping)
+        also_down: list[str] = []
+        for other_id in sorted(other_agent_ids - {agent_id}):
+            also_down += ledger.index.on_agent(other_id)
+
+        is_imminent = window.while_listed(now).going(now)
+        skipped_rules = () if is_imminent else OF_LEADERS
+        text = f"its agent {self._hostname(agent_id)} has planned maintenance"
+        cause = Cause(CauseCode.MAINTENANCE, text)
+        names = ledger.index.on_agent(agent_id)
+        check_reasons = {}
+        for name in names:
+            pod = ledger.pods[name]
+            live_tasks = [task.name for task in pod.tasks if task.live]
+            request = StopRequest(
+                Action.INVERSE_OFFER,
+                pod,
+                live_tasks,
+                cause,
+                skipped_rules,
+                together=names,
+                besides=also_down,
+            )
+            denial = self._gate.denial(request, now)
+            if denial is None:
+                continue
+            if denial.rule in OF_LEADERS:
+                return None
+            if denial.rule not in (Rule.CHECK, Rule.ECHO):
+                return f"{denial.reason.text}{self._advice_on_ended_windows(overlapping, now)}"
+            check_reasons[name] = denial.reason
+
+        for name, reason in check_reasons.items():
+            if reason.until is not None:  # only a check that has refused has a time for its retry
+                return f"{name}: {reason.text}"
+        return None if check_reasons else ""
+
+    def _overlapping_windows(self, window: Window, now: float) -> list[Window]:
+        """Return the accepted windows of other agents that overlap `window`.
+
+        A window that is over, but is still in Mesos' schedule, counts as having no end.
+        """
+        extended = window.while_listed(now)
+        return [
+            other
+            for other in self._windows_that_count(now)
+            if other.agent_id != window.agent_id and other.while_listed(now).overlaps(extended)
+        ]
+
+    def _store_decision(self, window: Window, refusal: str, now: float) -> None:
+        """Store an accepted window, or withdraw the earlier acceptance after a refusal."""
+        stored = self._ledger.windows.get(window.agent_id)
+        if not refusal:
+            if stored != window:
+                self._ledger.put_window(window)
+        elif stored is not None and now < max(stored.start, window.start):
+            # A window that has begun is not withdrawn, because the agent may be down by now.
+            self._ledger.drop_window(window.agent_id)
+
+    def _send_answer(self, offer: InverseOffer, window: Window, refusal: str, now: float) -> None:
+        """Accept or decline the inverse offer, and log the answer if it has changed."""
+        names = self._ledger.index.on_agent(offer.agent_id)
+        answer = Answered(window, self._hostname(offer.agent_id), refusal)
+        previous = self.answers.get(offer.agent_id)
+        self.answers[offer.agent_id] = answer
+        if refusal:
+            self._outbox.send(DeclineInverse((offer.id,), DECLINED_SECONDS))
+        else:
+            for name in names:
+                self._gate.checks.done(name)  # the approval of its disruption check is used up
+            self._outbox.send(AcceptInverse((offer.id,), ACCEPTED_SECONDS))
+        if previous is None or (previous.window, previous.refusal) != (window, refusal):
+            self._outbox.log(_describe_answer(answer, names, now))
+
+    def _hostname(self, agent_id: str) -> str:
+        """Return the host name of the agent; its id if the service has no instance there."""
+        for name in self._ledger.index.on_agent(agent_id):
+            reservation = self._ledger.pods[name].reservation
+            if reservation is not None:
+                return reservation.hostname
+        return agent_id
+
+    def _advice_on_ended_windows(self, windows: Iterable[Window], now: float) -> str:
+        """Return sentences to append on the windows that are over but still count; "" if none."""
+        hostnames = [self._hostname(window.agent_id) for window in windows if window.over(now)]
+        if not hostnames:
+            return ""
+        return (
+            f". The window of {', '.join(hostnames)} is over; it counts until up to 3 min after it"
+            " is taken off Mesos' schedule. Do that once the machine is back"
+        )
+
+
+def _describe_answer(answer: Answered, instance_names: tuple[str, ...], now: float) -> str:
+    """Return the log line for an answer."""
+    window = answer.window
     minutes = max(0.0, window.start - now) / 60
     when = f"in {minutes:.0f} min" if minutes >= 1 else "now"
     if window.over(now):
@@ -214,10 +285,10 @@ def _words(answered: Answered, names: tuple[str, ...], now: float) -> str:
     elif window.end is not None:
         seconds = window.end - window.start
         when += f" for {seconds / 60:.0f} min" if seconds >= 60 else f" for {seconds:.0f} s"
-    if answered.refusal:
-        return f"refused maintenance of agent {answered.hostname} {when}: {answered.refusal}"
-    who = ", ".join(sorted(names)) or "nothing"
+    if answer.refusal:
+        return f"refused maintenance of agent {answer.hostname} {when}: {answer.refusal}"
+    instances = ", ".join(sorted(instance_names)) or "nothing"
     return (
-        f"accepted maintenance of agent {answered.hostname} {when}: {who} stops with it, keeps its"
-        " data there and starts again when the agent is back"
+        f"accepted maintenance of agent {answer.hostname} {when}: {instances} stops with it, keeps"
+        " its data there and starts again when the agent is back"
     )

@@ -1,4 +1,12 @@
-"""Tells what a service loses while some of its instances are down, also if no data is lost."""
+"""Predicts what the clients of a service lose while some of its pod instances are down.
+
+This is about availability, not about data. For example, stopping two of three etcd instances loses
+no data, but loses the majority, so the service is down. The API uses the predictions to advise on
+the maintenance of hosts, and failure drills use them to warn. The same rules rate an actual outage.
+
+Two settings of a pod type in svc.yml matter. `min-serving-copies` is the number of instances that
+must serve to be sure of a copy of all data. `lost-majority` marks a type that needs a quorum.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -11,107 +19,151 @@ from holdfast.service.model import PodSpec, ServiceSpec
 
 
 class Loss(StrEnum):
-    """What is lost: all instances of a type, their majority, `min-serving-copies`, or a leader."""
+    """The kinds of loss."""
 
     LAST_INSTANCE = "last-instance"
+    """No instance of a pod type serves."""
     MAJORITY = "majority"
+    """A pod type that needs a majority of its instances has none."""
     COPIES = "copies"
+    """Fewer instances than `min-serving-copies` serve."""
     LEADER = "leader"
+    """The instance that accepts the writes is down, so clients wait for a new leader."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """One loss. With `service_down`, clients are not served until an instance is back."""
+    """One predicted loss."""
 
     code: Loss
+    """The kind of the loss."""
     service_down: bool
+    """Whether clients are not served until an instance is back."""
     text: str
+    """The description for operators."""
 
 
-def loss_with(spec: PodSpec, left: int) -> Loss | None:
-    """Return what a pod type has lost while only `left` of its instances serve."""
-    least, majority = spec.min_serving_copies or 0, spec.count // 2 + 1
-    if left == 0:
+def loss_with(spec: PodSpec, serving_count: int) -> Loss | None:
+    """Return the worst loss of a pod type of which only that many instances serve; None if none."""
+    if serving_count == 0:
         return Loss.LAST_INSTANCE
-    if left < majority and (spec.lost_majority or majority <= least):
+    min_copies = spec.min_serving_copies or 0
+    majority = _majority_of(spec.count)
+    needs_majority = bool(spec.lost_majority) or min_copies >= majority
+    if needs_majority and serving_count < majority:
         return Loss.MAJORITY
-    return Loss.COPIES if left < least else None
+    if serving_count < min_copies:
+        return Loss.COPIES
+    return None
 
 
 def members(spec: PodSpec, deployed: ServiceSpec | None, pods: Mapping[str, Pod]) -> PodSpec:
-    """Return the pod type without the instances that an update has yet to add: no quorum counts
-    them. `deployed` is the last definition that was deployed completely."""
+    """Return the pod type without the instances that an update has yet to add.
+
+    No quorum counts those instances. While a type grows from 3 to 5 instances, 2 are still a
+    majority at first. `deployed` is the last version of svc.yml that was deployed completely.
+    """
     if deployed is None:
         return spec
-    before = next((each.count for each in deployed.pods if each.type == spec.type), 0)
-    added = (pods.get(f"{spec.type}-{index}") for index in range(before, spec.count))
-    count = max((pod.index + 1 for pod in added if pod and pod.was_installed), default=before)
-    if count >= spec.count:
+    deployed_count = next((old.count for old in deployed.pods if old.type == spec.type), 0)
+    member_count = deployed_count
+    for index in range(deployed_count, spec.count):
+        pod = pods.get(f"{spec.type}-{index}")
+        if pod is not None and pod.was_installed:
+            member_count = index + 1
+    if member_count >= spec.count:
         return spec
-    least = spec.min_serving_copies
-    is_majority = least == spec.count // 2 + 1
-    return replace(spec, count=count, min_serving_copies=count // 2 + 1 if is_majority else least)
+    min_copies = spec.min_serving_copies
+    if min_copies == _majority_of(spec.count):  # then it means "a majority", of whatever count
+        min_copies = _majority_of(member_count)
+    return replace(spec, count=member_count, min_serving_copies=min_copies)
 
 
 class Serving:
-    """The instances of a service that serve at one moment."""
+    """The instances of a service that serve at one moment, as the basis for predictions."""
 
     def __init__(
         self,
         service: ServiceSpec,
         pods: Mapping[str, Pod],
         down: Mapping[str, bool],
-        doubted: Collection[str],
+        unreliable: Collection[str],
         roles: Mapping[str, RoleStatus],
     ) -> None:
-        """`down` is that of the disruption budget. The `doubted` may serve, but nobody can rely on
-        it: they are going, not ready, or not heard of."""
+        """Take the state of the service.
+
+        `down` has the instances that count as down for `max-unavailable`. Its value is True for an
+        instance that has just restarted and serves already. The `unreliable` instances may serve
+        now, but are about to stop, are not ready, or have an executor that is silent.
+        """
         self._service = service
         self._roles = roles
-        self._names = {name for name, pod in pods.items() if pod.tasks and down.get(name, True)}
-        staying = wanted(service, self._names.difference(doubted))
-        self._staying = {type_: frozenset(names) for type_, names in staying.items()}
+        """The state of each endpoint that points at a leader, by the endpoint's name."""
+        self._serving = {name for name, pod in pods.items() if pod.tasks and down.get(name, True)}
+        """The names of the instances that serve."""
+        reliable = wanted(service, self._serving.difference(unreliable))
+        self._reliable = {pod_type: frozenset(names) for pod_type, names in reliable.items()}
+        """The names of the instances that can be expected to keep serving, by pod type."""
 
     def among(self, names: Iterable[str]) -> dict[str, list[str]]:
-        """Return those of the instances that serve, by pod type."""
-        found = wanted(self._service, (name for name in names if name in self._names))
-        return {type_: of for type_, of in found.items() if self._service.pod(type_).vital_tasks}
+        """Return the serving instances out of `names`, by pod type.
+
+        Pod types without a task that must keep running are left out.
+        """
+        by_type = wanted(self._service, (name for name in names if name in self._serving))
+        return {
+            pod_type: names_of_type
+            for pod_type, names_of_type in by_type.items()
+            if self._service.pod(pod_type).vital_tasks
+        }
 
     def without(self, names: Iterable[str]) -> list[Outage]:
-        """Return what is lost if these instances go down now."""
-        return [
-            outage
-            for type_, taken in self.among(names).items()
-            for outage in self._of_type(self._service.pod(type_), taken)
-        ]
+        """Return the losses that occur if these instances go down now."""
+        outages: list[Outage] = []
+        for pod_type, stopping in self.among(names).items():
+            outages += self._outages_of_type(self._service.pod(pod_type), stopping)
+        return outages
 
-    def _of_type(self, spec: PodSpec, taken: list[str]) -> Iterator[Outage]:
-        staying = self._staying.get(spec.type, frozenset())
-        left = len(staying) - sum(name in staying for name in taken)
-        loss = loss_with(spec, left)
-        serve = f"{left} of {spec.count} instances of {spec.type} would serve"
+    def _outages_of_type(self, spec: PodSpec, stopping: list[str]) -> Iterator[Outage]:
+        reliable = self._reliable.get(spec.type, frozenset())
+        remaining = len(reliable) - sum(name in reliable for name in stopping)
+        loss = loss_with(spec, remaining)
         if loss is Loss.LAST_INSTANCE:
-            only = f"{taken[0]} is the only instance of {spec.type}"
-            text = only if spec.count == 1 else f"no instance of {spec.type} would serve"
+            if spec.count == 1:
+                text = f"{stopping[0]} is the only instance of {spec.type}"
+            else:
+                text = f"no instance of {spec.type} would serve"
             yield Outage(Loss.LAST_INSTANCE, is_needed(self._service, spec), text)
             return
+        would_serve = f"{remaining} of {spec.count} instances of {spec.type} would serve"
         if loss is Loss.MAJORITY:
-            yield Outage(Loss.MAJORITY, True, f"{serve}, which is no majority")
+            yield Outage(Loss.MAJORITY, True, f"{would_serve}, which is no majority")
             return
         if loss is Loss.COPIES:
-            text = f"{serve}; min-serving-copies is {spec.min_serving_copies}"
-            yield Outage(Loss.COPIES, 2 * left <= spec.count, text)
+            text = f"{would_serve}; min-serving-copies is {spec.min_serving_copies}"
+            at_most_half_remain = 2 * remaining <= spec.count
+            yield Outage(Loss.COPIES, service_down=at_most_half_remain, text=text)
         for endpoint, role in self._roles.items():
-            if role.leader in taken:
+            if role.leader in stopping:
                 leads = "leads" if endpoint == "leader" else f"leads {endpoint}"
                 text = f"{role.leader} {leads}: its clients wait until another one leads"
                 yield Outage(Loss.LEADER, False, text)
 
 
 def is_needed(service: ServiceSpec, spec: PodSpec) -> bool:
-    """Return False for a pod of tools: without data and ports, beside one that has some."""
-    return _has_data_or_ports(spec) or not any(map(_has_data_or_ports, service.pods))
+    """Return whether clients need this pod type.
+
+    Clients do not need a pod of tools: a type with neither data nor ports, in a service in which
+    another type has data or ports.
+    """
+    if _has_data_or_ports(spec):
+        return True
+    return not any(_has_data_or_ports(other) for other in service.pods)
 
 
 def _has_data_or_ports(spec: PodSpec) -> bool:
     return spec.keeps_data or any(resources.ports for resources in spec.reserved_sets)
+
+
+def _majority_of(count: int) -> int:
+    return count // 2 + 1

@@ -1,7 +1,18 @@
-"""Finds the instances whose executor has missed its report.
+"""Finds the pod instances whose executor has missed its report, so that their agent may be down.
 
-Mesos tells nothing of an agent that has disconnected until it calls it unreachable, which can take
-many minutes. Such an instance may still serve, so nothing is done to it; but nobody relies on it.
+Mesos reports nothing about a disconnected agent until it declares the agent unreachable, which can
+take many minutes. But Holdfast's executors send a *report* on their volumes and checks once a
+minute. After 75 s without a report, an instance is *overdue*.
+
+An overdue instance may still serve, so nothing is done to it. But it counts as down when the
+scheduler decides whether a serving instance may stop, and `holdfast status` shows it as not ready.
+
+There are two gaps:
+
+- An instance with neither volumes nor checks sends no reports, and never becomes overdue. The same
+  is true of an instance whose executor is older than release 0.5.0.
+- Reports are not stored. So a new leading scheduler counts an instance on a disconnected agent as
+  serving for its first 75 s.
 """
 
 from math import inf
@@ -16,56 +27,90 @@ from holdfast_executor.contract.features import EVIDENCE
 from holdfast_executor.contract.report import EVERY_SECONDS
 
 OVERDUE_SECONDS = EVERY_SECONDS + 15.0
-"""A report may wait some seconds for its measurements."""
+"""How long an executor may be silent. A report may wait some seconds for its measurements."""
 
 
 class OverdueReports:
-    """Looks at an instance when it changes or reports, and when its report is due."""
+    """The overdue instances of a service.
+
+    An instance is inspected only when its record changes, when it reports, and when its report is
+    due. Times are seconds since the epoch.
+    """
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
+        """The records of the service. Its `observed.evidence` has the executors' reports."""
         self._changed: dict[str, None] = {}
+        """The names of the instances to inspect, as an ordered set. The ledger adds to it."""
         self._alarms = Alarms()
+        """For each instance that is not overdue, the time at which it becomes overdue."""
         self._overdue: Map[str, float] = Map()
-        self._listening: float | None = None
+        """The overdue instances, each with the time since which its report is awaited."""
+        self._listening_since: float | None = None
+        """Since when the scheduler could receive reports, at the last call; None if it couldn't."""
 
     def follow(self) -> None:
-        """Follow the changes of the ledger. Repeat that after its `begin_anew`."""
+        """Subscribe to the ledger's changes. Repeat that after an update has reset the ledger."""
         self._ledger.changes.follow_reports(self._changed)
 
     def instances(self, now: float) -> Map[str, float]:
-        """Return these instances, each with when it was last heard of."""
-        ledger, listening = self._ledger, self._ledger.observed.evidence.listening
-        if listening != self._listening:
-            self._changed.update(ledger.changes.pod_names())
-            self._listening, self._alarms, self._overdue = listening, Alarms(), Map()
-        if listening is None or now < listening + OVERDUE_SECONDS:
+        """Return the overdue instances, each with the time since which its report is awaited.
+
+        The result is the same object as long as nothing has changed.
+        """
+        listening_since = self._ledger.observed.evidence.listening
+        if listening_since != self._listening_since:
+            self._start_over(listening_since)
+        if listening_since is None or now < listening_since + OVERDUE_SECONDS:
             return self._overdue  # no report can be overdue yet
-        for name in (*take(self._changed, len(self._changed)), *self._alarms.due(now)):
-            heard = self._last_heard(ledger.pods[name]) if name in ledger.pods else inf
-            if now >= heard + OVERDUE_SECONDS:
-                if self._overdue.get(name) != heard:
-                    self._overdue = self._overdue.set(name, heard)
-                continue
-            self._alarms.set(name, heard + OVERDUE_SECONDS)
-            if name in self._overdue:
-                self._overdue = self._overdue.delete(name)
+        changed_names = take(self._changed, len(self._changed))
+        for name in (*changed_names, *self._alarms.due(now)):
+            self._inspect(name, now)
         return self._overdue
 
-    def _last_heard(self, pod: Pod) -> float:
-        """Return since when a report is awaited; `inf` if none is."""
+    def _start_over(self, listening_since: float | None) -> None:
+        """Forget all results, because the subscription to Mesos has ended or was renewed."""
+        self._changed.update(self._ledger.changes.pod_names())
+        self._listening_since = listening_since
+        self._alarms = Alarms()
+        self._overdue = Map()
+
+    def _inspect(self, name: str, now: float) -> None:
+        pod = self._ledger.pods.get(name)
+        silent_since = self._silent_since(pod) if pod is not None else inf
+        overdue_at = silent_since + OVERDUE_SECONDS
+        if now >= overdue_at:
+            if self._overdue.get(name) != silent_since:
+                self._overdue = self._overdue.set(name, silent_since)
+            return
+        self._alarms.set(name, overdue_at)
+        if name in self._overdue:
+            self._overdue = self._overdue.delete(name)
+
+    def _silent_since(self, pod: Pod) -> float:
+        """Return since when a report of the instance is awaited; `inf` if it sends no reports."""
         evidence = self._ledger.observed.evidence
-        running = {task.name: task for task in pod.tasks if task.running}
-        if evidence.listening is None or not running or pod.reservation is None:
+        running_by_name = {task.name: task for task in pod.tasks if task.running}
+        if evidence.listening is None or not running_by_name or pod.reservation is None:
             return inf
-        volumes, tasks = pod.reservation.volumes, running.values()
-        specs = (each for each in self._ledger.spec_of(pod).tasks if each.name in running)
-        reports = volumes or any(each.readiness_check or each.health_check for each in specs)
-        if not reports or EVIDENCE not in release_of(pod.executor).features:
-            return inf
-        return max(
-            evidence.listening,
-            *(evidence.ready.get(task.id, task.since) for task in tasks),
-            *(evidence.checked[task.id].heard for task in tasks if task.id in evidence.checked),
-            *(evidence.volumes[each.id].heard for each in volumes if each.id in evidence.volumes),
+        volumes = pod.reservation.volumes
+        task_specs = self._ledger.spec_of(pod).tasks
+        has_something_to_report = bool(volumes) or any(
+            spec.readiness_check or spec.health_check
+            for spec in task_specs
+            if spec.name in running_by_name
         )
+        can_report = has_something_to_report and EVIDENCE in release_of(pod.executor).features
+        if not can_report:
+            return inf
+
+        # The wait begins at the latest of: the subscription, a task becoming ready, and a report.
+        times = [evidence.listening]
+        for task in running_by_name.values():
+            times.append(evidence.ready.get(task.id, task.since))
+            if task.id in evidence.checked:
+                times.append(evidence.checked[task.id].heard)
+        for volume in volumes:
+            if volume.id in evidence.volumes:
+                times.append(evidence.volumes[volume.id].heard)
+        return max(times)

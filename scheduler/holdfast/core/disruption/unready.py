@@ -1,4 +1,12 @@
-"""Finds the instances that run, but fail the readiness check of a task that they need."""
+"""Finds the pod instances that run, but no longer pass a readiness check.
+
+Such an instance may not serve its clients. So it counts as down when the scheduler decides whether
+a healthy instance may stop (`max-unavailable`). Only the checks of *vital* tasks matter, which are
+the tasks that the instance needs in order to serve.
+
+The results of the checks come from status updates and from the executors' reports. They are kept as
+*evidence* in the *ledger*, which has the records of the service in memory.
+"""
 
 from collections.abc import Iterator
 from math import inf
@@ -10,38 +18,57 @@ from holdfast_executor.contract.report import READINESS
 
 
 class UnreadyInstances:
-    """Looks at an instance when it changes, and when a failing check begins or ends to count."""
+    """The unready instances of a service.
+
+    An instance is inspected only when its record or its evidence changes, and when the failure of a
+    check begins or ceases to count. A failure counts only after it has lasted for some time.
+    """
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        failing = ledger.observed.evidence.failing
-        self._changed = dict.fromkeys(filter(None, map(ledger.owner_of, failing)))
+        self._changed: dict[str, None] = {}
+        """The names of the instances to inspect, as an ordered set. The ledger adds to it."""
+        for task_id in ledger.observed.evidence.failing:
+            if instance_name := ledger.owner_of(task_id):
+                self._changed[instance_name] = None
         ledger.changes.follow_reports(self._changed)
         self._alarms = Alarms()
+        """For each instance, the next time at which a failure begins or ceases to count."""
         self._unready: frozenset[str] = frozenset()
+        """The names of the unready instances, as of the last call."""
 
     def instances(self, now: float) -> frozenset[str]:
-        """Return their names."""
+        """Return the names of the unready instances; the same object while they do not change."""
         if not self._ledger.observed.evidence.failing and not self._unready:
             self._changed.clear()
             return self._unready
-        turned = set()
+        flipped = set()
         for name in (*self._changed, *self._alarms.due(now)):
-            checks = list(self._failing(name))
-            times = (at for each in checks for at in (each.counts_from, each.ends) if at > now)
-            self._alarms.set(name, min(times, default=inf))
-            if any(each.counts(now) for each in checks) != (name in self._unready):
-                turned.add(name)
+            failures = list(self._readiness_failures(name))
+            self._alarms.set(name, _next_change(failures, now))
+            is_unready = any(failure.counts(now) for failure in failures)
+            if is_unready != (name in self._unready):
+                flipped.add(name)
         self._changed.clear()
-        if turned:
-            self._unready ^= turned
+        if flipped:
+            self._unready = self._unready.symmetric_difference(flipped)
         return self._unready
 
-    def _failing(self, name: str) -> Iterator[Failing]:
+    def _readiness_failures(self, name: str) -> Iterator[Failing]:
+        """Yield the failures of the readiness checks of the instance's running vital tasks."""
         ledger = self._ledger
-        if (pod := ledger.pods.get(name)) is None:
+        pod = ledger.pods.get(name)
+        if pod is None:
             return
         for task in pod.tasks:
-            check = ledger.observed.evidence.failing.get(task.id, {}).get(READINESS)
-            if check and task.running and task.name in ledger.spec_of(pod).vital_tasks:
-                yield check
+            failure = ledger.observed.evidence.failing.get(task.id, {}).get(READINESS)
+            if failure and task.running and task.name in ledger.spec_of(pod).vital_tasks:
+                yield failure
+
+
+def _next_change(failures: list[Failing], now: float) -> float:
+    """Return the next time at which a failure begins or ceases to count; `inf` if there is none."""
+    times: list[float] = []
+    for failure in failures:
+        times += (failure.counts_from, failure.ends)
+    return min((time for time in times if time > now), default=inf)

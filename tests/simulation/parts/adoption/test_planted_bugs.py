@@ -109,7 +109,7 @@ def places_what_is_not_adopted(patch):
 
 
 def stops_the_next_while_one_is_down(patch):
-    patch.setattr(Gate, "_too_many", lambda *arguments: "")
+    patch.setattr(Gate, "_why_budget_exceeded", lambda *arguments: "")
 
 
 def hides_old_instances_from_clients(patch):

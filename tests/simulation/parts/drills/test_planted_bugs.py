@@ -33,7 +33,7 @@ def overlooks_open_conditions(patch):
 
 def ignores_max_unavailable(patch):
     patch.setattr(rails, "too_many", lambda *arguments: None)
-    patch.setattr(Gate, "_too_many", lambda *arguments: "")
+    patch.setattr(Gate, "_why_budget_exceeded", lambda *arguments: "")
 
 
 def hits_an_only_copy(patch):
@@ -61,7 +61,7 @@ def takes_the_order_for_the_undoing(patch):
 
 
 def lets_others_stop(patch):
-    patch.setattr(Gate, "_spares_drill", lambda *arguments: False)
+    patch.setattr(Gate, "_must_serve_during_drill", lambda *arguments: False)
 
 
 def finds_every_write(patch):

@@ -47,7 +47,7 @@ def trusts_the_exit_code(patch):
 
 
 def overlooks_maintenance(patch):
-    patch.setattr(Successors, "_stops", lambda *arguments: "")
+    patch.setattr(Successors, "_why_stopping", lambda *arguments: "")
 
 
 PLANTED = [

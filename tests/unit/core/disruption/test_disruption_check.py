@@ -9,10 +9,10 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core import orders as od
 from holdfast.core.disruption.disruption_check import (
-    AGAIN_SECONDS,
-    MOST_SECONDS,
-    PATIENCE_SECONDS,
-    STOP_SECONDS,
+    ANSWER_TIMEOUT_SECONDS,
+    FIRST_RETRY_SECONDS,
+    MAX_RETRY_SECONDS,
+    URL_PAUSE_WAIT_SECONDS,
     VALID_SECONDS,
 )
 from holdfast.core.records.plan import Status
@@ -112,7 +112,15 @@ def test_after_a_no_it_is_asked_again_ever_later() -> None:
         began = world.now
         world.until(lambda: bool(world.asked))
         waits.append(world.now - began)
-    assert waits == [AGAIN_SECONDS, 10.0, 20.0, 40.0, MOST_SECONDS, MOST_SECONDS, MOST_SECONDS]
+    assert waits == [
+        FIRST_RETRY_SECONDS,
+        10.0,
+        20.0,
+        40.0,
+        MAX_RETRY_SECONDS,
+        MAX_RETRY_SECONDS,
+        MAX_RETRY_SECONDS,
+    ]
     assert world.killed == []
     told = [text for text in world.decisions if "does not allow stopping node" in text]
     assert len(told) == 1, "a no that is repeated is told once"
@@ -184,9 +192,9 @@ def test_a_question_from_while_another_stop_awaited_its_echo_is_asked_again():
 def test_an_answer_that_never_comes_is_a_no() -> None:
     world = updating()
     world.asked.clear()
-    world.settle(2, after=PATIENCE_SECONDS / 2 + 1)
+    world.settle(2, after=ANSWER_TIMEOUT_SECONDS / 2 + 1)
     assert "no answer yet" in world.reason("db-0")
-    world.settle(2, after=AGAIN_SECONDS)
+    world.settle(2, after=FIRST_RETRY_SECONDS)
     assert len(world.asked) == 1
     assert world.killed == []
 
@@ -262,7 +270,7 @@ def test_a_second_pause_is_asked_about_only_when_the_first_has_stopped(stops: bo
         world.settle(3)
         assert world.tell(True).question["pod"] == "db-1"
     else:
-        world.step(ev.Tick(), after=STOP_SECONDS)
+        world.step(ev.Tick(), after=URL_PAUSE_WAIT_SECONDS)
         assert "db-0 is still stopping. Nothing" in world.replied["db-1"].body["message"]
     assert ("db-1-node" in world.killed, world.asked) == (stops, [])
 
@@ -395,7 +403,7 @@ def test_mesos_is_answered_once_the_checks_have() -> None:
     said = world.step(ev.DisruptionAnswered(asked.id, "db", False, "no quorum"))
     assert [e.offer_ids for e in said if isinstance(e, ef.DeclineInverse)] == [("i1",)]
     assert any("refused maintenance" in t and "no quorum" in t for t in world.decisions)
-    world.settle(2, after=MOST_SECONDS)
+    world.settle(2, after=MAX_RETRY_SECONDS)
     world.step(question)
     asked = world.asked.pop()
     said = world.step(ev.DisruptionAnswered(asked.id, "db", True))

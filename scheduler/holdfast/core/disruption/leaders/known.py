@@ -1,4 +1,10 @@
-"""Holds the roles of a service's endpoints for one step of the core."""
+"""Holds which pod instances lead a service, so that planned stops can take the leaders last.
+
+An endpoint with a `role` in svc.yml points at the *leader*, the instance that accepts the service's
+writes. The scheduler regularly asks each instance whether it leads. Before each step of the core,
+the answers for each such endpoint are summarized as its *role*, and passed to `set_roles`. So all
+decisions of one step see the same roles.
+"""
 
 from collections.abc import Iterator, Mapping
 
@@ -8,36 +14,51 @@ from holdfast.core.roles.leaders import listening_task
 from holdfast.core.roles.role import Role
 from holdfast.service.extra_model import EndpointSpec
 
-LEADS, CLAIMS = 2, 1
-"""Weights of instances. The heavier one stops later."""
+LEADS = 2
+"""The stop weight of the instance that most likely leads. A heavier instance stops later."""
+
+CLAIMS = 1
+"""The stop weight of another instance that says that it leads. All others have the weight 0."""
 
 
 class KnownRoles:
-    """`roles` has the endpoints with a `role` whose pod has several instances. `weights` has the
-    instances that lead or may lead, and `leads` one of their endpoints."""
+    """The roles of a service's endpoints during one step of the core."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
+        """The records of the service, and its current svc.yml."""
         self.roles: Mapping[str, Role] = {}
+        """The roles by endpoint name. A pod type with a single instance is left out, because no
+        other instance could take the lead."""
         self.weights: Mapping[str, int] = {}
+        """The stop weight of each instance that leads or may lead, by instance name."""
         self.leads: Mapping[str, str] = {}
+        """For the same instances, the name of one endpoint that each leads or claims."""
 
     def take(self, roles: Mapping[str, Role]) -> None:
-        """Go by these roles from now on."""
+        """Replace the roles. The keys of `roles` are endpoint names."""
         service = self._ledger.service
         self.roles = {name: role for name, role in roles.items() if service.pod(role.pod).count > 1}
-        known = self.roles.items()
-        claims = {name: endpoint for endpoint, role in known for name in sorted(role.claimants)}
-        likely = {role.likely: endpoint for endpoint, role in known if role.likely is not None}
-        self.weights = dict.fromkeys(claims, CLAIMS) | dict.fromkeys(likely, LEADS)
-        self.leads = claims | likely
+        weights = {}
+        endpoints = {}
+        for endpoint, role in self.roles.items():
+            for claimant in sorted(role.claimants):
+                weights[claimant] = CLAIMS
+                endpoints[claimant] = endpoint
+        # Leading one endpoint takes precedence over a claim on any endpoint.
+        for endpoint, role in self.roles.items():
+            if role.likely is not None:
+                weights[role.likely] = LEADS
+                endpoints[role.likely] = endpoint
+        self.weights = weights
+        self.leads = endpoints
 
     def of_type(self, pod_type: str) -> Iterator[tuple[EndpointSpec, Role]]:
-        """Yield the endpoints of that pod type with their roles."""
-        for spec in self._ledger.service.endpoints:
-            if spec.pod == pod_type and spec.name in self.roles:
-                yield spec, self.roles[spec.name]
+        """Yield each endpoint of the pod type that has a role, together with that role."""
+        for endpoint in self._ledger.service.endpoints:
+            if endpoint.pod == pod_type and endpoint.name in self.roles:
+                yield endpoint, self.roles[endpoint.name]
 
     def task_of(self, name: str, endpoint: EndpointSpec) -> Task | None:
-        """Return the task of the instance that has the role, if it may run."""
+        """Return the instance's task that listens on the endpoint; None if no such task may run."""
         return listening_task(self._ledger.pods.get(name), endpoint)

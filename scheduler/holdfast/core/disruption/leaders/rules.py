@@ -1,18 +1,30 @@
-"""The gate's rules on leaders, and an operator's order for a switchover.
+"""The rules for stopping the leader of a service, and the operator's command for a switchover.
 
-No rule waits for a role for ever. If it stays unknown, or a switchover fails, the instance stops as
-one without a role does: `max-unavailable` and the disruption check protect the data.
+The *leader* is the pod instance that accepts the service's writes. The scheduler regularly asks
+each instance whether it leads; the summary of the answers for one endpoint is its *role*. In a
+*switchover*, a shell command of svc.yml makes the leader hand the lead to another instance.
+
+`gate.py`, which permits deliberate stops, applies three rules so that clients are interrupted as
+little as possible:
+
+1. The leader stops after the followers that stop for the same reason.
+2. While the leader is unknown, a stop waits.
+3. The leader tries a switchover before it stops.
+
+No rule waits for ever. If the leader stays unknown, or a switchover fails, the instance stops like
+any other. `max-unavailable` and the service's disruption check still protect the data.
 """
 
 from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from itertools import islice
+from typing import NamedTuple
 
 from holdfast.core.disruption.leaders.successors import (
     Fitness,
+    SuccessorRating,
     Successors,
-    Verdict,
-    having,
-    objections,
+    describe_objections,
+    names_rated,
 )
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.errors import Conflict, NotFound, Outcome
@@ -29,171 +41,261 @@ from holdfast.service.instance_names import type_of
 from holdfast_executor.contract.features import EXEC
 
 ROLE_SECONDS = 30.0
-"""For so long planned stops wait while it is not known who leads."""
+"""How long planned stops wait while the leader is unknown."""
 
 FOLLOWER_SECONDS = 15.0
-"""For so long a leader waits until an instance that is ready says that it follows."""
+"""How long a leader waits for a ready instance to confirm that it follows."""
 
-AGAIN_SECONDS = 600.0
-"""A task is asked to hand over once in this time. Otherwise it would never stop if the command
-fails, or if the service gives the lead back to it."""
+RETRY_SECONDS = 600.0
+"""A leading task is asked to hand over at most once in this time.
+
+Otherwise the task would never stop if the shell command fails, or if the service gives the lead
+back to that task.
+"""
+
+_MAX_NAMED = 3
+"""A message names at most this many of the instances that stop before the leader."""
 
 UNCHANGED = "Nothing was changed"
+"""A sentence of each message that refuses the command."""
+
+
+class _FollowerWait(NamedTuple):
+    """The wait of a leader for ready instances that have not confirmed yet that they follow."""
+
+    task_ids: set[str]
+    """The ids of the running tasks of the leader and of those instances."""
+    since: float
+    """When the wait began, or when the last of these tasks was added."""
 
 
 class LeaderRules:
-    """Each rule returns why an instance must not stop yet, or None."""
+    """The rules on the leaders of one service."""
 
     def __init__(self, ledger: Ledger, switchovers: Switchovers, successors: Successors) -> None:
         self._ledger = ledger
-        self.known, self.switchovers, self.successors = switchovers.known, switchovers, successors
-        self._waits: dict[str, tuple[set[str], float]] = {}
-        """By endpoint, the tasks of a leader and of the followers it waits for, and since when."""
+        """The records of the service in memory."""
+        self.known = switchovers.known
+        """The roles of the endpoints in this step of the core."""
+        self.switchovers = switchovers
+        """Runs the switchovers."""
+        self.successors = successors
+        """Rates the instances that could take the lead."""
+        self._follower_waits: dict[str, _FollowerWait] = {}
+        """The latest wait, by endpoint name."""
 
-    def step(self, reconciled: bool, now: float) -> None:
-        """Go on with the switchovers. Unless `reconciled`, a candidate may have failed unseen."""
+    def step(self, is_reconciled: bool, now: float) -> None:
+        """Continue the running switchovers.
+
+        Until Mesos has reported all tasks (`is_reconciled`), a candidate may have failed without
+        the scheduler knowing. So no shell command is repeated before that.
+        """
         if self._ledger.switchovers:
-            self.switchovers.step(self._fit if reconciled else None, now)
+            self.switchovers.step(self._able_candidates if is_reconciled else None, now)
 
-    def _fit(self, role: Role, now: float) -> Sequence[str]:
-        return having(self.successors.judged(role, now), Fitness.FIT, Fitness.STOPS_LATER)
+    def _able_candidates(self, role: Role, now: float) -> Sequence[str]:
+        return names_rated(self.successors.rate(role, now), Fitness.FIT, Fitness.STOPS_LATER)
 
-    # -- the rules ------------------------------------------------------------------------------
+    # -- The rules. Each returns why the instance must not stop yet, or None. ----------------------
 
-    def last(self, pod: Pod, ahead: Collection[str]) -> str | None:
-        """A leader waits for the instances that are to stop for the same reason."""
+    def last(self, pod: Pod, due_to_stop: Collection[str]) -> str | None:
+        """Make a leader wait for the followers among `due_to_stop`, which stop for the same reason.
+
+        The leader has the highest weight, an instance that only claims to lead has a lower weight,
+        and followers have none. An instance waits for all instances with a lower weight.
+        """
         weights = self.known.weights
-        own = weights.get(pod.name, 0)
-        later = {name for name, weight in weights.items() if weight >= own and name in ahead}
-        if not own or not (count := len(ahead) - len(later)):
+        own_weight = weights.get(pod.name, 0)
+        if not own_weight:
             return None
-        first = islice((name for name in ahead if name not in later), 3)
-        names = ", ".join(first) + (f" and {count - 3} more" if count > 3 else "")
+        # `due_to_stop` may have thousands of names, so only the few with a weight are inspected.
+        not_earlier = {
+            name for name, weight in weights.items() if weight >= own_weight and name in due_to_stop
+        }
+        earlier_count = len(due_to_stop) - len(not_earlier)
+        if not earlier_count:
+            return None
+        earlier = (name for name in due_to_stop if name not in not_earlier)
+        names = ", ".join(islice(earlier, _MAX_NAMED))
+        if earlier_count > _MAX_NAMED:
+            names += f" and {earlier_count - _MAX_NAMED} more"
         return f"it {leads(self.known.leads[pod.name])}, so it stops last, after {names}"
 
-    def role(self, pod: Pod, tasks: Container[str], now: float) -> Reason | None:
-        """An instance that may lead waits until that is known."""
-        for spec, role in self._concerned(pod, tasks):
-            if role.doubt and now < role.since + ROLE_SECONDS:
+    def role(self, pod: Pod, task_names: Container[str], now: float) -> Reason | None:
+        """Make the stop wait for a while if the leader is unknown: it may be this instance."""
+        for endpoint, role in self._affected_endpoints(pod, task_names):
+            deadline = role.since + ROLE_SECONDS
+            if role.doubt and now < deadline:
                 text = (
-                    f"it waits to know who {leads(spec.name)}: {role.doubt}; then it goes on anyway"
+                    f"it waits to know who {leads(endpoint.name)}: {role.doubt}; then it goes on"
+                    " anyway"
                 )
-                return Reason(text, role.since + ROLE_SECONDS)
+                return Reason(text, deadline)
         return None
 
     def hand_over(
-        self, pod: Pod, tasks: Container[str], why: Cause, going: Collection[str], now: float
+        self,
+        pod: Pod,
+        task_names: Container[str],
+        cause: Cause,
+        stopping: Collection[str],
+        now: float,
     ) -> str | None:
-        """A leader hands over first, if another instance can take the lead. This begins that."""
-        for spec, role in self._concerned(pod, tasks):
-            if role.leader != pod.name or not self._may_try(pod, spec, now):
+        """Begin a switchover if the instance leads, and another instance can take the lead.
+
+        `cause` is the reason of the stop. `stopping` are the instances that stop at the same time.
+        A successor that will stop soon itself is chosen only if there is no better one.
+        """
+        for endpoint, role in self._affected_endpoints(pod, task_names):
+            if role.leader != pod.name or not self._may_try_switchover(pod, endpoint, now):
                 continue
-            verdicts = self.successors.judged(role, now, going)
-            fit, unheard = having(verdicts, Fitness.FIT), having(verdicts, Fitness.UNHEARD)
-            if not fit and unheard and self._is_patient(spec, (pod.name, *unheard), now):
-                return f"it {leads(spec.name)}, and waits until {unheard[0]} says that it follows"
-            if names := fit or having(verdicts, Fitness.STOPS_LATER):
-                self._waits.pop(spec.name, None)
-                begun = self.switchovers.begin(spec, pod.name, names, why.text, now)
-                return f"a switchover is under way: {begun.words}"
+            ratings = self.successors.rate(role, now, stopping)
+            fit = names_rated(ratings, Fitness.FIT)
+            unconfirmed = names_rated(ratings, Fitness.NOT_YET_FOLLOWING)
+            may_become_fit = not fit and unconfirmed
+            if may_become_fit and self._keep_waiting(endpoint, (pod.name, *unconfirmed), now):
+                return (
+                    f"it {leads(endpoint.name)}, and waits until {unconfirmed[0]} says that it"
+                    " follows"
+                )
+            candidates = fit or names_rated(ratings, Fitness.STOPS_LATER)
+            if candidates:
+                self._follower_waits.pop(endpoint.name, None)
+                switchover = self.switchovers.begin(endpoint, pod.name, candidates, cause.text, now)
+                return f"a switchover is under way: {switchover.words}"
         return None
 
-    def _concerned(self, pod: Pod, tasks: Container[str]) -> Iterator[tuple[EndpointSpec, Role]]:
-        """Yield the endpoints whose port is that of one of these tasks."""
-        for spec, role in self.known.of_type(pod.type):
-            task = self.known.task_of(pod.name, spec)
-            if task is not None and task.name in tasks:
-                yield spec, role
+    def _affected_endpoints(
+        self, pod: Pod, task_names: Container[str]
+    ) -> Iterator[tuple[EndpointSpec, Role]]:
+        """Yield each endpoint on which one of these tasks listens, together with its role."""
+        for endpoint, role in self.known.of_type(pod.type):
+            task = self.known.task_of(pod.name, endpoint)
+            if task is not None and task.name in task_names:
+                yield endpoint, role
 
-    def _may_try(self, pod: Pod, spec: EndpointSpec, now: float) -> bool:
-        if spec.switchover is None or release_of(pod.executor).lacks([EXEC]):
+    def _may_try_switchover(self, pod: Pod, endpoint: EndpointSpec, now: float) -> bool:
+        """Return whether the leader can run a switchover, and has not recently tried one."""
+        if endpoint.switchover is None:
             return False
-        tasks = {task.id for task in pod.tasks}
-        return not any(
-            each.before and not each.missed and abs(now - each.began) < AGAIN_SECONDS + each.timeout
-            for each in self._ledger.switchovers
-            if each.endpoint == spec.name and each.task in tasks
-        )
+        if release_of(pod.executor).lacks([EXEC]):  # its executor is too old to run the command
+            return False
+        task_ids = {task.id for task in pod.tasks}
+        for earlier in self._ledger.switchovers:
+            if earlier.endpoint != endpoint.name or earlier.task not in task_ids:
+                continue
+            # `before` is empty for an operator's switchover. A `missed` switchover timed out
+            # during a change of the scheduler. Neither counts as a try.
+            was_try_before_stop = earlier.before and not earlier.missed
+            if was_try_before_stop and abs(now - earlier.began) < RETRY_SECONDS + earlier.timeout:
+                return False
+        return True
 
-    def _is_patient(self, spec: EndpointSpec, names: Sequence[str], now: float) -> bool:
-        tasks = (self.known.task_of(name, spec) for name in names)
-        ready = {task.id for task in tasks if task is not None and task.running}
-        awaited, since = self._waits.get(spec.name, (ready, now))
-        if now - since >= AGAIN_SECONDS:  # that was another stop
-            awaited, since = ready, now
-        elif not ready <= awaited:  # each task gets the whole time, but only once
-            awaited, since = awaited | ready, now
-        self._waits[spec.name] = awaited, since
-        return now - since < FOLLOWER_SECONDS
+    def _keep_waiting(self, endpoint: EndpointSpec, names: Sequence[str], now: float) -> bool:
+        """Start or continue the wait for followers, and return whether that wait has time left.
 
-    # -- the order of an operator -----------------------------------------------------------------
+        `names` are the leader and the instances that have not confirmed yet that they follow.
+        """
+        tasks = (self.known.task_of(name, endpoint) for name in names)
+        task_ids = {task.id for task in tasks if task is not None and task.running}
+        wait = self._follower_waits.get(endpoint.name)
+        if wait is None or now - wait.since >= RETRY_SECONDS:  # an old wait was for another stop
+            wait = _FollowerWait(task_ids, now)
+        elif not task_ids <= wait.task_ids:  # each new task gets the full time, but only once
+            wait = _FollowerWait(wait.task_ids | task_ids, now)
+        self._follower_waits[endpoint.name] = wait
+        return now - wait.since < FOLLOWER_SECONDS
+
+    # -- The operator's command -------------------------------------------------------------------
 
     def order(
-        self, command: SwitchOver, reconciled: bool, updates: bool, now: float
+        self, command: SwitchOver, is_reconciled: bool, update_continues: bool, now: float
     ) -> tuple[Outcome, str]:
-        """Begin a switchover, and return the answer. `updates` says that an update goes on by
-        itself. Raises CommandRefused."""
-        spec, role = self._endpoint(command.target)
-        to = command.to
-        if to and (self._ledger.rank(to) is None or type_of(to) != role.pod):
-            raise NotFound(f"{to} is no instance of {role.pod}, which has {spec.name}. {UNCHANGED}")
-        if (running := self.switchovers.running(role.pod)) is not None:
+        """Begin the switchover that an operator wants, and return the outcome and the message.
+
+        `is_reconciled` means that the states of all tasks are current. `update_continues` means
+        that an unfinished update goes on by itself. Raise NotFound or Conflict to refuse.
+        """
+        endpoint, role = self._find_endpoint(command.target)
+        successor = command.to  # "" leaves the choice to the scheduler
+        if successor and (self._ledger.rank(successor) is None or type_of(successor) != role.pod):
+            raise NotFound(
+                f"{successor} is no instance of {role.pod}, which has {endpoint.name}. {UNCHANGED}"
+            )
+        running = self.switchovers.running(role.pod)
+        if running is not None:
             text = f"a switchover is under way: {running.words}"
-            if running.endpoint == spec.name and (not to or running.candidates == (to,)):
+            has_same_successor = not successor or running.candidates == (successor,)
+            if running.endpoint == endpoint.name and has_same_successor:
                 return Outcome.UNCHANGED, text
             raise Conflict(f"{text}. {UNCHANGED}. Repeat the command when it has ended")
         if role.leader is None:
             raise Conflict(
-                f"it is not known who {leads(spec.name)}: {role.doubt}. {UNCHANGED}. A switchover"
-                " needs a leader that answers: type `holdfast status`"
+                f"it is not known who {leads(endpoint.name)}: {role.doubt}. {UNCHANGED}. A"
+                " switchover needs a leader that answers: type `holdfast status`"
             )
-        if to == role.leader:
-            return Outcome.UNCHANGED, f"{to} {leads(spec.name)} already; nothing was changed"
-        self._require_leader(role.leader, spec, reconciled)
-        candidates = _chosen(self.successors.judged(role, now), to, updates)
-        return Outcome.DONE, self.switchovers.begin(spec, role.leader, candidates, "", now).words
+        if successor == role.leader:
+            text = f"{successor} {leads(endpoint.name)} already; nothing was changed"
+            return Outcome.UNCHANGED, text
+        self._require_usable_leader(role.leader, endpoint, is_reconciled)
+        ratings = self.successors.rate(role, now)
+        candidates = _choose_candidates(ratings, successor, update_continues)
+        switchover = self.switchovers.begin(endpoint, role.leader, candidates, "", now)
+        return Outcome.DONE, switchover.words
 
-    def under_way(self, endpoint: str) -> str:
+    def under_way(self, endpoint_name: str) -> str:
         """Return the id of the endpoint's running switchover; "" if it has none."""
-        running = self.switchovers.running(self.known.roles[endpoint].pod)
-        return running.id if running and running.endpoint == endpoint else ""
+        running = self.switchovers.running(self.known.roles[endpoint_name].pod)
+        return running.id if running and running.endpoint == endpoint_name else ""
 
-    def _endpoint(self, name: str) -> tuple[EndpointSpec, Role]:
-        specs = self._ledger.service.endpoints
-        spec = next((each for each in specs if each.name == name and each.switchover), None)
-        if spec is None:
+    def _find_endpoint(self, name: str) -> tuple[EndpointSpec, Role]:
+        """Return the endpoint and its role. Raise if the endpoint allows no switchover."""
+        endpoints = self._ledger.service.endpoints
+        endpoint = next((spec for spec in endpoints if spec.name == name and spec.switchover), None)
+        if endpoint is None:
             raise NotFound(f"there is no endpoint {name!r} with a `switchover`. {UNCHANGED}")
         if name not in self.known.roles:
-            raise Conflict(f"{spec.pod} has no second instance that could lead. {UNCHANGED}")
-        return spec, self.known.roles[name]
+            raise Conflict(f"{endpoint.pod} has no second instance that could lead. {UNCHANGED}")
+        return endpoint, self.known.roles[name]
 
-    def _require_leader(self, name: str, spec: EndpointSpec, reconciled: bool) -> None:
-        """Raise Conflict if the command cannot run in the leader."""
-        if not reconciled:
+    def _require_usable_leader(
+        self, leader: str, endpoint: EndpointSpec, is_reconciled: bool
+    ) -> None:
+        """Raise Conflict if the shell command of the switchover cannot run in the leader now."""
+        if not is_reconciled:
             raise Conflict(
                 f"Mesos has not reported the state of all instances yet. {UNCHANGED}. Repeat the"
                 " command in a moment"
             )
-        # The role is as of the last step, so its task may have ended since.
-        task = self.known.task_of(name, spec)
-        if task is None or not task.live or (pod := self._ledger.pods[name]).stopping is not None:
+        # The role is as of the last step, so the leader's task may have ended since.
+        task = self.known.task_of(leader, endpoint)
+        if task is None or not task.live or self._ledger.pods[leader].stopping is not None:
             raise Conflict(
-                f"the leader {name} has ended or is being stopped, or its agent is unreachable."
+                f"the leader {leader} has ended or is being stopped, or its agent is unreachable."
                 f" {UNCHANGED}. Type `holdfast status`"
             )
-        if lacking := release_of(pod.executor).lacks([EXEC]):
-            raise Conflict(f"{UNCHANGED}, because {lacks_in_words(pod, lacking)}")
+        pod = self._ledger.pods[leader]
+        if missing_features := release_of(pod.executor).lacks([EXEC]):
+            raise Conflict(f"{UNCHANGED}, because {lacks_in_words(pod, missing_features)}")
 
 
-def _chosen(verdicts: Mapping[str, Verdict], to: str, updates: bool) -> list[str]:
-    """Return the instances that an operator's switchover may go to. Raises Conflict."""
-    asked = {to: verdicts[to]} if to else verdicts
-    fit = having(asked, Fitness.FIT)
-    outdated = [name for name, each in asked.items() if each.update]
-    if fit or (outdated and not updates):
-        return fit or outdated
+def _choose_candidates(
+    ratings: Mapping[str, SuccessorRating], successor: str, update_continues: bool
+) -> list[str]:
+    """Return the instances to which an operator's switchover may go. Raise Conflict if none.
+
+    If the operator has named a `successor`, only that instance is considered. An instance that an
+    update will restart is acceptable only while that update does not continue.
+    """
+    considered = {successor: ratings[successor]} if successor else ratings
+    fit = names_rated(considered, Fitness.FIT)
+    if fit:
+        return fit
+    outdated = [name for name, rating in considered.items() if rating.only_awaits_update]
+    if outdated and not update_continues:
+        return outdated
     remedy = "Repeat the command later"
     if outdated:
         remedy += ", or first pause the update: `holdfast update pause`"
-    subject = "" if to else "no instance can take the lead: "
-    raise Conflict(f"{subject}{objections(asked)}. {UNCHANGED}. {remedy}")
+    subject = "" if successor else "no instance can take the lead: "
+    raise Conflict(f"{subject}{describe_objections(considered)}. {UNCHANGED}. {remedy}")

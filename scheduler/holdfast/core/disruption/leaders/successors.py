@@ -1,4 +1,13 @@
-"""Tells which instances can take the lead over, and why the others cannot."""
+"""Rates how well each pod instance could take over from the leader, and explains the ratings.
+
+The *leader* is the instance that accepts a service's writes. Before it stops, or on an operator's
+command, it hands the lead to another instance (a *switchover*). The best successor is healthy, has
+confirmed that it follows the leader, and is not about to stop itself. During an update, for
+example, an instance that already has the new version is better than one that has yet to restart.
+
+The ratings use the *ledger* (the records of the service), and the *role* of an endpoint (the
+instances' latest answers to the question whether they lead).
+"""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -12,85 +21,128 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.role import Role
 
-Doubtful = Callable[[float], tuple[Collection[str], Collection[str]]]
-"""Returns the instances that are no longer ready, and those whose report is overdue."""
+UnreadyAndOverdue = Callable[[float], tuple[Collection[str], Collection[str]]]
+"""Takes the time. Returns the instances that fail their readiness check, and the instances whose
+executor has missed its regular report."""
+
+_MAX_LISTED = 4
+"""A message explains the ratings of at most this many instances."""
 
 
 class Fitness(Enum):
-    """How well an instance can take the lead."""
+    """How well an instance can take the lead, from best to worst."""
 
     FIT = auto()
-    STOPS_LATER = auto()  # it would have to hand the lead on
-    UNHEARD = auto()  # it is ready, and has yet to say that it follows
+    """Nothing speaks against the instance."""
+    STOPS_LATER = auto()
+    """The instance can lead, but will stop soon, and would then have to hand the lead on."""
+    NOT_YET_FOLLOWING = auto()
+    """The instance is ready, but has not yet confirmed that it follows the leader."""
     UNFIT = auto()
+    """The instance is down, is not ready, or is stopping."""
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
-    """`why` follows the name of the instance in a sentence. An `update` is all that is against
-    it."""
+class SuccessorRating:
+    """The rating of one instance."""
 
     fitness: Fitness
+    """How well the instance can take the lead."""
     why: str = ""
-    update: bool = False
+    """The objection, as text that follows the name of the instance in a sentence; "" if FIT."""
+    only_awaits_update: bool = False
+    """Whether the only objection is that an update will restart the instance."""
 
 
 class Successors:
-    """Judges instances by their records and their answers."""
+    """The source of ratings for the instances of one service."""
 
-    def __init__(self, ledger: Ledger, down: DownInstances, doubtful: Doubtful) -> None:
-        self._ledger, self._down, self._doubtful = ledger, down, doubtful
+    def __init__(
+        self, ledger: Ledger, down: DownInstances, unready_and_overdue: UnreadyAndOverdue
+    ) -> None:
+        self._ledger = ledger
+        self._down = down
+        """Knows the agents that are down for maintenance, or about to be."""
+        self._unready_and_overdue = unready_and_overdue
 
-    def judged(self, role: Role, now: float, going: Collection[str] = ()) -> Mapping[str, Verdict]:
-        """Return the verdicts on all instances but the leader. Those `going` stop with it."""
-        unready, overdue = self._doubtful(now)
-        names = (f"{role.pod}-{n}" for n in range(self._ledger.service.pod(role.pod).count))
-        found = {}
-        for name in (name for name in names if name != role.leader):
+    def rate(
+        self, role: Role, now: float, stopping: Collection[str] = ()
+    ) -> Mapping[str, SuccessorRating]:
+        """Return the rating of each instance of the role's pod type but the leader, by name.
+
+        `stopping` are the instances that stop together with the leader.
+        """
+        unready, overdue = self._unready_and_overdue(now)
+        ratings = {}
+        for index in range(self._ledger.service.pod(role.pod).count):
+            name = f"{role.pod}-{index}"
+            if name == role.leader:
+                continue
             pod = self._ledger.pods.get(name)
             if pod is None or not pod.tasks:
-                found[name] = Verdict(Fitness.UNFIT, "does not run")
-            elif why := self._stops(pod, going) or self._fails(pod, unready, overdue):
-                found[name] = Verdict(Fitness.UNFIT, why)
+                ratings[name] = SuccessorRating(Fitness.UNFIT, "does not run")
+                continue
+            why = self._why_stopping(pod, stopping) or self._why_unhealthy(pod, unready, overdue)
+            if why:
+                ratings[name] = SuccessorRating(Fitness.UNFIT, why)
             elif name not in role.followers:
-                found[name] = Verdict(Fitness.UNHEARD, "has not said that it follows the leader")
+                why = "has not said that it follows the leader"
+                ratings[name] = SuccessorRating(Fitness.NOT_YET_FOLLOWING, why)
             else:
-                found[name] = self._later(pod)
-        return found
+                ratings[name] = self._rate_healthy_follower(pod)
+        return ratings
 
-    def _stops(self, pod: Pod, going: Collection[str]) -> str:
-        held = pod.reservation
+    def _why_stopping(self, pod: Pod, stopping: Collection[str]) -> str:
+        """Return why the instance is stopping, is paused or is in maintenance; otherwise ""."""
+        # It is harmless if only the task of a plan is being killed, such as a backup task.
         harmless = () if pod.stops_serving else (Activity.STOP,)
-        if why := obstacle(self._ledger, Activity.SWITCHOVER, pod.name, but=harmless, subject=""):
-            return why.lstrip()
-        if pod.name in going or (held is not None and held.agent_id in self._down.serviced):
+        why = obstacle(self._ledger, Activity.SWITCHOVER, pod.name, but=harmless, subject="")
+        if why:
+            return why.lstrip()  # the sentence has no subject, and begins with a space
+        reservation = pod.reservation
+        is_in_maintenance = reservation is not None and reservation.agent_id in self._down.serviced
+        if pod.name in stopping or is_in_maintenance:
             return "is about to stop with its agent"
         return ""
 
-    def _fails(self, pod: Pod, unready: Collection[str], overdue: Collection[str]) -> str:
+    def _why_unhealthy(self, pod: Pod, unready: Collection[str], overdue: Collection[str]) -> str:
+        """Return why the instance may not serve reliably; "" if it is healthy."""
         if is_down(self._ledger, pod) or pod.name in unready:
             return "is not ready"
         if is_recent(pod):
             return "has not been ready for long enough since its restart (min-ready-secs)"
-        return "may be down: its agent does not report" if pod.name in overdue else ""
+        if pod.name in overdue:
+            return "may be down: its agent does not report"
+        return ""
 
-    def _later(self, pod: Pod) -> Verdict:
-        ledger, asker = self._ledger, Activity.SWITCHOVER
-        if why := obstacle(ledger, asker, pod.name, AVOID, but=[Activity.UPDATE], subject=""):
-            return Verdict(Fitness.STOPS_LATER, why.lstrip())
-        same = ledger.asks_as_target(pod.type)
-        outdated = ledger.deployed != ledger.target_id and not same(pod.launched_with)
-        if outdated or pod.deployed is None:
-            return Verdict(Fitness.STOPS_LATER, "is about to be restarted by the update", True)
-        return Verdict(Fitness.FIT)
+    def _rate_healthy_follower(self, pod: Pod) -> SuccessorRating:
+        """Return STOPS_LATER if an operation will stop the instance soon, and otherwise FIT."""
+        ledger = self._ledger
+        # An update counts as under way for all instances, also for those that it has finished. So
+        # it is ignored here, and tested for this instance below.
+        why = obstacle(
+            ledger, Activity.SWITCHOVER, pod.name, AVOID, but=[Activity.UPDATE], subject=""
+        )
+        if why:
+            return SuccessorRating(Fitness.STOPS_LATER, why.lstrip())
+        equals_target = ledger.asks_as_target(pod.type)
+        is_updating = ledger.deployed != ledger.target_id
+        is_outdated = is_updating and not equals_target(pod.launched_with)
+        if is_outdated or pod.deployed is None:
+            why = "is about to be restarted by the update"
+            return SuccessorRating(Fitness.STOPS_LATER, why, only_awaits_update=True)
+        return SuccessorRating(Fitness.FIT)
 
 
-def having(verdicts: Mapping[str, Verdict], *fitness: Fitness) -> list[str]:
-    """Return the instances with such a verdict."""
-    return [name for name, each in verdicts.items() if each.fitness in fitness]
+def names_rated(ratings: Mapping[str, SuccessorRating], *fitness: Fitness) -> list[str]:
+    """Return the names of the instances that have one of these ratings."""
+    return [name for name, rating in ratings.items() if rating.fitness in fitness]
 
 
-def objections(verdicts: Mapping[str, Verdict]) -> str:
-    """Return what is against the first few instances."""
-    told = [f"{name} {each.why}" for name, each in verdicts.items()]
-    return "; ".join(told[:4]) + (f"; and {len(told) - 4} more" if told[4:] else "")
+def describe_objections(ratings: Mapping[str, SuccessorRating]) -> str:
+    """Return the objections to the first few instances, for a message."""
+    objections = [f"{name} {rating.why}" for name, rating in ratings.items()]
+    text = "; ".join(objections[:_MAX_LISTED])
+    if len(objections) > _MAX_LISTED:
+        text += f"; and {len(objections) - _MAX_LISTED} more"
+    return text

@@ -1,8 +1,15 @@
-"""Carries out switchovers: has the command of svc.yml run in the leader, and judges the result.
+"""Runs switchovers, in which the leader of a service hands the lead to another pod instance.
 
-The command's exit code proves nothing. A switchover is done when a candidate says that it leads,
-and the former leader says that it does not. It is stored before the command is sent, so the next
-scheduler goes on with it.
+The *leader* is the instance that accepts the service's writes. An endpoint in svc.yml may define a
+`switchover`: a shell command that runs inside the leader's task, and gets the *candidates* for the
+lead as variables. The scheduler regularly asks each instance whether it leads. The summary of those
+answers is the *role* of the endpoint.
+
+The exit code of the shell command proves nothing. A switchover is done when a candidate says that
+it leads, and the former leader has given up the lead. A switchover is stored in the *ledger* (the
+records of the service) before its shell command is sent, so the next scheduler can continue it.
+
+`rules.py` decides when to begin a switchover. Times are seconds since the epoch.
 """
 
 from collections.abc import Callable, Sequence
@@ -20,187 +27,268 @@ from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.instance_names import type_of
 
 SETTLE_SECONDS = FRESH_SECONDS + 1.0
-"""So long after a command has ended, all answers that count were given after its end."""
+"""This long after an event, all answers that a role still counts were given after that event."""
 
-LOOK_SECONDS = 30.0
-"""A new scheduler waits so long for answers before it says that a switchover has failed."""
+FIRST_ANSWERS_SECONDS = 30.0
+"""How long a new scheduler waits to learn the leader, before it declares a switchover failed."""
 
-MOST_SHOWN = 300
-"""Characters of what a command said."""
+MAX_OUTPUT_LENGTH = 300
+"""The number of characters of the shell command's output that a message shows."""
 
-Fit = Callable[[Role, float], Sequence[str]]
-"""Returns the instances that can take the lead now."""
+FindCandidates = Callable[[Role, float], Sequence[str]]
+"""Takes a role and the time, and returns the instances that can take the lead now."""
 
 
 @dataclass(slots=True)
 class Watch:
-    """What this scheduler knows of a switchover that it has seen `since` then: whether it has
-    `sent` the command, when that has `ended`, and how it has failed."""
+    """The part of a running switchover's state that only this scheduler process knows."""
 
     since: float
+    """When this scheduler began the switchover, or first found it in the records."""
     sent: bool = False
+    """Whether this scheduler has sent the shell command."""
     ended: float | None = None
+    """When the shell command ended; None if it has not ended."""
     failure: str = ""
+    """How the shell command failed; "" if it has not failed."""
 
     @property
-    def runs(self) -> bool:
+    def is_command_running(self) -> bool:
         return self.sent and self.ended is None
 
 
 class Switchovers:
-    """Begins and ends the switchovers in the ledger."""
+    """The switchovers of one service, from their start to their result."""
 
     def __init__(
         self,
         ledger: Ledger,
-        out: Outbox,
-        known: KnownRoles,
+        outbox: Outbox,
+        current_roles: KnownRoles,
         new_id: Callable[[], str],
-        watches: dict[str, Watch],
+        progress: dict[str, Watch],
     ) -> None:
-        self._ledger, self._out, self.known, self._new_id = ledger, out, known, new_id
-        self._watches = watches
+        self._ledger = ledger
+        self._outbox = outbox
+        """Collects the requests to run a shell command, and the log lines."""
+        self.known = current_roles
+        """The roles of the endpoints in this step of the core."""
+        self._new_id = new_id
+        """Returns a new id for a switchover."""
+        self._progress = progress
+        """The progress of each running switchover by its id. It outlasts an update of svc.yml."""
 
     def running(self, pod_type: str) -> Switchover | None:
-        """Return the switchover that is under way among the instances of that type."""
-        under_way = (each for each in self._ledger.switchovers if each.is_running)
-        return next((each for each in under_way if type_of(each.former) == pod_type), None)
+        """Return the switchover that is under way among the instances of a pod type, if any."""
+        for switchover in self._ledger.switchovers:
+            if switchover.is_running and type_of(switchover.former) == pod_type:
+                return switchover
+        return None
 
     def begin(
-        self, spec: EndpointSpec, leader: str, candidates: Sequence[str], before: str, now: float
+        self,
+        endpoint: EndpointSpec,
+        leader: str,
+        candidates: Sequence[str],
+        stop_reason: str,
+        now: float,
     ) -> Switchover:
-        """Have the leader hand over. `before` is why it is to stop; "" for an operator's order."""
-        task = self.known.task_of(leader, spec)
-        assert spec.switchover is not None
+        """Store a new switchover, send its shell command, and return its record.
+
+        `stop_reason` is why the leader is about to stop; "" if an operator wants the switchover.
+        """
+        task = self.known.task_of(leader, endpoint)
+        assert endpoint.switchover is not None
         assert task is not None
-        timeout = spec.switchover.timeout
-        new = Switchover(
-            self._new_id(), spec.name, leader, task.id, tuple(candidates), before, now, timeout
+        switchover = Switchover(
+            id=self._new_id(),
+            endpoint=endpoint.name,
+            former=leader,
+            task=task.id,
+            candidates=tuple(candidates),
+            before=stop_reason,
+            began=now,
+            timeout=endpoint.switchover.timeout,
         )
-        self._put(new)
-        self._out.log(new.words + (f" before it stops: {before}" if before else ""))
-        self._watches[new.id] = Watch(now)
-        self._send(new, spec, candidates, now)
-        return new
+        self._store(switchover)
+        occasion = f" before it stops: {stop_reason}" if stop_reason else ""
+        self._outbox.log(switchover.words + occasion)
+        self._progress[switchover.id] = Watch(now)
+        self._send_command(switchover, endpoint, candidates, now)
+        return switchover
 
     def ended(self, event: SwitchoverEnded, now: float) -> None:
-        """Take in how a command has ended."""
-        if (watch := self._watches.get(event.id)) is not None:
-            said = f": {printable(event.said, MOST_SHOWN)}" if event.said else ""
-            watch.ended, watch.failure = now, event.failure and event.failure + said
+        """Record when and how the shell command of a running switchover has ended."""
+        progress = self._progress.get(event.id)
+        if progress is None:
+            return
+        output = f": {printable(event.said, MAX_OUTPUT_LENGTH)}" if event.said else ""
+        progress.ended = now
+        progress.failure = event.failure + output if event.failure else ""
 
-    def step(self, fit: Fit | None, now: float) -> None:
-        """End the switchovers whose result is known. Without `fit` no command can be sent."""
-        specs = {each.name: each for each in self._ledger.service.endpoints}
-        for each in [each for each in self._ledger.switchovers if each.is_running]:
-            watch = self._watches.setdefault(each.id, Watch(now))
-            role = self.known.roles.get(each.endpoint)
-            if role is None or role.pod != type_of(each.former):
-                text = "an update has changed the endpoint or its pod, so its result is not known"
-                self._end(
-                    each, None, f"the switchover of {each.endpoint} was given up: {text}", now
-                )
-            elif not self._judge(each, watch, role, now) and not watch.sent and fit is not None:
-                self._repeat(each, specs[each.endpoint], role, fit, now)
-        if not any(spec.switchover for spec in specs.values()) and not self._watches:
-            self._ledger.put_switchovers(())  # so that earlier releases can read the records again
+    def step(self, find_candidates: FindCandidates | None, now: float) -> None:
+        """End the switchovers whose result is known, and continue those of a former scheduler.
 
-    def _judge(self, each: Switchover, watch: Watch, role: Role, now: float) -> bool:
+        Without `find_candidates`, no shell command is sent.
+        """
+        endpoints = {endpoint.name: endpoint for endpoint in self._ledger.service.endpoints}
+        running = [switchover for switchover in self._ledger.switchovers if switchover.is_running]
+        for switchover in running:
+            progress = self._progress.setdefault(switchover.id, Watch(now))
+            role = self.known.roles.get(switchover.endpoint)
+            if role is None or role.pod != type_of(switchover.former):
+                why = "an update has changed the endpoint or its pod, so its result is not known"
+                text = f"the switchover of {switchover.endpoint} was given up: {why}"
+                self._end(switchover, None, text, now)
+                continue
+            has_ended = self._end_if_decided(switchover, progress, role, now)
+            if not has_ended and not progress.sent and find_candidates is not None:
+                endpoint = endpoints[switchover.endpoint]
+                self._repeat_command(switchover, endpoint, role, find_candidates, now)
+
+        uses_switchovers = any(endpoint.switchover for endpoint in endpoints.values())
+        if not uses_switchovers and not self._progress:
+            # Remove the history, so that earlier releases of Holdfast can read the records again.
+            self._ledger.put_switchovers(())
+
+    def _end_if_decided(
+        self, switchover: Switchover, progress: Watch, role: Role, now: float
+    ) -> bool:
         """End the switchover if its result is known, and return whether it has ended."""
-        # The clock of the scheduler that began it may have been ahead.
-        is_late = abs(now - each.began) >= each.timeout
-        if watch.runs and not is_late:
+        # abs(): the clock of the scheduler that began the switchover may have been ahead.
+        has_timed_out = abs(now - switchover.began) >= switchover.timeout
+        if progress.is_command_running and not has_timed_out:
             return False
-        if role.leader in each.candidates and self._has_given_up(each, role):
-            text = f"{role.leader} {leads(each.endpoint)} now, instead of {each.former}"
-            self._end(each, role.leader, text, now, SwitchoverState.DONE)
+        if role.leader in switchover.candidates and self._has_former_given_up(switchover, role):
+            text = f"{role.leader} {leads(switchover.endpoint)} now, instead of {switchover.former}"
+            self._end(switchover, role.leader, text, now, SwitchoverState.DONE)
             return True
-        settled = watch.ended is not None and now - watch.ended >= SETTLE_SECONDS
-        went_astray = role.leader not in (None, each.former, *each.candidates)
-        in_vain = bool(watch.failure) and settled and role.leader == each.former
-        has_looked = watch.sent or role.leader is not None or now - watch.since >= LOOK_SECONDS
-        if not (went_astray or in_vain or (is_late and has_looked)):
+        if not _has_failed(switchover, progress, role, has_timed_out, now):
             return False
-        text = f"the switchover of {each.endpoint} has failed: {_cause(each, watch)}"
-        missed = replace(each, missed=not watch.sent)
-        self._end(missed, role.leader, f"{text}. {_state(each, role)}", now)
+        why = _why_failed(switchover, progress)
+        text = f"the switchover of {switchover.endpoint} has failed: {why}"
+        # A missed switchover does not count as a try, so the leader may be asked again soon.
+        switchover = replace(switchover, missed=not progress.sent)
+        self._end(switchover, role.leader, f"{text}. {_describe_leader(switchover, role)}", now)
         return True
 
-    def _has_given_up(self, each: Switchover, role: Role) -> bool:
-        """Silence is no sign that the former leader has given up the lead, but its end is."""
-        pod = self._ledger.pods.get(each.former)
-        tasks = pod.tasks if pod is not None else ()
-        return each.former in role.deny or any(t.id == each.task and t.dead for t in tasks)
+    def _has_former_given_up(self, switchover: Switchover, role: Role) -> bool:
+        """Return whether the former leader says that it does not lead, or its task has ended.
 
-    def _repeat(
-        self, each: Switchover, spec: EndpointSpec, role: Role, fit: Fit, now: float
+        Silence is not enough: a silent instance may still accept writes.
+        """
+        if switchover.former in role.deny:
+            return True
+        pod = self._ledger.pods.get(switchover.former)
+        if pod is None:
+            return False
+        return any(task.id == switchover.task and task.dead for task in pod.tasks)
+
+    def _repeat_command(
+        self,
+        switchover: Switchover,
+        endpoint: EndpointSpec,
+        role: Role,
+        find_candidates: FindCandidates,
+        now: float,
     ) -> None:
-        """Send the command of a former scheduler again: it has ended with that scheduler."""
-        task = self.known.task_of(each.former, spec)
-        still_leads = role.leader == each.former and task is not None and task.id == each.task
-        if not still_leads or now - self._watches[each.id].since < SETTLE_SECONDS:
+        """Send the shell command again, because it has ended together with the former scheduler."""
+        task = self.known.task_of(switchover.former, endpoint)
+        is_same_task = task is not None and task.id == switchover.task
+        if role.leader != switchover.former or not is_same_task:
             return
-        candidates = [name for name in fit(role, now) if name in each.candidates]
-        if candidates and spec.switchover is not None:
-            self._out.log(f"{each.words}: the command runs again, after a change of the scheduler")
-            self._send(each, spec, candidates, now)
+        if now - self._progress[switchover.id].since < SETTLE_SECONDS:
+            return  # the answers may not show the effect of the first command yet
+        candidates = [name for name in find_candidates(role, now) if name in switchover.candidates]
+        if candidates and endpoint.switchover is not None:
+            self._outbox.log(
+                f"{switchover.words}: the command runs again, after a change of the scheduler"
+            )
+            self._send_command(switchover, endpoint, candidates, now)
 
-    def _send(
-        self, each: Switchover, spec: EndpointSpec, candidates: Sequence[str], now: float
+    def _send_command(
+        self, switchover: Switchover, endpoint: EndpointSpec, candidates: Sequence[str], now: float
     ) -> None:
         ledger = self._ledger
-        pod = ledger.pods[each.former]
-        assert spec.switchover is not None
-        assert pod.reservation is not None
-        assert pod.executor_id is not None
-        hosts = {name: ledger.address_of(ledger.pods[name]) or "" for name in candidates}
-        seconds = each.timeout - abs(now - each.began)
+        leader_pod = ledger.pods[switchover.former]
+        assert endpoint.switchover is not None
+        assert leader_pod.reservation is not None
+        assert leader_pod.executor_id is not None
+        addresses = {name: ledger.address_of(ledger.pods[name]) or "" for name in candidates}
+        remaining_seconds = switchover.timeout - abs(now - switchover.began)
         variables = {
             "SWITCHOVER_TO": candidates[0],
-            "SWITCHOVER_TO_IP": hosts[candidates[0]],
-            "SWITCHOVER_CANDIDATES": ",".join(f"{name}={host}" for name, host in hosts.items()),
-            "SWITCHOVER_SECONDS": str(int(seconds)),
+            "SWITCHOVER_TO_IP": addresses[candidates[0]],
+            "SWITCHOVER_CANDIDATES": ",".join(f"{name}={ip}" for name, ip in addresses.items()),
+            "SWITCHOVER_SECONDS": str(int(remaining_seconds)),
         }
-        self._watches[each.id].sent = True
-        where = (pod.reservation.agent_id, pod.executor_id, each.task)
-        self._out.send(
-            RunSwitchover(each.id, ledger.service.name, *where, spec.switchover, variables, seconds)
+        self._progress[switchover.id].sent = True
+        request = RunSwitchover(
+            switchover.id,
+            ledger.service.name,
+            leader_pod.reservation.agent_id,
+            leader_pod.executor_id,
+            switchover.task,
+            endpoint.switchover,
+            variables,
+            remaining_seconds,
         )
+        self._outbox.send(request)
 
     def _end(
         self,
-        each: Switchover,
+        switchover: Switchover,
         leader: str | None,
         text: str,
         now: float,
         state: SwitchoverState = SwitchoverState.FAILED,
     ) -> None:
-        del self._watches[each.id]
-        self._put(replace(each, state=state, ended=now, leader=leader, text=text))
-        self._out.log(text, warning=state is SwitchoverState.FAILED)
+        """Store and log the result. `leader` is the instance that leads now; None if unknown."""
+        del self._progress[switchover.id]
+        self._store(replace(switchover, state=state, ended=now, leader=leader, text=text))
+        self._outbox.log(text, warning=state is SwitchoverState.FAILED)
 
-    def _put(self, switchover: Switchover) -> None:
+    def _store(self, switchover: Switchover) -> None:
         self._ledger.put_switchovers(with_switchover(self._ledger.switchovers, switchover))
 
 
-def _cause(each: Switchover, watch: Watch) -> str:
-    if not watch.sent:
+def _has_failed(
+    switchover: Switchover, progress: Watch, role: Role, has_timed_out: bool, now: float
+) -> bool:
+    """Return whether a switchover that has not succeeded should no longer be waited for."""
+    if role.leader not in (None, switchover.former, *switchover.candidates):
+        return True  # an instance that is no candidate has taken the lead
+    has_settled = progress.ended is not None and now - progress.ended >= SETTLE_SECONDS
+    if progress.failure and has_settled and role.leader == switchover.former:
+        return True  # the shell command has failed, and has changed nothing
+    if not has_timed_out:
+        return False
+    # A new scheduler first waits for answers, because the switchover may have succeeded.
+    if progress.sent or role.leader is not None:
+        return True
+    return now - progress.since >= FIRST_ANSWERS_SECONDS
+
+
+def _why_failed(switchover: Switchover, progress: Watch) -> str:
+    former = switchover.former
+    if not progress.sent:
         return "the scheduler has changed, and the new one could not complete it"
-    if watch.runs:
-        return f"its command in {each.former} has not ended within {each.timeout:g} s"
-    if watch.failure:
-        return f"its command in {each.former} {watch.failure.rstrip('.')}"
-    return f"its command in {each.former} has succeeded, but the lead has not changed as asked"
+    if progress.is_command_running:
+        return f"its command in {former} has not ended within {switchover.timeout:g} s"
+    if progress.failure:
+        return f"its command in {former} {progress.failure.rstrip('.')}"
+    return f"its command in {former} has succeeded, but the lead has not changed as asked"
 
 
-def _state(each: Switchover, role: Role) -> str:
+def _describe_leader(switchover: Switchover, role: Role) -> str:
+    """Return a sentence on which instance leads after a failed switchover."""
     if role.leader is None:
         return f"It is not known who leads: {role.doubt}. Type `holdfast status`"
-    if role.leader == each.former:
-        return f"{each.former} still leads"
-    if role.leader in each.candidates:
+    if role.leader == switchover.former:
+        return f"{switchover.former} still leads"
+    if role.leader in switchover.candidates:
         return (
-            f"{role.leader} leads, but {each.former} does not answer, and may still take writes."
-            " Type `holdfast status`"
+            f"{role.leader} leads, but {switchover.former} does not answer, and may still take"
+            " writes. Type `holdfast status`"
         )
-    return f"{role.leader} leads instead of {' or '.join(each.candidates)}"
+    return f"{role.leader} leads instead of {' or '.join(switchover.candidates)}"

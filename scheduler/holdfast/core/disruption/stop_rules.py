@@ -1,0 +1,311 @@
+"""The table of the rules that must hold before a pod instance is stopped on purpose.
+
+Each `StopAction` is a purpose of a stop, such as an update or a command, and lists its `StopRule`s
+in order. A caller describes the stop in a `StopRequest`. The *gate* (`gate.py`) applies the rules,
+and returns a `StopDenial` for the first rule that forbids the stop.
+
+The rules with side effects come last. So the service's disruption check is asked, and its leader is
+changed, only when nothing else forbids the stop.
+
+A *replicated* volume is an image in a storage such as Ceph. An *external* volume belongs to a
+Docker or CSI driver. The *leader* is the instance that accepts the service's writes, and a
+*switchover* hands the lead to another instance. To *replace* an instance means to start it with new
+volumes. In an *adoption*, Holdfast takes instances over from dcos-commons or Marathon.
+"""
+
+from collections.abc import Collection, Container, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from holdfast.core.disruption.disruption_check import DisruptionAction
+from holdfast.core.instances.activity_table import Activity
+from holdfast.core.instances.requirement import Reason, Requirement
+from holdfast.core.records.causes import Cause
+from holdfast.core.records.pods import Pod
+
+
+class Rule(Enum):
+    """A condition that must hold before an instance stops."""
+
+    FILES = auto()
+    """The stop erases no files that exist only in the running tasks."""
+    REACHABLE = auto()
+    """No unreachable task may still write to the instance's external volumes."""
+    RECOVERY = auto()
+    """The recovery of the instance is not paused, so the instance would start again."""
+    SECRETS = auto()
+    """The secrets, certificates and encryption keys for the next launch are available."""
+    IMAGE = auto()
+    """The image of the next launch was checked in its registry, or has run before."""
+    SUPPORTED = auto()
+    """No update of the pod type waits for an agent that lacks a feature."""
+    UNLOCKED = auto()
+    """A missing encryption key is not the reason why the instance is down."""
+    GUARDRAILS = auto()
+    """The operator's policy allows the instance a new agent, and new volumes."""
+    WAY_BACK = auto()
+    """The instance is not in an adoption, in which its old scheduler may get it back."""
+    STORAGE = auto()
+    """The instance's replicated volumes accept writes, and can be attached again."""
+    STOPPABLE = auto()
+    """The replicated volumes accept writes. Whether they can be attached does not matter."""
+    ACTIVE = auto()
+    """The agent is not deactivated in Mesos, so the instance would start there again."""
+    BUDGET = auto()
+    """`max-unavailable` holds by the current records. A denial names the down instances."""
+    QUEUE = auto()
+    """`max-unavailable` holds by the plans' cached count, which is cheap to read. A denial has only
+    the limit, and the plans queue the instance until there is room."""
+    READY = auto()
+    """`max-unavailable` also holds if the instances count as down that fail their readiness check
+    or have a silent executor."""
+    RECONCILED = auto()
+    """Mesos has reported the state of all instances. Before that, a failure may be unknown."""
+    WRITERS = auto()
+    """No other or former instance may write to the external volumes of the next launch."""
+    UPDATE = auto()
+    """The update has made no other instance fail."""
+    ROOM = auto()
+    """The agent has the additional resources that the next launch needs."""
+    REPOSITORY = auto()
+    """The agent has just proven that it reaches the repository of the backup."""
+    LAST = auto()
+    """If the instance is the leader, no follower has yet to stop for the same reason."""
+    ACTIVITY = auto()
+    """No conflicting operation is under way, such as a switchover. See `activity_table.py`."""
+    ROLE = auto()
+    """The leader is known, or the scheduler has waited long enough to learn the leader."""
+    CHECK = auto()
+    """The `disruption-check` of svc.yml approves the stop. This rule sends a request."""
+    ECHO = auto()
+    """The master has just confirmed that the scheduler has received all status updates."""
+    HAND_OVER = auto()
+    """If the instance is the leader, it has tried a switchover. This rule begins the switchover."""
+
+
+CAN_START = (Rule.RECOVERY, Rule.SECRETS)
+"""The instance would be launched again after the stop."""
+
+CAN_RESTART = (Rule.FILES, *CAN_START, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE)
+"""The instance would come back on its agent with all its files."""
+
+CAN_RELOCATE = (Rule.WAY_BACK, *CAN_START, Rule.GUARDRAILS)
+"""The instance may leave its agent, and would be launched elsewhere."""
+
+NEXT_LAUNCH_WORKS = (Rule.IMAGE, Rule.SUPPORTED)
+"""The current svc.yml, with which a replaced instance starts, is able to run."""
+
+AT_ONCE = (Rule.BUDGET, Rule.READY)
+"""`max-unavailable`, for a stop that does not wait in the queue of the plans."""
+
+QUEUED_BUDGET = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
+"""`max-unavailable`, for a stop that waits in the queue of the plans."""
+
+PLANNED = (Rule.FILES, Rule.SECRETS, Rule.IMAGE, Rule.STORAGE, Rule.ACTIVE, *QUEUED_BUDGET)
+"""The rules that the restarts by plans share."""
+
+FINAL_CHECKS = (Rule.ACTIVITY, Rule.CHECK)
+"""The last rules of a stop without a switchover, such as a stop by an operator's command."""
+
+GRACEFUL_END = (Rule.ACTIVITY, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
+"""The last rules of a stop that can wait, so that a leader has the time for a switchover."""
+
+DRILL_RULES = (*AT_ONCE, Rule.RECONCILED, *FINAL_CHECKS, Rule.ECHO)
+"""The last rules of a drill, which causes a failure on purpose."""
+
+OF_LEADERS = (Rule.LAST, Rule.ACTIVITY, Rule.ROLE, Rule.HAND_OVER)
+"""The rules that make a stop wait because of a leader or a switchover."""
+
+FORCE_SKIPS = frozenset(
+    {Rule.WAY_BACK, Rule.FILES, Rule.IMAGE, Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE}
+    | {Rule.SUPPORTED, *AT_ONCE, *FINAL_CHECKS}
+)
+"""The rules that a command with `--force` skips."""
+
+
+class RuleList:
+    """The value of a `StopAction`. Equal lists stay distinct, so no action becomes an alias."""
+
+    def __init__(self, kind: DisruptionAction, *rules: Rule, urgent: bool = False) -> None:
+        self.kind = kind
+        """The purpose of the stop, as the disruption check receives it."""
+        self.rules = rules
+        """The rules, in the order in which the gate applies them."""
+        self.urgent = urgent
+        """Whether a client awaits the decision. The request to the disruption check then does not
+        queue behind other requests."""
+
+
+_RESTART = DisruptionAction.RESTART
+_PAUSE = DisruptionAction.PAUSE
+_REPLACE = DisruptionAction.REPLACE
+_DECOMMISSION = DisruptionAction.DECOMMISSION
+_MAINTENANCE = DisruptionAction.MAINTENANCE
+
+
+class Action(Enum):
+    """The purposes for which an instance stops, each with its rules."""
+
+    # -- Plans
+
+    UPDATE = RuleList(
+        _RESTART, Rule.LAST, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, *GRACEFUL_END
+    )
+    """The instance restarts with a new version of svc.yml."""
+    PLAN = RuleList(_RESTART, *PLANNED, Rule.ROOM, *GRACEFUL_END)
+    """A custom plan of svc.yml stops tasks."""
+    BACKUP = RuleList(_RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, *GRACEFUL_END)
+    """The instance stops so that a backup can read its data."""
+    PENDING_RESTART = RuleList(_RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GRACEFUL_END)
+    """The instance restarts because of an `after-replace` rule."""
+    RESIZE = RuleList(_RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GRACEFUL_END)
+    """The instance restarts so that a volume gets another size."""
+    RECOVERY = RuleList(_RESTART, Rule.SECRETS)
+    """Recovery stops the remaining tasks of an instance that it must launch again."""
+    UPDATE_OF_REPLACEMENT = RuleList(_RESTART, Rule.SECRETS, Rule.ROOM)
+    """An instance whose replacement is unfinished restarts with a new version of svc.yml."""
+    UNPLANNED_TASK = RuleList(_RESTART, Rule.CHECK)
+    """Tasks stop because no plan of svc.yml has them any more."""
+    DECOMMISSION_STEP = RuleList(_DECOMMISSION, Rule.FILES, Rule.SECRETS, Rule.CHECK)
+    """Tasks stop for a step of the plan `decommission`."""
+    DECOMMISSION = RuleList(_DECOMMISSION, Rule.FILES, *FINAL_CHECKS)
+    """An instance that svc.yml no longer asks for stops for good."""
+
+    # -- Maintenance of a host
+
+    CORDON = RuleList(
+        _MAINTENANCE, Rule.LAST, Rule.FILES, Rule.STOPPABLE, *QUEUED_BUDGET, *GRACEFUL_END
+    )
+    """An operator has typed `maintenance start` for the host."""
+    INVERSE_OFFER = RuleList(
+        _MAINTENANCE, Rule.FILES, Rule.STOPPABLE, *AT_ONCE, *GRACEFUL_END, urgent=True
+    )
+    """Mesos' maintenance schedule asks whether the agent may go down."""
+
+    # -- Moves and adoption
+
+    MOVE = RuleList(_RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GRACEFUL_END)
+    """The instance stops for the last pass that copies its data to another agent."""
+    ADOPT = RuleList(_RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.ROOM, *GRACEFUL_END)
+    """The tasks of the old scheduler stop, so that Holdfast can start the instance."""
+    GIVE_BACK = RuleList(
+        _RESTART, Rule.FILES, Rule.ACTIVE, *AT_ONCE, Rule.RECONCILED, *GRACEFUL_END
+    )
+    """Holdfast's tasks stop, so that the old scheduler can start the instance."""
+
+    # -- Timers
+
+    RENEW_CERTIFICATE = RuleList(
+        _RESTART, Rule.LAST, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GRACEFUL_END
+    )
+    """The instance restarts to get a new certificate."""
+    POLICY = RuleList(_REPLACE, *CAN_RELOCATE, Rule.UNLOCKED, Rule.CHECK)
+    """A policy replaces a failed instance. `recovery/decision.py` has applied `max-unavailable`
+    when it set the deadline."""
+    DELAYED_REPLACE = RuleList(_REPLACE, Rule.REACHABLE, *CAN_RELOCATE, Rule.CHECK)
+    """A `pod replace` was postponed for an unreachable agent, and that agent has not returned."""
+
+    # -- Commands
+
+    RESTART = RuleList(_RESTART, *CAN_RESTART, *AT_ONCE, *FINAL_CHECKS, urgent=True)
+    """The command `pod restart`."""
+    PAUSE = RuleList(_PAUSE, Rule.FILES, *CAN_START, Rule.STORAGE, *FINAL_CHECKS, urgent=True)
+    """The command `pod pause`."""
+    REPLACE = RuleList(
+        _REPLACE,
+        *CAN_RELOCATE,
+        *NEXT_LAUNCH_WORKS,
+        Rule.STOPPABLE,
+        *AT_ONCE,
+        *FINAL_CHECKS,
+        urgent=True,
+    )
+    """The command `pod replace`."""
+    RESTORE = RuleList(
+        _REPLACE,
+        *CAN_RELOCATE,
+        *NEXT_LAUNCH_WORKS,
+        Rule.STOPPABLE,
+        *AT_ONCE,
+        *FINAL_CHECKS,
+        urgent=True,
+    )
+    """The restore of a single instance."""
+    RESTORE_ALL = RuleList(_REPLACE, *CAN_RELOCATE, *NEXT_LAUNCH_WORKS)
+    """A restore that stops all instances of a pod type on purpose."""
+    RECOVER = RuleList(_REPLACE, *CAN_RELOCATE)
+    """The command `recover`, for instances that have failed already."""
+
+    # -- Drills
+
+    DRILL = RuleList(_RESTART, *CAN_RESTART, *DRILL_RULES, urgent=True)
+    """A drill causes a failure from which the instance recovers with its data."""
+    DRILL_REPLACE = RuleList(_REPLACE, *CAN_RELOCATE, *NEXT_LAUNCH_WORKS, *DRILL_RULES, urgent=True)
+    """A drill causes a failure that ends in a replacement."""
+
+    # -- By a timer or a command
+
+    FAILOVER = RuleList(_RESTART, *CAN_RELOCATE, Rule.STORAGE)
+    """An instance that is down starts on another agent with its replicated volumes. It loses no
+    data."""
+
+
+ACTIVITY_BY_ACTION = {
+    Action.UPDATE: Activity.UPDATE,
+    Action.PLAN: Activity.PLAN_STOP,
+    Action.BACKUP: Activity.BACKUP_STOP,
+    Action.PENDING_RESTART: Activity.OWED_RESTART,
+    Action.RESIZE: Activity.RESIZE,
+    Action.DECOMMISSION: Activity.DECOMMISSION,
+    Action.CORDON: Activity.MAINTENANCE,
+    Action.INVERSE_OFFER: Activity.MAINTENANCE,
+    Action.MOVE: Activity.MOVE,
+    Action.ADOPT: Activity.ADOPTION,
+    Action.GIVE_BACK: Activity.ADOPTION,
+    Action.RENEW_CERTIFICATE: Activity.RENEWAL,
+    Action.RESTART: Activity.RESTART,
+    Action.PAUSE: Activity.PAUSE,
+    Action.REPLACE: Activity.REPLACE,
+    Action.RESTORE: Activity.RESTORE,
+    Action.DRILL: Activity.DRILL,
+    Action.DRILL_REPLACE: Activity.DRILL,
+}
+"""The row of `activity_table.py` that says which other operations conflict with each action."""
+
+
+@dataclass(slots=True)
+class StopRequest:
+    """A request to the gate for permission to stop tasks of one instance."""
+
+    action: Action
+    """The purpose of the stop, which selects the rules."""
+    pod: Pod
+    """The record of the instance."""
+    tasks: Sequence[str]
+    """The names of the tasks to stop."""
+    reason: Cause
+    """Why the tasks stop, for the disruption check and for messages."""
+    skip: Container[Rule] = ()
+    """The rules that do not apply to this request."""
+    then: Requirement | None = None
+    """The tasks that a plan launches after the stop. None means the entire instance."""
+    together: Collection[str] = ()
+    """All instances that stop at the same time, including this one; empty if it stops alone."""
+    besides: Collection[str] | None = None
+    """The instances that will be down at that time for another reason. None means the instances on
+    the agents that are down for maintenance, or about to be."""
+    ahead: Collection[str] = ()
+    """The instances of the pod type that have yet to stop for the same reason. A leader waits for
+    them."""
+    activity: Activity | None = None
+    """The operation that asks, if that is not the one in `ACTIVITY_BY_ACTION`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Denial:
+    """The gate's answer to a request that it does not permit."""
+
+    rule: Rule
+    """The first rule that forbids the stop."""
+    reason: Reason
+    """The explanation for operators."""
