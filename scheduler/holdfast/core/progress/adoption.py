@@ -1,4 +1,7 @@
-"""Describes an adoption from dcos-commons or Marathon that is under way."""
+"""Describes a running adoption, for the list of a service's long work (`summary.py`).
+
+In an *adoption*, Holdfast takes over the running instances of dcos-commons or Marathon in place.
+"""
 
 from holdfast.core.adoption.status import progress, summary
 from holdfast.core.progress.item import WorkItem
@@ -6,14 +9,24 @@ from holdfast.core.view import View
 
 
 def adoption_under_way(view: View) -> list[WorkItem]:
-    """Return an item for the adoption, unless there is none or it waits for an operator."""
+    """Return a list with one item for the adoption, which counts the finished instances.
+
+    The list is empty if there is no adoption, or if it waits for an operator's next command.
+    """
     if view.adoption is None:
         return []
-    state, next_command = summary(view)
+    state_text, next_command = summary(view)
     if next_command:
         return []
-    done, text = [each.done for each in progress(view)], f"adoption: {state}"
-    since = view.adoption.since
-    return [
-        WorkItem("adoption", "adoption", "", None, since, text, done=sum(done), total=len(done))
-    ]
+    instances = list(progress(view))
+    item = WorkItem(
+        kind="adoption",
+        name="adoption",
+        plan="",
+        instance=None,
+        since=view.adoption.since,
+        text=f"adoption: {state_text}",
+        done=sum(instance.done for instance in instances),
+        total=len(instances),
+    )
+    return [item]

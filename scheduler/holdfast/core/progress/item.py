@@ -1,44 +1,62 @@
-"""One piece of long work, and its numbers in words."""
+"""The description of one piece of long work, such as a backup or an update, for `GET /work`."""
 
 from dataclasses import dataclass
 from enum import StrEnum
 
+_ROUNDS_UP_TO_1000 = 999.5
+"""From this number on, `format_size` takes the next unit."""
+
+_ROUNDS_UP_TO_100 = 99.95
+"""From this number on, `format_size` shows no decimal."""
+
 
 class Unit(StrEnum):
+    """The unit in which the progress of work is counted."""
+
     BYTES = "bytes"
     STEPS = "steps"
+    """The steps of a plan, or other countable parts, such as instances."""
 
 
 @dataclass(frozen=True, slots=True)
 class WorkItem:
-    """Work of that `kind` for the `plan` that shows it. `name` is that of a backup or of the plan.
-
-    It has `done` so many units of the `total`, which may be `estimated`. `rate` is per second.
-    None means that a number is not known. It is `stalled` for so many seconds if bytes should move
-    and do not. `text` says all this in one line.
-    """
+    """A piece of work that is under way, and how far it is."""
 
     kind: str
+    """The type of work, such as `backup`, `restore`, `deployment` or `move`."""
     name: str
+    """The name of the backup, of the plan, or of the instance that moves."""
     plan: str
+    """The name of the plan that shows this work; "" if no plan does."""
     instance: str | None
+    """The pod instance, such as `db-0`. None if the item is about more than one instance."""
     since: float
+    """When the work began, in seconds since the epoch."""
     text: str
+    """One line for the operator, which says what the work is and how far it is."""
     unit: Unit = Unit.STEPS
     done: int = 0
+    """How many units are finished."""
     total: int | None = None
+    """How many units there are in all. None if that is unknown."""
     estimated: bool = False
+    """Whether `total` is only an estimate."""
     rate: float | None = None
+    """The speed in units per second. None if it is unknown."""
     seconds_left: float | None = None
+    """The expected time until the end. None if it is unknown."""
     stalled: float | None = None
+    """For how many seconds a transfer has moved no byte. None unless that is unusually long."""
 
 
-def size(count: float) -> str:
-    """Return `512 bytes`, `3.2 MB` or `150 GB`. A kB has 1,000 bytes."""
-    if count < 999.5:
-        return f"{count:.0f} bytes"
+def size(byte_count: float) -> str:
+    """Return the size as text, such as `512 bytes`, `3.2 MB` or `150 GB`. A kB has 1,000 bytes."""
+    if byte_count < _ROUNDS_UP_TO_1000:
+        return f"{byte_count:.0f} bytes"
+    amount = byte_count
     for unit in ("kB", "MB", "GB", "TB"):
-        count /= 1000
-        if count < 999.5:
-            return f"{count:.{int(count < 99.95)}f} {unit}"
-    return f"{count:.0f} TB"
+        amount /= 1000
+        if amount < _ROUNDS_UP_TO_1000:
+            decimals = 1 if amount < _ROUNDS_UP_TO_100 else 0
+            return f"{amount:.{decimals}f} {unit}"
+    return f"{amount:.0f} TB"

@@ -1,7 +1,19 @@
-"""Decides which unused volumes may be the last copy of any data.
+"""Decides which unused volumes may be the last copy of their data.
 
-Every volume may be, unless there is evidence against it: the volume never had data of its own, its
-instance serves on a proven copy of it, or enough instances serve whose data descends from it.
+Operators see the result as a warning before they destroy a volume. Such a volume also keeps its
+host from being reported as safe to take down. There are two kinds of unused volume:
+
+- A *retired* volume is one that its instance has left, as by a replacement or by a *move* (a copy
+  to another agent). It is kept until an operator destroys it.
+- An unexplained volume exists in Mesos or in Ceph, but the records do not say what it holds. On an
+  agent, such a volume is called *quarantined*.
+
+Every unused volume counts as a possible last copy, unless there is one of these proofs:
+
+1. The volume never had data of its own.
+2. A move has copied the volume, and its instance serves on that copy.
+3. Enough other instances of the pod type serve, and their data descends from the volume's data.
+   `min-serving-copies` in svc.yml says how many are enough.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,121 +31,189 @@ from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 
-_UNKNOWN = f"the records do not show what it holds. If they are outdated, {WAY_BACK}"
-_FORMER = "it is of another installation of this service, and is destroyed only with --owner {}"
-_FOREIGN = "it is not this service's, so nothing is known of other copies"
+_NOT_IN_RECORDS = f"the records do not show what it holds. If they are outdated, {WAY_BACK}"
+_OF_OTHER_INSTALLATION = (
+    "it is of another installation of this service, and is destroyed only with --owner {}"
+)
+_OF_OTHER_SERVICE = "it is not this service's, so nothing is known of other copies"
 
 
 class LastCopy(NamedTuple):
-    """Why a volume may be the last copy. The doubt is `temporary` if it ends once instances serve.
-
-    The volume `keeps_host` from being retired, unless it is replicated, forgotten, or of another
-    service in a shared role.
-    """
+    """The finding that a volume may be the last copy of its data."""
 
     why: str
+    """The reason, for the operator."""
     keeps_host: str = ""
+    """The host that must not be taken down because of the volume. It is "" for a volume in Ceph,
+    for one that an operator has given up, and for one of another service in a shared role."""
     temporary: bool = False
+    """Whether the doubt ends without an operator, as soon as the instances serve."""
 
     def __str__(self) -> str:
         return f"It may be the LAST COPY of its data: {self.why}"
 
 
-class _Retired(NamedTuple):
+class _RetiredVolume(NamedTuple):
+    """A retired volume that has data, on an agent or in Ceph."""
+
     pod: str
+    """The name of the instance that has left the volume."""
     path: str
+    """The volume's path in the container. It tells the volumes of one instance apart."""
     reason: Cause
+    """Why the instance has left the volume."""
     host: str = ""
+    """The host that has the volume; "" for a volume in Ceph."""
 
 
 def last_copies(view: View) -> dict[str, LastCopy]:
-    """Return by id the volumes that no instance uses, and that may be the last copy of any data."""
-    found, retired = dict(_unknown(view)), dict(_retired_with_data(view))
-    lack_of_peers = cache(partial(_lack_of_peers, view))
-    for id_, left in retired.items():
-        if _is_continued(view, left, retired):
-            if not _serves(view, left.pod):
-                why = f"{left.pod} is not known to serve on the copy, and this is the way back"
-                found[id_] = LastCopy(why, left.host, temporary=True)
-        elif left.reason.code not in LEFT_TO_PEERS:
-            found[id_] = LastCopy(f"{left.pod} is not known to use a copy of it", left.host)
-        elif lack := lack_of_peers(type_of(left.pod), left.reason.subject == SHARED):
-            found[id_] = lack._replace(keeps_host=left.host)
-    return found
+    """Return by volume id the unused volumes that may be the last copy of their data."""
+    findings = dict(_unexplained_volumes(view))
+    retired_by_id = dict(_retired_volumes_with_data(view))
+    # The result is the same for all volumes of a pod type, and needs a scan of its instances.
+    check_peers = cache(partial(_check_peer_copies, view))
+    for volume_id, volume in retired_by_id.items():
+        if _was_copied_to_current_volume(view, volume, retired_by_id):
+            if not _is_serving(view, volume.pod):
+                why = f"{volume.pod} is not known to serve on the copy, and this is the way back"
+                findings[volume_id] = LastCopy(why, volume.host, temporary=True)
+        elif volume.reason.code in LEFT_TO_PEERS:  # the instance was replaced or removed
+            peers_descend_from_volume = volume.reason.subject == SHARED
+            doubt = check_peers(type_of(volume.pod), peers_descend_from_volume)
+            if doubt is not None:
+                findings[volume_id] = LastCopy(doubt.why, volume.host, doubt.temporary)
+        else:
+            why = f"{volume.pod} is not known to use a copy of it"
+            findings[volume_id] = LastCopy(why, volume.host)
+    return findings
 
 
-def command_to_free(id_: str, last: Mapping[str, LastCopy]) -> str:
-    """Return the command that destroys the volume, or the one that shows why it may be needed."""
-    return "holdfast volumes list" if id_ in last else f"holdfast volumes destroy {id_}"
+def command_to_free(volume_id: str, findings: Mapping[str, LastCopy]) -> str:
+    """Return the command to suggest for an unused volume. `findings` come from `last_copies`.
+
+    For a possible last copy, this is not the destroy command but the one that shows the warning.
+    """
+    if volume_id in findings:
+        return "holdfast volumes list"
+    return f"holdfast volumes destroy {volume_id}"
 
 
-def _unknown(view: View) -> Iterator[tuple[str, LastCopy]]:
-    for id_, item in view.quarantined.items():
-        if item.kind == "volume":
-            host = "" if item.labels.get(RESOURCE_ID) in view.given_up else item.hostname
-            if not item.owner:
-                yield id_, LastCopy(_UNKNOWN, host)
-            elif view.service.shared_role is None or item.labels.get(SERVICE) == view.service.name:
-                yield id_, LastCopy(_FORMER.format(item.owner), host)
-            else:
-                yield id_, LastCopy(_FOREIGN)
-    yield from ((id_, LastCopy(_FOREIGN)) for id_ in view.replicas.foreign())
-    for id_, image in view.replicas.volumes.items():
-        if image.left and (why := view.replicas.why_away(image.storage)):
-            yield id_, LastCopy(why)  # only its claim tells of a use that the records lack
+def _unexplained_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
+    """Yield the id and the finding of each volume whose content the records do not prove."""
+    yield from _quarantined_volumes(view)
+
+    for image_id in view.replicas.foreign():  # images in Ceph that the records lack
+        yield image_id, LastCopy(_OF_OTHER_SERVICE)
+    for volume_id, replicated in view.replicas.volumes.items():
+        # Only Ceph can show that a retired volume was used again without the records' knowledge.
+        why_unavailable = view.replicas.why_away(replicated.storage) if replicated.left else ""
+        if why_unavailable:
+            yield volume_id, LastCopy(why_unavailable)
+
     for move in view.moves.values():
+        # If the records are outdated, the instance may already have written to the move's target.
         if move.target is not None and move.pod in view.doubted_moves:
-            doubt = LastCopy(_UNKNOWN, move.target.hostname, temporary=move.copies)
-            yield from ((volume.id, doubt) for volume in move.target.volumes)
-            yield from ((id_, LastCopy(_UNKNOWN)) for id_ in move.images)
+            finding = LastCopy(_NOT_IN_RECORDS, move.target.hostname, temporary=move.copies)
+            for volume in move.target.volumes:
+                yield volume.id, finding
+            for image_id in move.images:
+                yield image_id, LastCopy(_NOT_IN_RECORDS)
 
 
-def _retired_with_data(view: View) -> Iterator[tuple[str, _Retired]]:
-    for left in view.retired.values():
-        for each in left.reservation.volumes:
-            if not is_disposable(left, each) and not has_only_a_part(left.former):
-                yield each.id, _Retired(left.pod, each.path, left.reason, left.reservation.hostname)
-    for id_, image in view.replicas.volumes.items():
-        gone = image.left
-        if gone and image.created and (not gone.partial or gone.reason.subject == KEPT):
-            yield id_, _Retired(image.pod, image.path, gone.reason)
+def _quarantined_volumes(view: View) -> Iterator[tuple[str, LastCopy]]:
+    """Yield the id and the finding of each volume in the service's role that no record explains."""
+    service = view.service
+    for volume_id, resource in view.quarantined.items():
+        if resource.kind != "volume":
+            continue
+        is_given_up = resource.labels.get(RESOURCE_ID) in view.given_up
+        host = "" if is_given_up else resource.hostname
+        if not resource.owner:  # its labels name no other installation
+            yield volume_id, LastCopy(_NOT_IN_RECORDS, host)
+        elif service.shared_role is None or resource.labels.get(SERVICE) == service.name:
+            yield volume_id, LastCopy(_OF_OTHER_INSTALLATION.format(resource.owner), host)
+        else:
+            yield volume_id, LastCopy(_OF_OTHER_SERVICE)
 
 
-def _is_continued(view: View, left: _Retired, retired: Mapping[str, _Retired]) -> bool:
-    """Return whether one or more moves have copied the volume to one that its instance has now."""
-    pod = view.pods.get(left.pod)
-    present = {each.id for each in volumes_of(view, pod) if each.path == left.path} if pod else ()
-    step: _Retired | None = left
-    while step is not None and step.reason.code is CauseCode.MOVED:
-        copies = step.reason.subject.split(",")
-        if any(id_ in present for id_ in copies):
+def _retired_volumes_with_data(view: View) -> Iterator[tuple[str, _RetiredVolume]]:
+    """Yield each retired volume with its id, except those with proof 1, such as half copies."""
+    for retired in view.retired.values():
+        host = retired.reservation.hostname
+        for volume in retired.reservation.volumes:
+            if not is_disposable(retired, volume) and not has_only_a_part(retired.former):
+                yield volume.id, _RetiredVolume(retired.pod, volume.path, retired.reason, host)
+    for volume_id, replicated in view.replicas.volumes.items():
+        retirement = replicated.left
+        if retirement is None or not replicated.created:
+            continue
+        # A partly filled volume counts only if it was kept because it may have other files.
+        if not retirement.partial or retirement.reason.subject == KEPT:
+            yield volume_id, _RetiredVolume(replicated.pod, replicated.path, retirement.reason)
+
+
+def _was_copied_to_current_volume(
+    view: View, volume: _RetiredVolume, retired_by_id: Mapping[str, _RetiredVolume]
+) -> bool:
+    """Return whether a chain of moves leads from the volume to a current volume of its instance."""
+    pod = view.pods.get(volume.pod)
+    current_ids: set[str] = set()
+    if pod:
+        current_ids = {
+            current.id for current in volumes_of(view, pod) if current.path == volume.path
+        }
+
+    source: _RetiredVolume | None = volume
+    while source is not None and source.reason.code is CauseCode.MOVED:
+        copy_ids = source.reason.subject.split(",")  # the volumes that the move has copied into
+        if not current_ids.isdisjoint(copy_ids):
             return True
-        later = filter(None, map(retired.get, copies))
-        step = next((each for each in later if each.path == left.path), None)
+        # A later move may have retired the copy, too. Continue from the copy with the same path.
+        retired_copies = (retired_by_id[id_] for id_ in copy_ids if id_ in retired_by_id)
+        source = next((copy for copy in retired_copies if copy.path == volume.path), None)
     return False
 
 
-def _lack_of_peers(view: View, pod_type: str, is_shared: bool) -> LastCopy | None:
-    """Return None if enough instances serve that have all data of the pod type."""
-    spec = next((each for each in view.service.pods if each.type == pod_type), None)
+def _check_peer_copies(
+    view: View, pod_type: str, peers_descend_from_volume: bool
+) -> LastCopy | None:
+    """Return None if proof 3 holds for a volume of the pod type. Otherwise return the doubt."""
+    spec = next((spec for spec in view.service.pods if spec.type == pod_type), None)
     if spec is None:
         return LastCopy(f"svc.yml no longer has {pod_type}")
-    if spec.min_serving_copies is not None and not is_shared:
+    if spec.min_serving_copies is not None and not peers_descend_from_volume:
         return LastCopy(f"the present data of {pod_type} is not known to descend from it")
-    pods = filter(None, (view.pods.get(f"{pod_type}-{index}") for index in range(spec.count)))
-    why = only_copy(spec, sum(has_copy(pod) and _serves(view, pod.name) for pod in pods))
-    return LastCopy(why, temporary=not only_copy(spec, spec.count)) if why else None
+
+    serving_copies = 0
+    for index in range(spec.count):
+        pod = view.pods.get(f"{pod_type}-{index}")
+        if pod is not None and has_copy(pod) and _is_serving(view, pod.name):
+            serving_copies += 1
+    why = only_copy(spec, serving_copies)
+    if not why:
+        return None
+    all_instances_would_suffice = not only_copy(spec, spec.count)
+    return LastCopy(why, temporary=all_instances_would_suffice)
 
 
-def _serves(view: View, name: str) -> bool:
+def _is_serving(view: View, name: str) -> bool:
     """Return whether the instance is known to serve, or to be paused, on sound volumes."""
-    pod, move, link = view.pods[name], view.moves.get(name), view.link
-    if not view.connected or link.awaits_master or name in link.silent or view.upkeep.doubts(name):
+    pod = view.pods[name]
+    # The recorded task states count only if Mesos and the executor have confirmed them lately.
+    if not view.connected or view.link.awaits_master:
         return False
-    held = pod.reservation
-    if held is None or held.agent_id in view.away or (move and move.phase is MovePhase.SWITCHED):
+    if name in view.link.silent or view.upkeep.doubts(name):
         return False
-    if not all(v.is_sound for v in held.volumes) or view.replicas.lacking(pod.replicated):
+
+    reservation = pod.reservation
+    if reservation is None or reservation.agent_id in view.away:
+        return False
+    move = view.moves.get(name)
+    if move is not None and move.phase is MovePhase.SWITCHED:  # it is starting on the target
+        return False
+    if not all(volume.is_sound for volume in reservation.volumes):
+        return False
+    if view.replicas.lacking(pod.replicated):  # Ceph lacks one of its volumes
         return False
     is_paused = any(task.paused and task.state is TaskState.RUNNING for task in pod.tasks)
     return is_paused or name not in view.upkeep.down

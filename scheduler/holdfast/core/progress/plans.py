@@ -1,4 +1,12 @@
-"""Describes the plans that are under way. Their pace comes from the launch times of their tasks."""
+"""Describes the running plans for the list of a service's long work (`summary.py`).
+
+A *plan* consists of phases, and a phase of steps. A step starts tasks of one pod instance. The
+built-in plans are `deploy`, `recovery` and `decommission`. svc.yml can define more plans. Each
+backup also has a plan that shows its latest *run* (one execution), and one for its test restores.
+
+No record says how long a step takes. So the pace is derived from the launch times of the steps'
+tasks. For example, launches at 0 s, 60 s and 120 s mean that each step takes about a minute.
+"""
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
@@ -9,140 +17,189 @@ from holdfast.core.instances.ownership import is_adopting, why_not_ours
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
 from holdfast.core.progress.item import WorkItem
 from holdfast.core.records.moves import MovePhase
-from holdfast.core.records.plan import AT_WORK, ONE_BY_ONE, Plan, Status, Step
+from holdfast.core.records.plan import AT_WORK, ONE_BY_ONE, UNDER_WAY, Plan, Status, Step
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
 
-OVERDUE = 3.0
-"""A step that takes so many times as long as usual ends the estimate."""
+OVERDUE_FACTOR = 3.0
+"""If the current step has taken this many times the usual time, no remaining time is estimated."""
 
 
 def plans_under_way(view: View) -> Iterator[WorkItem]:
-    """Yield an item for each plan that has begun and has steps left."""
+    """Yield an item for each plan that has begun and has incomplete steps."""
     for plan in view.plans:
-        # Recovery keeps the phases of former failures.
-        phases = (p for p in plan.phases if plan.name != RECOVERY or p.status != Status.COMPLETE)
+        steps = _steps_to_count(view, plan)
+        open_steps = [step for step in steps if step.status is not Status.COMPLETE]
+        if open_steps and _has_begun(view, plan, open_steps):
+            yield _work_item(view, plan, steps, open_steps)
+
+
+def _steps_to_count(view: View, plan: Plan) -> list[Step]:
+    """Return the steps that belong to the plan's current work."""
+    if plan.name == RECOVERY:
+        # The recovery plan keeps the complete phases of earlier failures.
+        phases = [phase for phase in plan.phases if phase.status != Status.COMPLETE]
         steps = [step for phase in phases for step in phase.steps]
-        if plan.name == RECOVERY:
-            steps = [step for step in steps if not _rests(view, step.pod)]
-        elif plan.name == DEPLOY and is_adopting(view):  # the adoption shows the others
-            steps = [step for step in steps if not why_not_ours(view, view.pods.get(step.pod))]
-        left = [step for step in steps if step.status is not Status.COMPLETE]
-        if left and _has_begun(view, plan, left):
-            yield _item(view, plan, steps, left)
+        return [step for step in steps if not _is_stopped_on_purpose(view, step.pod)]
+    steps = [step for phase in plan.phases for step in phase.steps]
+    if plan.name == DEPLOY and is_adopting(view):
+        # The instances that dcos-commons or Marathon still runs are shown by the adoption's item.
+        return [step for step in steps if not why_not_ours(view, view.pods.get(step.pod))]
+    return steps
 
 
-def _rests(view: View, name: str) -> bool:
-    """Return whether an instance is meant not to serve: it is paused, in maintenance, or
-    stopped for a move."""
-    pod = view.pods.get(name)
-    held = pod.reservation if pod is not None else None
+def _is_stopped_on_purpose(view: View, name: str) -> bool:
+    """Return whether the instance is stopped for a move, paused, or on a host in maintenance."""
     move = view.moves.get(name)
     if move is not None and move.phase is MovePhase.STOPPED:
         return True
-    return name in view.paused or (held is not None and held.hostname in view.upkeep.cordons)
+    if name in view.paused:
+        return True
+    pod = view.pods.get(name)
+    reservation = pod.reservation if pod is not None else None
+    return reservation is not None and reservation.hostname in view.upkeep.cordons
 
 
-def _has_begun(view: View, plan: Plan, left: Sequence[Step]) -> bool:
-    if plan.has_runs:
-        log = view.runs.get(plan.name)
-        is_open = log is not None and log.latest is not None and not log.latest.ended
-        return is_open and not plan.errors
-    return plan.name in BUILT_IN or not plan.interrupted or any(s.status in AT_WORK for s in left)
+def _has_begun(view: View, plan: Plan, open_steps: Sequence[Step]) -> bool:
+    """Return whether the plan is running, and not only waiting to be started."""
+    if plan.has_runs:  # it is the plan of a backup or of its test restores
+        run_log = view.runs.get(plan.name)
+        latest_run = run_log.latest if run_log is not None else None
+        return latest_run is not None and not latest_run.ended and not plan.errors
+    if plan.name in BUILT_IN or not plan.interrupted:
+        return True
+    return any(step.status in AT_WORK for step in open_steps)
 
 
-def _item(view: View, plan: Plan, steps: Sequence[Step], left: Sequence[Step]) -> WorkItem:
-    kind, title = _kind(view, plan, left)
-    done, launches = len(steps) - len(left), _launches(view, plan, steps)
-    waits = [view.starting[step.pod] for step in left if step.pod in view.starting]
-    since = min((*launches, *waits), default=view.at)
-    if plan.has_runs and (run := view.runs[plan.name].latest) is not None:
-        since = run.began
-    if view.uninstalling is not None:
-        since = view.uninstalling.at
-    usual = _seconds_per_step(plan, launches, view.at)
-    seconds = None
-    parts = [f"{done} of {len(steps)} {'instances' if plan.has_runs else 'steps'}"]
-    if usual is not None:
-        begun = min(view.at - launches[-1], usual) if left[0].status in _LAUNCHED else 0.0
-        seconds = usual * len(left) - begun or None
-        parts.append(f"{duration(usual)} each")
-    if seconds is not None:
-        parts.append(f"about {duration(seconds)} left")
+def _work_item(
+    view: View, plan: Plan, steps: Sequence[Step], open_steps: Sequence[Step]
+) -> WorkItem:
+    kind, title = _kind_and_title(view, plan, open_steps)
+    done = len(steps) - len(open_steps)
+    launch_times = _launch_times(view, plan, steps)
+    phrases = [f"{done} of {len(steps)} {'instances' if plan.has_runs else 'steps'}"]
+
+    seconds_per_step = _usual_seconds_per_step(plan, launch_times, view.at)
+    seconds_left = None
+    if seconds_per_step is not None:
+        phrases.append(f"{duration(seconds_per_step)} each")
+        spent_on_current_step = 0.0
+        if open_steps[0].status in UNDER_WAY:
+            spent_on_current_step = min(view.at - launch_times[-1], seconds_per_step)
+        remaining = seconds_per_step * len(open_steps) - spent_on_current_step
+        if remaining:  # it is 0 when the last step has used up its usual time
+            seconds_left = remaining
+            phrases.append(f"about {duration(seconds_left)} left")
     if plan.stopped or plan.status is Status.WAITING:
-        parts.append("paused")
+        phrases.append("paused")
+
     return WorkItem(
         kind=kind,
-        name=plan.name.partition("-")[2] if plan.has_runs else plan.name,
+        name=_backup_name(plan) if plan.has_runs else plan.name,
         plan=plan.name,
         instance=None,
-        since=since,
-        text=f"{title}: {', '.join(parts)}",
+        since=_start_time(view, plan, open_steps, launch_times),
+        text=f"{title}: {', '.join(phrases)}",
         done=done,
         total=len(steps),
-        rate=1 / usual if usual else None,
-        seconds_left=seconds,
+        rate=1 / seconds_per_step if seconds_per_step else None,
+        seconds_left=seconds_left,
     )
 
 
-_LAUNCHED = (Status.STARTING, Status.STARTED)
+def _backup_name(plan: Plan) -> str:
+    """Return the name of the backup that a plan belongs to: `nightly` for `backup-nightly`."""
+    return plan.name.partition("-")[2]
 
 
-def _kind(view: View, plan: Plan, left: Sequence[Step]) -> tuple[str, str]:
-    """Return the kind of the work, and its name for people."""
+def _start_time(
+    view: View, plan: Plan, open_steps: Sequence[Step], launch_times: Sequence[float]
+) -> float:
+    """Return when the work began. Without a record of that, take the first launch or wait."""
+    if view.uninstalling is not None:
+        return view.uninstalling.at
+    if plan.has_runs:
+        run = view.runs[plan.name].latest
+        if run is not None:
+            return run.began
+    waiting_since = [view.starting[step.pod] for step in open_steps if step.pod in view.starting]
+    return min((*launch_times, *waiting_since), default=view.at)
+
+
+def _kind_and_title(view: View, plan: Plan, open_steps: Sequence[Step]) -> tuple[str, str]:
+    """Return the `kind` of the work item for programs, and the title for its text."""
     if view.uninstalling is not None:
         return "uninstall", "uninstall"
     if plan.name == DEPLOY:
-        return "deployment", "update" if view.updating else "deployment"
+        return "deployment", ("update" if view.updating else "deployment")
     if plan.name == RECOVERY:
-        pods = [view.pods[step.pod] for step in left if step.pod in view.pods]
-        if any(pod.home or pod.source for pod in pods):
-            return RECOVERY, "restore"
-        tasks = (
-            task for pod in pods for task in pod.tasks if task.name not in view.service.backups
-        )
-        has_failed = any(task.failures or task.uncertain for task in tasks)
-        return RECOVERY, RECOVERY if has_failed or any(p.replaced for p in pods) else "restart"
+        return RECOVERY, _recovery_title(view, open_steps)
     if plan.name == DECOMMISSION:
         return plan.name, plan.name
     if plan.has_runs:
-        name = plan.name.partition("-")[2]
         if plan.name in view.service.backups:
-            return "backup", f"backup {name}"
-        return "test-restore", f"test restore of {name}"
+            return "backup", f"backup {_backup_name(plan)}"
+        return "test-restore", f"test restore of {_backup_name(plan)}"
     return "plan", f"plan {plan.name}"
 
 
-def _launches(view: View, plan: Plan, steps: Sequence[Step]) -> list[float]:
-    """Return when this run of the plan launched each step so far, the oldest first."""
-    found = []
+def _recovery_title(view: View, open_steps: Sequence[Step]) -> str:
+    """Return what the recovery plan is doing: it also runs restores and operators' restarts."""
+    pods = [view.pods[step.pod] for step in open_steps if step.pod in view.pods]
+    # A restore sets the backup (`source`), or the address to which the instance returns (`home`).
+    if any(pod.home or pod.source for pod in pods):
+        return "restore"
+    for pod in pods:
+        if pod.replaced:
+            return RECOVERY
+        for task in pod.tasks:
+            if task.name not in view.service.backups and (task.failures or task.uncertain):
+                return RECOVERY
+    return "restart"
+
+
+def _launch_times(view: View, plan: Plan, steps: Sequence[Step]) -> list[float]:
+    """Return when the plan's current run has launched each of its steps, the oldest first."""
+    launch_times = []
     for step in steps:
         pod = view.pods.get(step.pod)
-        if pod is not None and (step.status is Status.COMPLETE or step.status in _LAUNCHED):
-            tasks = (task for task in pod.tasks if task.name in step.tasks)
-            own = [task.launched for task in tasks if _is_of_run(view, plan, step, task)]
-            found += [min(own)] if own else []
-    return sorted(found)
+        is_launched = step.status is Status.COMPLETE or step.status in UNDER_WAY
+        if pod is None or not is_launched:
+            continue
+        task_times = [
+            task.launched
+            for task in pod.tasks
+            if task.name in step.tasks and _is_from_current_run(view, plan, step, task)
+        ]
+        if task_times:
+            launch_times.append(min(task_times))
+    return sorted(launch_times)
 
 
-def _is_of_run(view: View, plan: Plan, step: Step, task: Task) -> bool:
-    if plan.name == DEPLOY and view.deployed != view.target_id:
+def _is_from_current_run(view: View, plan: Plan, step: Step, task: Task) -> bool:
+    """Return whether the plan's current run has launched the task, and not an earlier run."""
+    if plan.name == DEPLOY and view.deployed != view.target_id:  # a deployment or an update
         return task.config_id == view.target_id
-    if plan.name in BUILT_IN:  # nothing tells whether a complete step was launched just now
+    if plan.name in BUILT_IN:  # a complete step may have been launched long ago
         return step.status is not Status.COMPLETE
     if plan.has_runs:
         run = view.runs[plan.name].latest
         return run is not None and task.launched >= run.began
-    orders = view.orders.get(plan.name)
-    return orders is not None and task.run == orders.run_id
+    overrides = view.orders.get(plan.name)  # the record of the operator's `plan start`
+    return overrides is not None and task.run == overrides.run_id
 
 
-def _seconds_per_step(plan: Plan, launches: Sequence[float], now: float) -> float | None:
-    """Return the usual time of a step, if the steps follow each other and keep that pace."""
-    in_turn = all(phase.strategy in ONE_BY_ONE for phase in plan.phases) and (
-        plan.strategy in ONE_BY_ONE or len(plan.phases) == 1
-    )
-    if len(launches) < 2 or not in_turn or plan.status in (Status.WAITING, Status.DELAYED):
+def _usual_seconds_per_step(plan: Plan, launch_times: Sequence[float], now: float) -> float | None:
+    """Return the median time between launches.
+
+    Return None if it predicts nothing: steps run in parallel, the plan waits, or a step is overdue.
+    """
+    steps_are_serial = all(phase.strategy in ONE_BY_ONE for phase in plan.phases)
+    phases_are_serial = plan.strategy in ONE_BY_ONE or len(plan.phases) == 1
+    if len(launch_times) < 2 or not steps_are_serial or not phases_are_serial:
         return None
-    usual = median(later - earlier for earlier, later in pairwise(launches))
-    return usual if usual > 0 and now - launches[-1] <= OVERDUE * usual else None
+    if plan.status in (Status.WAITING, Status.DELAYED):
+        return None
+    usual = median(later - earlier for earlier, later in pairwise(launch_times))
+    is_overdue = now - launch_times[-1] > OVERDUE_FACTOR * usual
+    return usual if usual > 0 and not is_overdue else None

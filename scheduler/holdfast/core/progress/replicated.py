@@ -1,4 +1,13 @@
-"""Tells what a snapshot of the core knows of replicated volumes, and what is under way for them."""
+"""Answers questions about a service's replicated volumes, for the API and the health conditions.
+
+A *replicated volume* is an *image* (a block device) in Ceph that any agent can attach. A *storage*
+is a named Ceph pool, which the scheduler polls. Each image has a *claim*: an entry in Ceph that
+says who has attached the image. The claim's *epoch* rises with each launch, and a launch with a
+higher epoch cuts off the earlier user.
+
+All functions read a *view*, the immutable snapshot of a service. `view.replicas` has the records of
+the volumes, and the last response of each storage.
+"""
 
 from holdfast.agent.ceph.rules.claim import Claim
 from holdfast.agent.ceph.rules.faults import Fault
@@ -16,147 +25,215 @@ from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import replicated as contract
 
 FRESH_SECONDS = 60.0
-"""A storage is asked every 20 seconds. An answer that is older than this proves nothing."""
+"""For how long a storage's response counts as current. A storage is polled every 20 seconds."""
 
 
-def replicated_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
-    """Return the replicated volumes that the instance uses."""
-    known = view.replicas.volumes
-    return [known[id_] for id_ in pod.replicated if id_ in known] if pod is not None else []
+# -- storages -----------------------------------------------------------------------------------
 
 
 def storages(view: View) -> dict[str, StorageSeen]:
-    """Return by name the classes that svc.yml names, or that have volumes of the service."""
+    """Return by name the state of each storage that svc.yml names or that the service uses."""
     names = {volume.storage for spec in view.service.pods for volume in spec.replicated_volumes}
     names |= view.replicas.classes
     return {name: view.replicas.storages.get(name, StorageSeen()) for name in sorted(names)}
 
 
-def _all_answer(view: View) -> bool:
+def _are_all_storages_available(view: View) -> bool:
+    """Return whether the service has storages, and each has listed its images and is usable."""
     names = storages(view)
-    return bool(names) and not any(map(view.replicas.why_away, names))
-
-
-def missing_images(view: View, pod: Pod) -> list[str]:
-    """Return the ids of the instance's volumes that were created, and that their storage lacks."""
-    return view.replicas.lacking(each.id for each in volumes_of(view, pod) if each.created)
-
-
-def unknown_volumes(view: View, pod: Pod) -> list[str]:
-    """Return the ids that the instance names, and that neither the records nor a storage have."""
-    known, found = view.replicas.volumes, view.replicas.found.get(pod.name, ())
-    ids = [id_ for id_ in pod.replicated if id_ not in known and id_ not in found]
-    return ids if ids and _all_answer(view) else []
-
-
-def is_without_volume(view: View, pod: Pod) -> bool:
-    """Return whether it was rebuilt, and no storage has a volume that it could start on."""
-    waits = is_rebuilt(pod) and pod.reservation is None and pod.name in view.upkeep.down
-    return waits and pod.name not in view.replicas.found and _all_answer(view)
+    return bool(names) and not any(view.replicas.why_away(name) for name in names)
 
 
 def fresh_pool(view: View, storage: str) -> PoolState | None:
-    """Return the pool of a class, unless its cluster has not answered lately."""
-    seen = view.replicas.storages.get(storage)
-    if seen is None or view.at - seen.at > FRESH_SECONDS:
+    """Return the state of the storage's pool. None if it is too old, or a later poll has failed."""
+    state = view.replicas.storages.get(storage)
+    if state is None or view.at - state.at > FRESH_SECONDS:
         return None
-    is_last_word = seen.trouble is None or seen.at >= seen.trouble.since
-    return seen.pool if is_last_word else None
+    has_failed_since = state.trouble is not None and state.trouble.since > state.at
+    return None if has_failed_since else state.pool
+
+
+# -- the volumes of an instance -----------------------------------------------------------------
+
+
+def replicated_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
+    """Return the records of the replicated volumes that the instance uses."""
+    if pod is None:
+        return []
+    records = view.replicas.volumes
+    return [records[volume_id] for volume_id in pod.replicated if volume_id in records]
+
+
+def missing_images(view: View, pod: Pod) -> list[str]:
+    """Return the ids of the instance's volumes that were created, but that their storage lacks."""
+    return view.replicas.lacking(volume.id for volume in volumes_of(view, pod) if volume.created)
+
+
+def unknown_volumes(view: View, pod: Pod) -> list[str]:
+    """Return the ids of the instance's volumes that have no record, and are in no storage either.
+
+    The list is empty while any storage is unavailable, because that storage may have the volumes.
+    """
+    found_in_storage = view.replicas.found.get(pod.name, ())
+    volume_ids = [
+        volume_id
+        for volume_id in pod.replicated
+        if volume_id not in view.replicas.volumes and volume_id not in found_in_storage
+    ]
+    return volume_ids if volume_ids and _are_all_storages_available(view) else []
+
+
+def is_without_volume(view: View, pod: Pod) -> bool:
+    """Return whether the instance waits for a volume that no storage has.
+
+    This concerns an instance whose record `--rebuild` has made, after the records were lost. Such
+    a record names no volume, so the instance's volume must be found by its claim.
+    """
+    is_waiting = is_rebuilt(pod) and pod.reservation is None and pod.name in view.upkeep.down
+    return is_waiting and pod.name not in view.replicas.found and _are_all_storages_available(view)
+
+
+def mounted_epochs(pod: Pod) -> dict[str, int]:
+    """Return by volume id the epochs with which the instance's last executor was launched."""
+    return contract.mounted_epochs(pod.executor or {})
+
+
+def is_fenced(view: View, pod: Pod) -> bool:
+    """Return whether a later launch has taken a volume away from the instance's last executor."""
+    epochs = mounted_epochs(pod) if pod.replicated else {}
+    for storage in view.replicas.storages.values():
+        images = storage.images
+        if images is None:
+            continue
+        for volume_id, epoch in epochs.items():
+            claim = images[volume_id].claim if volume_id in images else None
+            if claim is not None and claim.epoch > epoch:
+                return True
+    return False
+
+
+# -- the state of one volume --------------------------------------------------------------------
 
 
 def growing_to(view: View, volume: ReplicatedVolume) -> int | None:
-    """Return the size in MB that its image is yet to get; None if it is large enough."""
+    """Return the size in MB to which the volume's image must grow. None if it is large enough."""
     spec = spec_of(view.service, volume)
     if spec is None:
         return None
-    wanted = max(spec.size_mb, ordered_size(view.sizes, volume.pod, volume.path))
-    return wanted if wanted > volume.size_mb else None
+    # An operator's command can ask for more than svc.yml does.
+    wanted_mb = max(spec.size_mb, ordered_size(view.sizes, volume.pod, volume.path))
+    return wanted_mb if wanted_mb > volume.size_mb else None
 
 
 def file_system_lags(view: View, volume: ReplicatedVolume) -> bool:
-    """Return whether its file system was clearly smaller than the image when last measured."""
-    known = view.evidence.volumes.get(volume.id)
-    least = volume.size_mb * (1 - OVERHEAD) - OVERHEAD_MB
-    return known is not None and 0 < known.disk < least
+    """Return whether the file system was clearly smaller than the image at the last measurement."""
+    measurement = view.evidence.volumes.get(volume.id)
+    smallest_normal_mb = volume.size_mb * (1 - OVERHEAD) - OVERHEAD_MB
+    return measurement is not None and 0 < measurement.disk < smallest_normal_mb
 
 
 def pending_change(view: View, volume: ReplicatedVolume) -> str:
-    """Return what the storage is yet to do, in words that follow "it cannot"; "" if nothing."""
+    """Return the next change that the storage must make to the volume, or "" if there is none.
+
+    The result completes the phrase "it cannot ...", as in "it cannot be created".
+    """
     if volume.destroy:
         return "be destroyed"
     if not volume.created:
         return "be created"
-    if volume.foreign:
+    if volume.foreign:  # it is of another installation, and is taken over only if it is in use
         return "be taken over" if volume.left is None else ""
-    if size := growing_to(view, volume):
-        return f"grow to {size} MB"
+    if wanted_mb := growing_to(view, volume):
+        return f"grow to {wanted_mb} MB"
     if volume.drop:
         return f"have its snapshot {volume.drop[0]} removed"
     if volume.take:
         return f"get the snapshot {volume.take[0]}"
-    return (source := copied_from(view, volume)) and f"finish its copy from {source}"
+    if source := copied_from(view, volume):
+        return f"finish its copy from {source}"
+    return ""
 
 
 def copied_from(view: View, volume: ReplicatedVolume) -> str:
-    """Return the volume or the service whose data it does not have all of yet; else ""."""
-    image, source = view.replicas.image_of(volume), volume.source
+    """Return the volume or service from which a clone still copies its data; "" if none."""
+    image = view.replicas.image_of(volume)
     if image is None or not image.has_parent:
         return ""
-    return (source.volume_id or source.service) if source is not None else "its original"
+    if volume.source is None:
+        return "its original"
+    return volume.source.volume_id or volume.source.service
 
 
 def claim_of(view: View, volume: ReplicatedVolume) -> Claim | None:
-    """Return its claim as it was last seen."""
+    """Return the volume's claim from the storage's last response, or None if there is none."""
     image = view.replicas.image_of(volume)
     return image.claim if image is not None else None
 
 
-def mounted_epochs(pod: Pod) -> dict[str, int]:
-    """Return by volume id the epochs that the last executor of the instance was launched with."""
-    return contract.mounted_epochs(pod.executor or {})
+# -- damaged file systems -----------------------------------------------------------------------
 
 
 def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | None:
-    """Return the last launch of its instance and the driver's words, if that found it damaged.
+    """Return the task failure that shows the volume to be damaged, with the error's text.
 
-    This holds during the next try, until an executor has mounted the volume. If an executor has
-    found that, it holds until a later task of the instance has finished, or has run for a while.
+    Return None if no failure shows that, or if the volume's instance has left the volume.
     """
-    pod = view.pods.get(volume.pod) if volume.left is None else None
-    for task in pod.tasks if pod is not None else ():
-        told = task.failed and volume.path in task.failed.damaged_volumes
-        if task.failed and told and task.failures and not _is_past(view, volume.pod, task.failed):
-            return task.failed, task.failed.text
-    if pod is None or any(task.state is TaskState.RUNNING for task in pod.tasks):
+    if volume.left is not None:
         return None
-    known = view.evidence.volumes.get(volume.id)
+    pod = view.pods.get(volume.pod)
+    if pod is None:
+        return None
+    return _damage_found_by_executor(view, pod, volume) or _damage_found_by_driver(
+        view, pod, volume
+    )
+
+
+def _damage_found_by_executor(
+    view: View, pod: Pod, volume: ReplicatedVolume
+) -> tuple[LastFailure, str] | None:
+    """Return a failure in which the executor has named the volume, unless it is superseded."""
     for task in pod.tasks:
-        failed, error = task.failed, launch_error(task)
-        if failed is None or error is None or error.fault is not Fault.DAMAGED:
+        failure = task.failed
+        if failure is None or volume.path not in failure.damaged_volumes:
             continue
-        is_last = task.failures > 0 or failed.at >= task.since
-        is_its = volume.id in error.text or pod.replicated == (volume.id,)
-        if is_last and is_its and (known is None or known.heard <= failed.at):
-            return failed, error.text
+        if task.failures and not _is_superseded(view, pod, failure):
+            return failure, failure.text
     return None
 
 
-def _is_past(view: View, name: str, failed: LastFailure) -> bool:
-    """Return whether a task that was launched after the failure has worked, or tells more."""
-    return any(
-        task.state is TaskState.FINISHED
-        or (task.state is TaskState.RUNNING and view.at - task.since >= STEADY_SECONDS)
-        or (task.failed is not None and task.failed.at - failed.at >= STEADY_SECONDS)
-        for task in view.pods[name].tasks
-        if task.launched >= failed.at
-    )
+def _is_superseded(view: View, pod: Pod, failure: LastFailure) -> bool:
+    """Return whether a task launched after the failure has worked, or has failed much later."""
+    for task in pod.tasks:
+        if task.launched < failure.at:
+            continue
+        if task.state is TaskState.FINISHED:
+            return True
+        if task.state is TaskState.RUNNING and view.at - task.since >= STEADY_SECONDS:
+            return True
+        if task.failed is not None and task.failed.at - failure.at >= STEADY_SECONDS:
+            return True
+    return False
 
 
-def is_fenced(view: View, pod: Pod) -> bool:
-    """Return whether a later launch has taken a volume from the last executor of the instance."""
-    epochs = mounted_epochs(pod) if pod.replicated else {}
-    seen = (each.images for each in view.replicas.storages.values() if each.images is not None)
-    claims = (
-        (images[id_].claim, epochs[id_]) for images in seen for id_ in epochs if id_ in images
-    )
-    return any(claim is not None and claim.epoch > epoch for claim, epoch in claims)
+def _damage_found_by_driver(
+    view: View, pod: Pod, volume: ReplicatedVolume
+) -> tuple[LastFailure, str] | None:
+    """Return a launch that has failed because the volume driver found the volume damaged.
+
+    The finding also holds during the next launch, until an executor has mounted the volume.
+    """
+    if any(task.state is TaskState.RUNNING for task in pod.tasks):
+        return None
+    measurement = view.evidence.volumes.get(volume.id)
+    for task in pod.tasks:
+        failure = task.failed
+        error = launch_error(task)
+        if failure is None or error is None or error.fault is not Fault.DAMAGED:
+            continue
+        is_current_failure = task.failures > 0 or failure.at >= task.since
+        concerns_volume = volume.id in error.text or pod.replicated == (volume.id,)
+        # Only an executor that has mounted the volume can report a measurement of it.
+        was_mounted_since = measurement is not None and measurement.heard > failure.at
+        if is_current_failure and concerns_volume and not was_mounted_since:
+            return failure, error.text
+    return None

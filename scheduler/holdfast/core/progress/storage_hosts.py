@@ -1,4 +1,10 @@
-"""Tells what the storage of replicated volumes loses with machines that are taken down."""
+"""Warns when hosts that an operator wants to take down also hold data of Ceph.
+
+A *storage* is a named Ceph pool in which a service has its replicated volumes. Ceph's daemons can
+run on the same machines as Mesos agents. A pool keeps several copies of its data, and accepts
+writes only while a minimum of them is available. So the maintenance of an agent can stop the writes
+of services that have no task on that agent. The API's routes for maintenance show these warnings.
+"""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
@@ -10,51 +16,80 @@ from holdfast.core.view import View
 
 
 @dataclass(frozen=True, slots=True)
-class _Named:
-    """A machine of which only the name is known. That is often its address."""
+class _Machine:
+    """The little that is known of a host here, in the form that `host_of` matches with Ceph's."""
 
     hostname: str
     ip: str
+    """The host's address. If that is unknown, the hostname, which often is an address."""
     zone: str | None = None
 
 
-def _copies(view: View, pool: PoolState, hosts: Collection[str]) -> dict[str, HostCopy]:
-    """Return those of the hosts that have current copies of the pool."""
-    places = (pod.reservation for pod in view.pods.values() if pod.reservation)
-    addresses = {place.hostname: place.ip for place in places}
-    found = ((host, host_of(pool, _Named(host, addresses.get(host, host)))) for host in hosts)
-    return {host: copy for host, copy in found if copy is not None and copy.share}
+def _ceph_hosts_with_data(
+    view: View, pool: PoolState, hosts: Collection[str]
+) -> dict[str, HostCopy]:
+    """Return by hostname Ceph's entry for each of the hosts that has current data of the pool."""
+    reservations = (pod.reservation for pod in view.pods.values() if pod.reservation)
+    ip_by_host = {reservation.hostname: reservation.ip for reservation in reservations}
+    ceph_hosts = {}
+    for host in hosts:
+        ceph_host = host_of(pool, _Machine(host, ip_by_host.get(host, host)))
+        if ceph_host is not None and ceph_host.share:
+            ceph_hosts[host] = ceph_host
+    return ceph_hosts
 
 
 def copies_held(view: View, hosts: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield the hosts that are part of a storage, each with a sentence on that."""
-    for name, seen in storages(view).items():
-        for host in _copies(view, seen.pool, hosts) if seen.pool is not None else ():
-            text = (
+    """Yield each of the hosts that has data of a storage, with a warning for the operator."""
+    for name, storage in storages(view).items():
+        if storage.pool is None:
+            continue
+        for host in _ceph_hosts_with_data(view, storage.pool, hosts):
+            warning = (
                 f"{host} has copies of storage {name}: before you take it down, ask Ceph with"
                 " `ceph osd ok-to-stop`"
             )
-            yield host, text
+            yield host, warning
 
 
 def stopped_writes(view: View, hosts: Collection[str], as_it_is: bool = True) -> Iterator[str]:
-    """Yield why writes may stop without these hosts: in the pool `as_it_is`, or in a whole one."""
-    for name, seen in storages(view).items():
-        pool = seen.pool
-        there = _copies(view, pool, hosts) if pool is not None else {}
-        if pool is None or not there:
+    """Yield a warning for each storage whose writes may stop if all these hosts go down together.
+
+    By default, copies that a pool currently lacks also count as lost. Without `use_current_state`,
+    each pool is assumed to be healthy, which suits the planning of a later maintenance.
+    """
+    for name, storage in storages(view).items():
+        pool = storage.pool
+        if pool is None:
             continue
+        ceph_hosts = _ceph_hosts_with_data(view, pool, hosts)
+        if not ceph_hosts:
+            continue
+        host_list = ", ".join(ceph_hosts)
         if as_it_is and fresh_pool(view, name) is None:
-            yield f"{', '.join(there)} had copies of storage {name}, which does not answer now"
+            yield f"{host_list} had copies of storage {name}, which does not answer now"
             continue
-        has = pool.copies
-        if as_it_is and pool.degraded:
-            guess = min(pool.copies - 1, pool.copies_for_writes)
-            has = guess if pool.fewest_copies is None else pool.fewest_copies
-        by_zone = pool.failure_domain not in ("host", "osd")
-        lost = len({(by_zone and each.zone) or each.name for each in there.values()})
-        if has - lost < pool.copies_for_writes:
+        copies = _fewest_current_copies(pool) if as_it_is else pool.copies
+        remaining_copies = copies - _count_failure_domains(pool, ceph_hosts.values())
+        if remaining_copies < pool.copies_for_writes:
             yield (
-                f"without {', '.join(there)}, parts of storage {name} may have only"
-                f" {max(has - lost, 0)} of the {pool.copies_for_writes} copies that writes need"
+                f"without {host_list}, parts of storage {name} may have only"
+                f" {max(remaining_copies, 0)} of the {pool.copies_for_writes} copies that writes"
+                " need"
             )
+
+
+def _fewest_current_copies(pool: PoolState) -> int:
+    """Return how many copies the worst part of the pool has. If Ceph does not say, estimate it."""
+    if not pool.degraded:
+        return pool.copies
+    if pool.fewest_copies is not None:
+        return pool.fewest_copies
+    return min(pool.copies - 1, pool.copies_for_writes)
+
+
+def _count_failure_domains(pool: PoolState, ceph_hosts: Collection[HostCopy]) -> int:
+    """Return in how many failure domains the hosts are. Each domain counts as one lost copy."""
+    if pool.failure_domain in ("host", "osd"):
+        return len({host.name for host in ceph_hosts})
+    return len({host.zone or host.name for host in ceph_hosts})

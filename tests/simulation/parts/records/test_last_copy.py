@@ -10,18 +10,26 @@ from tests.sampling import sample
 from tests.simulation.parts.records.stories import story
 from tests.simulation.run import briefly, report
 
-ANY_SUCCESSOR = last_copy, "_is_continued", lambda view, left, retired: left.pod in view.pods
+ANY_SUCCESSOR = (
+    last_copy,
+    "_was_copied_to_current_volume",
+    lambda view, left, retired: left.pod in view.pods,
+)
 OUTDATED = "45:copy_records:0,50:pod_move:0,130:restore_records:0"
 RETURNED = "50:pod_move:0,120:copy_records:0,125:go_back:0,180:end_tasks:0,180:restore_records:0"
 
 WAYS = {
-    "a quarantined volume": ("local", OUTDATED, (last_copy, "_unknown", lambda view: ())),
+    "a quarantined volume": (
+        "local",
+        OUTDATED,
+        (last_copy, "_unexplained_volumes", lambda view: ()),
+    ),
     "a volume that was not offered": ("local", OUTDATED, (routes, "_not_offered", lambda *_: ())),
     "a rebuilt record": ("local", "50:start_empty:0,100:rebuild:0", ANY_SUCCESSOR),
     "a replicated volume": ("replicated", "50:start_empty:0,100:rebuild:0", ANY_SUCCESSOR),
     "a source whose target burns": (
         *("local", "49:switched/removed/target:5,50:pod_move:0,120:copy_records:0"),
-        (last_copy, "_serves", lambda view, name: True),
+        (last_copy, "_is_serving", lambda view, name: True),
     ),
     "a removed instance": ("local", "50:scale:0", (evacuations, "last_copies", lambda view: {})),
     "a return that the records lack": (
@@ -55,5 +63,5 @@ def test_servers_that_replicate_keep_the_rows_of_one_instance_but_not_of_all(mon
     assert world.newest.view.retired
     assert not last_copy.last_copies(world.newest.view)
     assert not replaced(0, 1, 2).judge.violations
-    monkeypatch.setattr(last_copy, "_lack_of_peers", lambda *_: None)
+    monkeypatch.setattr(last_copy, "_check_peer_copies", lambda *_: None)
     assert any(text.startswith("LASTCOPY") for text in replaced(0, 1, 2).judge.violations)
